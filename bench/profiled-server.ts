@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Logger } from '../src/base/logger.js';
-import { BUFFER_POOL_BYTES } from '../src/cli/serve-host.js';
+import { tuneRuntime } from '../src/platform/tune-runtime.js';
 import { parseServerConfig } from '../src/server/config/parse-server-config.js';
 import { startServer } from '../src/server/server.js';
 
@@ -15,7 +15,7 @@ if (parsed.kind === 'exit') {
   process.exit(parsed.code);
 }
 
-Buffer.poolSize = BUFFER_POOL_BYTES;
+tuneRuntime();
 const quiet = (): void => undefined;
 const loud = (message: string, fields?: unknown): void => console.error(message, fields);
 const logger: Logger = {

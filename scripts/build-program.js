@@ -5,6 +5,7 @@
  *   dist/cli/start.cjs      loads the other files
  *   dist/cli/frequent.cjs   the commands that scripts call most, with the code that they always use
  *   dist/cli/rest.cjs       what they use only sometimes, and more commands
+ *   dist/cli/server.cjs     the server; server-rest.cjs has the parts that only some flags need
  */
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -60,4 +61,20 @@ export async function buildProgram(root, settings, commandIds) {
     areFunctions: true,
   });
   return [...(await start).outputFiles, ...commands];
+}
+
+/**
+ * Bundles the server. It also runs faster from one CommonJS file: V8 treats the classes and
+ * functions of such a file as constants, but looks up those of bundled ES modules at every use.
+ * @param settings esbuild's settings for the ES modules
+ * @returns the files to write, like esbuild's `outputFiles`
+ */
+export function buildServer(root, settings) {
+  return splitBundle(root, settings, {
+    directory: 'dist/cli',
+    first: 'server.cjs',
+    rest: 'server-rest.cjs',
+    exports: ['src/cli/server-program.ts'],
+    always: ['src/storage/backend/lmdb.ts'],
+  });
 }

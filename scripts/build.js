@@ -2,7 +2,8 @@
  * Builds dist/ from src/ and writes oclif.manifest.json. It runs during `npm ci`, so it must be
  * fast.
  *
- *   dist/cli/start.cjs, serve-host.js        started by the programs in bin/
+ *   dist/cli/start.cjs                       started by the programs in bin/
+ *   dist/cli/server.cjs, server-rest.cjs     the server
  *   dist/cli/frequent.cjs, rest.cjs          the commands that scripts call often
  *   dist/cli/main.js                         the program with all commands
  *   dist/server/..., dist/offline/...        programs for worker threads
@@ -28,7 +29,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildLibrary } from './build-library.js';
-import { buildProgram } from './build-program.js';
+import { buildProgram, buildServer } from './build-program.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
@@ -65,7 +66,6 @@ const bundle = await build({
   ...settings,
   entryPoints: [
     'src/cli/main.ts',
-    'src/cli/serve-host.ts',
     'src/cli/drop-in-names.ts',
     ...commandFiles,
     ...workerFiles,
@@ -88,6 +88,7 @@ const written = new Set();
 updateOutput(bundle.outputFiles);
 const commandIds = await writeManifest();
 updateOutput(await buildProgram(root, settings, commandIds));
+updateOutput(await buildServer(root, settings));
 updateOutput(await buildLibrary(root, settings, bundle.metafile));
 removeOthers();
 if (!process.argv.includes('--no-types')) writeTypes();

@@ -1,19 +1,12 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import type { NotifyServiceManager } from '../platform/service-manager.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../server/serve.js';
-import type { Terminal } from './terminal.js';
-
-/**
- * Size of the memory areas from which Node.js takes small buffers, in bytes. Every request needs
- * several, and with Node's default of 8 KiB a new area would be created for every few requests.
- */
-export const BUFFER_POOL_BYTES = 64 * 1024;
 
 /** Signals that stop a server. */
 const SIGNALS: readonly StopSignal[] = ['SIGINT', 'SIGTERM'];
 
 /** The interface between a server and this process. */
-function processServeHost(): ServeHost {
+export function processServeHost(): ServeHost {
   return {
     environment: process.env,
     // With ETCDKIT_TRANSPORT=grpc-js the server uses the library grpc-js instead of our own gRPC
@@ -56,47 +49,10 @@ export function processNotifier(): { readonly notifyServiceManager?: NotifyServi
 }
 
 /**
- * Names this process `etcd` for ps, top, pgrep and killall. The command line does not change, so
- * `ps -f` still shows the flags.
- */
-function nameProcess(): void {
-  if (process.platform !== 'linux') {
-    process.title = 'etcd';
-    return;
-  }
-  try {
-    writeFileSync('/proc/self/comm', 'etcd');
-  } catch {
-    // Without /proc the process is called node, which has no other effect.
-  }
-}
-
-/** Runs a server until it stops, then ends the process. */
-export async function serveAndExit(argv: readonly string[]): Promise<never> {
-  nameProcess();
-  Buffer.poolSize = BUFFER_POOL_BYTES;
-  const { runServe } = await import('../server/serve.js');
-  return exitAs(await runServe(argv, processServeHost()));
-}
-
-/**
- * Runs a read-only server for a snapshot or a data directory (see `serve-read-only.ts`), then ends
- * the process.
- * @throws CommandFailure if it cannot start
- */
-export async function serveReadOnlyAndExit(
-  argv: readonly string[],
-  terminal: Terminal,
-): Promise<never> {
-  const { readOnlyCommand, serveReadOnly } = await import('./read-only/serve-read-only.js');
-  return exitAs(await serveReadOnly(readOnlyCommand(argv), processServeHost(), terminal));
-}
-
-/**
  * Ends the process. If a signal stopped the server, raises it again so that the parent process sees
  * what ended this one.
  */
-async function exitAs(end: ServeEnd): Promise<never> {
+export async function exitAs(end: ServeEnd): Promise<never> {
   await flushed(process.stdout);
   await flushed(process.stderr);
   if (end.kind === 'exit') process.exit(end.code);

@@ -1,6 +1,8 @@
+import { createRequire } from 'node:module';
 import { BaseCommand } from '../cli/base-command.js';
 import type { Section } from '../cli/programs.js';
-import { serveAndExit, serveReadOnlyAndExit } from '../cli/serve-host.js';
+import { exitAs, processServeHost } from '../cli/serve-host.js';
+import type * as serverProgram from '../cli/server-program.js';
 
 /**
  * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the form of Go's `flag`
@@ -17,7 +19,19 @@ export default class Serve extends BaseCommand<Record<string, never>> {
   /** The server parses the whole command line itself. */
   override async run(): Promise<void> {
     const isReadOnly = this.argv.some((word) => /^--?read-only(=|$)/.test(word));
-    await (isReadOnly ? serveReadOnlyAndExit(this.argv, this.terminal) : serveAndExit(this.argv));
+    await (isReadOnly ? this.#serveReadOnly() : this.#serve());
+  }
+
+  #serve(): Promise<never> {
+    const program: typeof serverProgram = createRequire(import.meta.url)('../cli/server.cjs');
+    return program.serveAndExit(this.argv);
+  }
+
+  /** @throws CommandFailure if the server cannot start */
+  async #serveReadOnly(): Promise<never> {
+    const { readOnlyCommand, serveReadOnly } = await import('../cli/read-only/serve-read-only.js');
+    const command = readOnlyCommand(this.argv);
+    return exitAs(await serveReadOnly(command, processServeHost(), this.terminal));
   }
 
   protected override async execute(): Promise<void> {

@@ -1,0 +1,30 @@
+import { writeFileSync } from 'node:fs';
+import { tuneRuntime } from '../platform/tune-runtime.js';
+import { runServe } from '../server/serve.js';
+import { exitAs, processServeHost } from './serve-host.js';
+
+/**
+ * Runs a server until it stops, then ends the process. The build writes this function with all code
+ * of the server into `dist/cli/server.cjs`.
+ */
+export async function serveAndExit(argv: readonly string[]): Promise<never> {
+  nameProcess();
+  tuneRuntime();
+  return exitAs(await runServe(argv, processServeHost()));
+}
+
+/**
+ * Names this process `etcd` for ps, top, pgrep and killall. The command line does not change, so
+ * `ps -f` still shows the flags.
+ */
+function nameProcess(): void {
+  if (process.platform !== 'linux') {
+    process.title = 'etcd';
+    return;
+  }
+  try {
+    writeFileSync('/proc/self/comm', 'etcd');
+  } catch {
+    // Without /proc the process is called node, which has no other effect.
+  }
+}
