@@ -5,7 +5,7 @@
 export type KeyText = string;
 
 export function keyText(bytes: Uint8Array): KeyText {
-  return asBuffer(bytes).toString('latin1');
+  return (asBuffer(bytes) as Latin1Buffer).latin1Slice();
 }
 
 /** Returns the text form of a key that may already be in text form. */
@@ -17,23 +17,52 @@ export function keyBytes(text: KeyText): Buffer {
   return Buffer.from(text, 'latin1');
 }
 
-/**
- * Writes a key into a buffer and returns its length. Uses a method that the TypeScript types of
- * Node.js lack, because it takes a third of the time of `Buffer.write`.
- */
+/** Writes a key into a buffer that has room for it, and returns its length. */
 export function writeKeyText(target: Buffer, text: KeyText, offset: number): number {
-  return (target as Latin1Buffer).latin1Write(text, offset);
+  const { length } = text;
+  if (length > SHORT_BYTES) return (target as Latin1Buffer).latin1Write(text, offset);
+  for (let at = 0; at < length; at++) target[offset + at] = text.charCodeAt(at);
+  return length;
 }
 
-type Latin1Buffer = Buffer & { latin1Write(text: string, offset: number): number };
+/** Methods that the types of Node.js lack. They are faster than `write` and `toString`. */
+interface Latin1Buffer extends Buffer {
+  latin1Write(text: string, offset: number): number;
+  latin1Slice(): string;
+}
 
-/** Up to this length, copying bytes one by one is faster than a call of `copy`. */
+/** Up to this length, copying bytes one by one is faster than a call into Node.js. */
 const SHORT_BYTES = 32;
 
-/** Returns a copy of `bytes[start, end)`. */
+/** Up to this length, copying bytes one by one is faster than a call of `set`. */
+const TINY_BYTES = 8;
+
+const { set } = Uint8Array.prototype;
+
+/**
+ * Copies `source` into a buffer that has room for it, and returns the offset after the bytes. This
+ * is faster than `target.set`, because V8 looks up the methods of a typed array at every call.
+ */
+export function writeBytes(target: Uint8Array, offset: number, source: Uint8Array): number {
+  const { length } = source;
+  if (length > TINY_BYTES) set.call(target, source, offset);
+  else for (let at = 0; at < length; at++) target[offset + at] = source[at] as number;
+  return offset + length;
+}
+
+type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
+
+/**
+ * Creates a Buffer that shares `memory`. This is the constructor that `subarray` calls. Callers that
+ * keep the ArrayBuffer save the slow access to `buffer` for each view.
+ */
+export const BufferView: ViewConstructor = Reflect.get(Buffer, Symbol.species);
+
+/** Returns a copy of `bytes[start, end)`. The range must lie within `bytes`. */
 export function copyOf(bytes: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
-  if (end - start > SHORT_BYTES) bytes.copy(copy, 0, start, end);
+  if (end - start > SHORT_BYTES)
+    writeBytes(copy, 0, new BufferView(bytes.buffer, bytes.byteOffset + start, end - start));
   else for (let at = start; at < end; at++) copy[at - start] = bytes[at] as number;
   return copy;
 }
@@ -43,6 +72,11 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes)
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+/** Returns a DataView of the same bytes. */
+export function dataViewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 export const EMPTY_BYTES: Buffer = Buffer.alloc(0);

@@ -257,7 +257,7 @@ export class RequestIdGenerator {
       const earliest = this.#prefix | ((BigInt(millis) & TIME_MASK) << TIME_SHIFT);
       if (earliest > this.#next) this.#next = earliest;
     }
-    this.#next = (this.#next + 1n) & ID_MASK;
+    this.#next = BigInt.asUintN(64, this.#next + 1n);
     return this.#next;
   }
 

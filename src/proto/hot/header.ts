@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import {
   bytesFieldSize,
   optionalBigintFieldSize,
@@ -54,8 +55,12 @@ export class ResponseHeaderEncoder {
   }
 
   #write(buffer: Buffer, start: number, revision: number, raftTerm: number): void {
-    buffer.set(this.#ids, start);
-    const offset = writeOptionalNumberField(buffer, start + this.#ids.length, 3, revision);
+    const offset = writeOptionalNumberField(
+      buffer,
+      writeBytes(buffer, start, this.#ids),
+      3,
+      revision,
+    );
     writeOptionalNumberField(buffer, offset, 4, raftTerm);
   }
 }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { EMPTY_BYTES, writeBytes } from '../../base/bytes.js';
 import {
   optionalBigintFieldSize,
   optionalBytesFieldSize,
@@ -109,8 +109,7 @@ function fieldSize(field: number, length: number): number {
 function writeRequest(buffer: Buffer, start: number, field: number, request: Uint8Array): number {
   let offset = writeVarint(buffer, start, tagOf(field));
   offset = writeVarint(buffer, offset, request.length);
-  buffer.set(request, offset);
-  return offset + request.length;
+  return writeBytes(buffer, offset, request);
 }
 
 /** A client's request: the decoded message, and the bytes to write to the log. */

@@ -1,8 +1,10 @@
 import {
   bytesFieldSize,
+  numberFieldSize,
   optionalFlagSize,
   writeBytesField,
   writeLengthPrefix,
+  writeNumberField,
   writeOptionalFlag,
 } from '../wire/fields.js';
 import { MessagePieces } from '../wire/message-pieces.js';
@@ -56,5 +58,29 @@ export function encodeTxnResponse(
     offset = writeLengthPrefix(buffer, offset, 3, bytesFieldSize(bytes.length));
     offset = writeBytesField(buffer, offset, RESPONSE_FIELDS[kind], bytes);
   }
+  return buffer;
+}
+
+/**
+ * Like {@link encodeTxnResponse} for the most frequent transaction: one put that returns no previous
+ * value. It needs no buffers for the inner messages.
+ */
+export function encodeOnePutResponse(
+  header: Uint8Array,
+  succeeded: boolean,
+  revision: number,
+): Buffer {
+  const innerHeader = numberFieldSize(revision);
+  const put = bytesFieldSize(innerHeader);
+  const operation = bytesFieldSize(put);
+  const size =
+    bytesFieldSize(header.length) + optionalFlagSize(succeeded) + bytesFieldSize(operation);
+  const buffer = Buffer.allocUnsafe(size);
+  let offset = writeBytesField(buffer, 0, 1, header);
+  offset = writeOptionalFlag(buffer, offset, 2, succeeded);
+  offset = writeLengthPrefix(buffer, offset, 3, operation);
+  offset = writeLengthPrefix(buffer, offset, RESPONSE_FIELDS.put, put);
+  offset = writeLengthPrefix(buffer, offset, 1, innerHeader);
+  writeNumberField(buffer, offset, 3, revision);
   return buffer;
 }

@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import { bigintVarintSize, varintSize, writeBigintVarint, writeVarint } from './varint.js';
 
 /**
@@ -47,9 +48,7 @@ export function writeBytesField(
   field: number,
   content: Uint8Array,
 ): number {
-  const start = writeLengthPrefix(buffer, offset, field, content.length);
-  buffer.set(content, start);
-  return start + content.length;
+  return writeBytes(buffer, writeLengthPrefix(buffer, offset, field, content.length), content);
 }
 
 /** Writes a proto3 bytes field, unless it is empty. */

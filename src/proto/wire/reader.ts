@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer } from '../../base/bytes.js';
+import { asBuffer, BufferView } from '../../base/bytes.js';
 import { DecodeError } from '../decode-error.js';
 
 /**
@@ -33,6 +33,8 @@ export class BinaryReader {
    * fields.
    */
   sawEmptyBytes = false;
+  /** The memory of {@link buf}, once a bytes field was read. */
+  #memory: ArrayBufferLike | undefined = undefined;
   #depth = 0;
   #low = 0;
   #high = 0;
@@ -197,7 +199,8 @@ export class BinaryReader {
     }
     const start = this.pos;
     this.pos += length;
-    return this.buf.subarray(start, this.pos);
+    this.#memory ??= this.buf.buffer;
+    return new BufferView(this.#memory, this.buf.byteOffset + start, length);
   }
 
   /** Reads a proto3 string, which must be valid UTF-8. */

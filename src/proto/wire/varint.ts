@@ -8,7 +8,12 @@ const TWO_POW_32 = 0x1_0000_0000;
 const MIN_INT64 = -(1n << 63n);
 const MAX_UINT64 = (1n << 64n) - 1n;
 
-const scratch = new DataView(new ArrayBuffer(8));
+/** Splits a 64-bit value into two words. V8 optimizes this, but not `DataView.setBigUint64`. */
+const scratch = BigUint64Array.of(1n);
+const words = new Uint32Array(scratch.buffer);
+/** The indexes in `words` depend on the byte order of the processor. */
+const LOW = words.indexOf(1);
+const HIGH = 1 - LOW;
 
 /** Returns the length of the varint of a safe integer. A negative number takes 10 bytes. */
 export function varintSize(value: number): number {
@@ -31,9 +36,13 @@ export function varintSize(value: number): number {
  * @throws RangeError if `value` is not a safe integer
  */
 export function writeVarint(buffer: Uint8Array, offset: number, value: number): number {
-  if (value >= 0 && value < 0x80 && Number.isInteger(value)) {
-    buffer[offset] = value;
-    return offset + 1;
+  // Most values are integers of at most 31 bits, which need no floating-point arithmetic.
+  if ((value & 0x7fff_ffff) === value) {
+    let at = offset;
+    let rest = value | 0;
+    for (; rest > 0x7f; rest >>= 7) buffer[at++] = rest | 0x80;
+    buffer[at] = rest;
+    return at + 1;
   }
   if (!Number.isSafeInteger(value)) throw new RangeError(`not a safe integer: ${value}`);
   const high = Math.floor(value / TWO_POW_32);
@@ -47,9 +56,9 @@ export function writeVarint(buffer: Uint8Array, offset: number, value: number): 
  */
 export function bigintVarintSize(value: bigint): number {
   splitWords(value);
-  const high = scratch.getUint32(0);
-  if (high === 0) return varintSize(scratch.getUint32(4));
-  return high >= 0x8000_0000 ? 10 : varintSize(high * TWO_POW_32);
+  const high = words[HIGH] as number;
+  if (high === 0) return varintSize(words[LOW] as number);
+  return Math.ceil((64 - Math.clz32(high)) / 7);
 }
 
 /**
@@ -59,13 +68,13 @@ export function bigintVarintSize(value: bigint): number {
  */
 export function writeBigintVarint(buffer: Uint8Array, offset: number, value: bigint): number {
   splitWords(value);
-  return writeVarintWords(buffer, offset, scratch.getUint32(4), scratch.getUint32(0));
+  return writeVarintWords(buffer, offset, words[LOW] as number, words[HIGH] as number);
 }
 
-/** Stores a 64-bit value in `scratch` in big-endian order. */
+/** Stores a 64-bit value in `scratch`. */
 function splitWords(value: bigint): void {
   if (value < MIN_INT64 || value > MAX_UINT64) throw new RangeError(`more than 64 bits: ${value}`);
-  scratch.setBigUint64(0, value);
+  scratch[0] = value;
 }
 
 /** Writes a 64-bit integer, given as two 32-bit words, as a varint. */

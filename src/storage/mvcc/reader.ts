@@ -4,10 +4,13 @@ import type { VisibleRevision } from './key-history.js';
 import type { IndexEntry, RowFetcher, SelectedKeys } from './key-index.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';
 import type { MvccMetrics } from './metrics.js';
-import { encodeRevisionKey } from './revision-key.js';
+import { REVISION_KEY_BYTES, writeRevisionKey } from './revision-key.js';
 import { MISSED_BEFORE, type RowCache } from './row-cache.js';
 import { RowScan, type RowSink } from './row-scan.js';
 import type { MvccState } from './state.js';
+
+/** The buffer in which {@link MvccReader.fetch} builds the key of a row. */
+const rowKey = Buffer.alloc(REVISION_KEY_BYTES);
 
 /**
  * Reads from the store. Returned buffers stay valid. A read that takes several turns of the event
@@ -146,7 +149,8 @@ export class MvccReader implements RowFetcher {
    */
   fetch(entry: Readonly<Pick<IndexEntry, 'main' | 'sub'>>): Buffer {
     const { main, sub } = entry;
-    const keyValue = this.state.backend.get('key', encodeRevisionKey(main, sub));
+    writeRevisionKey(rowKey, main, sub);
+    const keyValue = this.state.backend.get('key', rowKey);
     if (keyValue === undefined) {
       throw new Error(`the row of revision ${main}/${sub} is missing from the backend`);
     }

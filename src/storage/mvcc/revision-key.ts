@@ -14,29 +14,37 @@ const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const WORD = 2 ** 32;
 
-/** The buffer in which {@link revisionKeyText} builds keys. */
-const scratch = Buffer.alloc(REVISION_KEY_BYTES + 1);
+/** The buffer in which {@link revisionKeyText} builds keys. Its last byte never changes. */
+const scratch = Buffer.alloc(REVISION_KEY_BYTES + 1, TOMBSTONE_MARK);
 
 /** Returns the key of a change in the bucket `key`. */
 export function encodeRevisionKey(main: number, sub: number, isTombstone = false): Buffer {
   const key = Buffer.allocUnsafe(isTombstone ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES);
-  writeRevisionKey(key, main, sub, isTombstone);
+  writeRevisionKey(key, main, sub);
+  if (isTombstone) key[REVISION_KEY_BYTES] = TOMBSTONE_MARK;
   return key;
 }
 
-/** Like {@link encodeRevisionKey}, but returns text and creates no Buffer. */
+/** Like {@link encodeRevisionKey}, but returns text. */
 export function revisionKeyText(main: number, sub: number, isTombstone: boolean): KeyText {
-  writeRevisionKey(scratch, main, sub, isTombstone);
-  return scratch.toString('latin1', 0, isTombstone ? scratch.length : REVISION_KEY_BYTES);
+  if (isTombstone || main >= WORD || sub >= WORD) {
+    writeRevisionKey(scratch, main, sub);
+    return scratch.toString('latin1', 0, isTombstone ? scratch.length : REVISION_KEY_BYTES);
+  }
+  // This is the key of almost every put. It is built faster without a call into Node.js.
+  // biome-ignore format: one line for each part of the key
+  return String.fromCharCode(
+    0, 0, 0, 0, main >>> 24, (main >>> 16) & 0xff, (main >>> 8) & 0xff, main & 0xff,
+    SEPARATOR,
+    0, 0, 0, 0, sub >>> 24, (sub >>> 16) & 0xff, (sub >>> 8) & 0xff, sub & 0xff,
+  );
 }
 
-function writeRevisionKey(key: Buffer, main: number, sub: number, isTombstone: boolean): void {
+/** Writes the key of a put at the start of `key`. */
+export function writeRevisionKey(key: Buffer, main: number, sub: number): void {
   writeWords(key, 0, main);
   key[SEPARATOR_OFFSET] = SEPARATOR;
   writeWords(key, SUB_OFFSET, sub);
-  if (isTombstone) {
-    key[REVISION_KEY_BYTES] = TOMBSTONE_MARK;
-  }
 }
 
 /**
@@ -66,7 +74,7 @@ export function isTombstoneKey(key: Buffer, at = 0, end = key.length): boolean {
 
 function writeWords(target: Buffer, offset: number, value: number): void {
   target.writeUInt32BE(Math.floor(value / WORD), offset);
-  target.writeUInt32BE(value % WORD, offset + 4);
+  target.writeUInt32BE(value >>> 0, offset + 4);
 }
 
 function readWords(source: Buffer, offset: number): number {

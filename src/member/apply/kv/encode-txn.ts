@@ -3,7 +3,11 @@ import { encodeDeleteRangeResponse } from '../../../proto/hot/delete-range.js';
 import { encodeRevisionHeader } from '../../../proto/hot/header.js';
 import { encodePutResponse } from '../../../proto/hot/put.js';
 import { encodeRangeResponse } from '../../../proto/hot/range.js';
-import { type EncodedResponse, encodeTxnResponse } from '../../../proto/hot/txn.js';
+import {
+  type EncodedResponse,
+  encodeOnePutResponse,
+  encodeTxnResponse,
+} from '../../../proto/hot/txn.js';
 import type { BranchResult, OperationResult } from './txn.js';
 
 /**
@@ -11,7 +15,12 @@ import type { BranchResult, OperationResult } from './txn.js';
  * operations hold only the revision, and the header of a nested transaction is present but empty.
  */
 export function encodeTxnResult(header: Uint8Array | undefined, result: BranchResult): Buffer {
-  return encodeTxnResponse(header, result.succeeded, result.results.map(encodeOperation));
+  const { succeeded, results } = result;
+  const only = results.length === 1 ? results[0] : undefined;
+  if (header !== undefined && only?.kind === 'put' && only.value.previous === undefined) {
+    return encodeOnePutResponse(header, succeeded, only.value.revision);
+  }
+  return encodeTxnResponse(header, succeeded, results.map(encodeOperation));
 }
 
 function encodeOperation(result: OperationResult): EncodedResponse {
