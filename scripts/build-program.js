@@ -64,7 +64,7 @@ export async function buildProgram(root, settings, commandIds) {
 }
 
 /**
- * Bundles the server. It also runs faster from one CommonJS file: V8 treats the classes and
+ * Bundles the server. It runs faster from one CommonJS file: V8 treats the classes and
  * functions of such a file as constants, but looks up those of bundled ES modules at every use.
  * @param settings esbuild's settings for the ES modules
  * @returns the files to write, like esbuild's `outputFiles`

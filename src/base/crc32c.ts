@@ -1,10 +1,13 @@
+import { dataViewOf } from './bytes.js';
+
 /** The Castagnoli polynomial with reversed bits. */
 const POLYNOMIAL = 0x82f63b78;
 const TABLE_SIZE = 256;
 const TABLE_COUNT = 16;
-/** From this length on, reading 32-bit words through a typed array is faster. */
+/** From this length on, it pays to create a view that reads 32-bit words. */
 const WORDS_FROM_BYTES = 1024;
-const IS_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1;
+/** From this length on, a call of native code is faster. */
+const NATIVE_FROM_BYTES = 512;
 
 /**
  * Table 0 advances the CRC by one byte. Table k advances it by one byte followed by k zero bytes.
@@ -34,6 +37,16 @@ type FourTables = [Int32Array, Int32Array, Int32Array, Int32Array];
 const TABLES = buildTables() as [...FourTables, ...FourTables, ...FourTables, ...FourTables];
 const [T0, T1, T2, T3, T4, T5, T6, T7, T8, T9, T10, T11, T12, T13, T14, T15] = TABLES;
 
+/** A function with the same results as {@link crc32c}. */
+export type Crc32c = (bytes: Uint8Array, seed: number) => number;
+
+let native: Crc32c | undefined;
+
+/** Sets a faster implementation for long inputs; undefined: none. */
+export function useNativeCrc32c(implementation: Crc32c | undefined): void {
+  native = implementation;
+}
+
 /**
  * Returns the CRC-32C (Castagnoli) of `bytes` as an unsigned 32-bit integer. `seed` is the CRC of
  * the preceding data (0 if there is none), so `crc32c(b, crc32c(a))` is the CRC of `a` followed by
@@ -43,17 +56,25 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   return crc32cRange(bytes, 0, bytes.length, seed);
 }
 
-/** Like {@link crc32c} for `bytes[start, end)`, without creating a view. */
-export function crc32cRange(bytes: Uint8Array, start: number, end: number, seed = 0): number {
+/**
+ * Like {@link crc32c} for `bytes[start, end)`.
+ * @param view a view of `bytes`, if the caller has one; it makes short inputs faster
+ */
+export function crc32cRange(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  seed = 0,
+  view?: DataView,
+): number {
+  if (end - start >= NATIVE_FROM_BYTES && native !== undefined) {
+    return native(bytes.subarray(start, end), seed >>> 0);
+  }
   let crc = ~seed;
   let at = start;
-  if (end - start >= WORDS_FROM_BYTES && IS_LITTLE_ENDIAN) {
-    while (((bytes.byteOffset + at) & 3) !== 0) {
-      crc = (crc >>> 8) ^ (T0[(crc ^ (bytes[at++] as number)) & 0xff] as number);
-    }
-    const words = new Int32Array(bytes.buffer, bytes.byteOffset + at, ((end - at) >>> 4) * 4);
-    crc = ofWords(words, crc);
-    at += words.byteLength;
+  if (view !== undefined || end - start >= WORDS_FROM_BYTES) {
+    at = end - ((end - start) % 16);
+    crc = ofWords(view ?? dataViewOf(bytes), start, at, crc);
   }
   for (const last = end - 8; at <= last; at += 8) {
     crc ^=
@@ -77,14 +98,14 @@ export function crc32cRange(bytes: Uint8Array, start: number, end: number, seed 
   return ~crc >>> 0;
 }
 
-/** Advances the CRC register by `words`, four per step. Their number must be a multiple of four. */
-function ofWords(words: Int32Array, register: number): number {
+/** Advances the CRC register by the bytes from `start` to `end`, a multiple of 16 bytes. */
+function ofWords(view: DataView, start: number, end: number, register: number): number {
   let crc = register;
-  for (let at = 0; at < words.length; at += 4) {
-    const a = (words[at] as number) ^ crc;
-    const b = words[at + 1] as number;
-    const c = words[at + 2] as number;
-    const d = words[at + 3] as number;
+  for (let at = start; at < end; at += 16) {
+    const a = view.getInt32(at, true) ^ crc;
+    const b = view.getInt32(at + 4, true);
+    const c = view.getInt32(at + 8, true);
+    const d = view.getInt32(at + 12, true);
     crc =
       (T15[a & 0xff] as number) ^
       (T14[(a >>> 8) & 0xff] as number) ^

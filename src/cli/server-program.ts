@@ -4,8 +4,8 @@ import { runServe } from '../server/serve.js';
 import { exitAs, processServeHost } from './serve-host.js';
 
 /**
- * Runs a server until it stops, then ends the process. The build writes this function with all code
- * of the server into `dist/cli/server.cjs`.
+ * Runs a server until it stops, then ends the process. The build bundles this function and the
+ * server as `dist/cli/server.cjs`.
  */
 export async function serveAndExit(argv: readonly string[]): Promise<never> {
   nameProcess();

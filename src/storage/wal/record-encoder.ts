@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { dataViewOf, EMPTY_BYTES } from '../../base/bytes.js';
 import { crc32c, crc32cRange } from '../../base/crc32c.js';
 import { type EntryFields, encodeEntryInto, entryEncodedSize } from '../../proto/hot/entry.js';
 import { writeLengthPrefix } from '../../proto/wire/fields.js';
@@ -36,6 +36,7 @@ interface Reference {
  */
 export class RecordEncoder {
   #buffer = Buffer.allocUnsafe(INITIAL_CAPACITY);
+  #view = dataViewOf(this.#buffer);
   /** Number of bytes used in the buffer. */
   #used = 0;
   #references: Reference[] = [];
@@ -73,9 +74,14 @@ export class RecordEncoder {
     this.#used = 0;
     this.#length = 0;
     this.#references = [];
-    if (this.#buffer.length > MAX_IDLE_CAPACITY) {
-      this.#buffer = Buffer.allocUnsafe(INITIAL_CAPACITY);
-    }
+    if (this.#buffer.length > MAX_IDLE_CAPACITY) this.#resize(INITIAL_CAPACITY);
+  }
+
+  #resize(capacity: number): void {
+    const buffer = Buffer.allocUnsafe(capacity);
+    this.#buffer.copy(buffer, 0, 0, this.#used);
+    this.#buffer = buffer;
+    this.#view = dataViewOf(buffer);
   }
 
   /** Adds the first record of a segment, which contains the running CRC and no data. */
@@ -130,11 +136,7 @@ export class RecordEncoder {
   #reserve(bytes: number, size = bytes): number {
     const head = LENGTH_FIELD_BYTES + TYPE_FIELD_BYTES + MAX_CRC_FIELD_BYTES + dataHeadBytes(size);
     const needed = this.#used + head + bytes + MAX_PADDING;
-    if (needed > this.#buffer.length) {
-      const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
-      this.#buffer.copy(grown, 0, 0, this.#used);
-      this.#buffer = grown;
-    }
+    if (needed > this.#buffer.length) this.#resize(Math.max(needed, this.#buffer.length * 2));
     return this.#used + head;
   }
 
@@ -145,7 +147,7 @@ export class RecordEncoder {
   #finish(type: number, dataAt: number, size: number, referred = EMPTY_BYTES): void {
     const buffer = this.#buffer;
     const written = size - referred.length;
-    this.#crc = crc32cRange(buffer, dataAt, dataAt + written, this.#crc);
+    this.#crc = crc32cRange(buffer, dataAt, dataAt + written, this.#crc, this.#view);
     if (referred.length > 0) this.#crc = crc32c(referred, this.#crc);
     const start = this.#used;
     const recordAt = start + LENGTH_FIELD_BYTES;
@@ -163,7 +165,7 @@ export class RecordEncoder {
     const recordBytes = at - recordAt + referred.length;
     writeLengthField(buffer, start, recordBytes);
     const end = at + paddingOf(recordBytes);
-    buffer.fill(0, at, end);
+    while (at < end) buffer[at++] = 0;
     this.#used = end;
     this.#length += end - start + referred.length;
   }
