@@ -1,8 +1,9 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
+import type { Slab } from '../../base/slab.js';
 import type { BackendSnapshot, Bucket } from './backend.js';
 import type { BatchTimer } from './batch-timer.js';
 import type { DeferredRows } from './sorted-rows.js';
-import { type BufferedValue, WriteBuffer } from './write-buffer.js';
+import { WriteBuffer } from './write-buffer.js';
 
 /**
  * Producers must wait once this many writes are waiting for a commit. The writes of the commit in
@@ -52,7 +53,9 @@ export class CommitQueue {
   readonly #parts: CommitQueueParts;
   readonly #timer: BatchTimer;
   #preCommitHook: () => void = () => {};
-  #pending = new WriteBuffer();
+  /** Memory of committed batches, which new batches reuse. */
+  readonly #spare: Slab[] = [];
+  #pending = new WriteBuffer(this.#spare);
   /** Callers waiting for the pending batch. */
   #commits: Waiter<void>[] = [];
   /** Sealed batches, oldest first. The first one is being committed, unless the queue is paused. */
@@ -75,7 +78,7 @@ export class CommitQueue {
     this.#preCommitHook = hook;
   }
 
-  set(bucket: Bucket, key: KeyText, value: BufferedValue): void {
+  set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
     this.#pending.set(bucket, key, value);
     if (this.#fatal === undefined) {
       this.#timer.noteWrites(1);
@@ -91,21 +94,16 @@ export class CommitQueue {
    * Returns the newest uncommitted value: null if the key was deleted, undefined if it was not
    * written.
    */
-  get(bucket: Bucket, key: Uint8Array): BufferedValue | undefined {
+  get(bucket: Bucket, key: Uint8Array): Buffer | null | undefined {
     let text: KeyText | undefined;
-    const pending = this.#pending.tables[bucket];
-    if (pending.size > 0) {
-      text = keyText(key);
-      const value = pending.get(text);
-      if (value !== undefined) return value;
-    }
-    for (let index = this.#sealed.length - 1; index >= 0; index--) {
-      const table = this.#sealed[index]?.rows.tables[bucket];
-      if (table !== undefined && table.size > 0) {
-        text ??= keyText(key);
-        const value = table.get(text);
-        if (value !== undefined) return value;
-      }
+    // The pending batch is the newest one.
+    for (let index = this.#sealed.length; index >= 0; index--) {
+      const rows = this.#sealed[index]?.rows ?? this.#pending;
+      const table = rows.tables[bucket];
+      if (table.size === 0) continue;
+      text ??= keyText(key);
+      const value = table.get(text);
+      if (value !== undefined) return rows.read(value);
     }
     return undefined;
   }
@@ -199,7 +197,7 @@ export class CommitQueue {
     const error = new Error('the contents of the backend were replaced');
     const dropped = this.#sealed.splice(0);
     const commits = this.#commits;
-    this.#pending = new WriteBuffer();
+    this.#pending = new WriteBuffer(this.#spare);
     this.#commits = [];
     this.#due = false;
     this.#timer.reset();
@@ -245,7 +243,7 @@ export class CommitQueue {
     this.#timer.reset();
     this.#due = false;
     this.#sealed.push({ rows: this.#pending, commits: this.#commits, snapshots });
-    this.#pending = new WriteBuffer();
+    this.#pending = new WriteBuffer(this.#spare);
     this.#commits = [];
     this.#drain();
     this.#relieve();
@@ -283,6 +281,7 @@ export class CommitQueue {
   #finish(batch: SealedBatch): void {
     this.#parts.onCommitted();
     this.#sealed.shift();
+    batch.rows.release();
     for (const waiter of batch.snapshots) {
       this.#openSnapshot(waiter);
     }

@@ -16,7 +16,7 @@ import { LMDB_PAGE_BYTES } from './lmdb-page.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
 import { copyBytes, type LmdbTable, type LmdbTables, LmdbView } from './lmdb-view.js';
 import { SizeMeter } from './size-meter.js';
-import type { BufferedValue, WriteBuffer } from './write-buffer.js';
+import type { WriteBuffer } from './write-buffer.js';
 import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
 
 /**
@@ -198,8 +198,9 @@ export class LmdbEnvironment {
       await this.#transact(() => {
         if (isFirst) leaveToBatch(meta.put(WRITTEN_AHEAD_KEY, Buffer.from(from ?? '', 'latin1')));
         for (let rows = 0; rows < MAX_FED_ROWS && ahead.key !== undefined; rows++) {
-          this.#meter.add(ahead.value?.length ?? 0);
-          feedRow(table, ahead.key, ahead.value);
+          const value = batch.view(ahead.value ?? null);
+          this.#meter.add(value?.length ?? 0);
+          feedRow(table, ahead.key, value);
           ahead.advance();
         }
       });
@@ -385,14 +386,15 @@ export class LmdbEnvironment {
       const end = bucket === 'key' ? writtenFrom : undefined;
       for (const row = batch.tables[bucket].cursor(''); row.key !== undefined; row.advance()) {
         if (end !== undefined && row.key >= end) break;
-        if (bucket === 'key') this.#meter.add(row.value?.length ?? 0);
-        feedRow(table, row.key, row.value);
+        const value = batch.view(row.value ?? null);
+        if (bucket === 'key') this.#meter.add(value?.length ?? 0);
+        feedRow(table, row.key, value);
       }
     }
   }
 }
 
-function feedRow(table: LmdbTable, key: KeyText, value: BufferedValue | undefined): void {
+function feedRow(table: LmdbTable, key: KeyText, value: Buffer | null): void {
   leaveToBatch(value ? table.put(key, value) : table.remove(key));
 }
 

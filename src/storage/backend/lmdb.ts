@@ -24,9 +24,8 @@ import { buildingPath, buildLmdbFile, removeLmdbFile, syncFile } from './lmdb-bu
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
 import { checkLmdbFile } from './lmdb-file-check.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
-import { mergeRows } from './merge-rows.js';
-import type { DeferredRows, RowCursor } from './sorted-rows.js';
-import type { BufferedValue } from './write-buffer.js';
+import { type Layer, mergeRows } from './merge-rows.js';
+import type { DeferredRows } from './sorted-rows.js';
 
 /**
  * Name of the file in the backend's directory. LMDB's reader table next to it has the suffix
@@ -165,12 +164,12 @@ export class LmdbBackend implements Backend {
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row> {
     this.#requireOpen();
     const endText = end === undefined ? undefined : keyText(end);
-    const layers: RowCursor<BufferedValue>[] = [];
+    const layers: Layer[] = [];
     const startText = keyText(start);
     for (const buffer of this.#queue.layers()) {
       const cursor = buffer.tables[bucket].cursor(startText);
       if (cursor.key !== undefined && (endText === undefined || cursor.key < endText)) {
-        layers.push(cursor);
+        layers.push({ buffer, cursor });
       }
     }
     const view = this.#environment.current;

@@ -1,7 +1,13 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import type { Row } from './backend.js';
 import type { RowCursor } from './sorted-rows.js';
-import type { BufferedValue } from './write-buffer.js';
+import type { BufferedValue, WriteBuffer } from './write-buffer.js';
+
+/** An uncommitted batch, and a position in one of its tables. */
+export interface Layer {
+  readonly buffer: WriteBuffer;
+  readonly cursor: RowCursor<BufferedValue>;
+}
 
 /**
  * Merges stored rows with uncommitted writes.
@@ -12,7 +18,7 @@ import type { BufferedValue } from './write-buffer.js';
  */
 export function* mergeRows(
   base: Generator<Row>,
-  layers: readonly RowCursor<BufferedValue>[],
+  layers: readonly Layer[],
   end: KeyText | undefined,
   limit: number,
 ): Generator<Row> {
@@ -27,11 +33,11 @@ export function* mergeRows(
         row = stored.row;
         stored = nextStored(base);
       }
-      for (const layer of layers) {
-        if (layer.key === key) {
-          row = layer.value ? [row?.[0] ?? keyBytes(key), layer.value] : undefined;
-          layer.advance();
-        }
+      for (const { buffer, cursor } of layers) {
+        if (cursor.key !== key) continue;
+        const value = buffer.read(cursor.value ?? null);
+        row = value === null ? undefined : [row?.[0] ?? keyBytes(key), value];
+        cursor.advance();
       }
       if (row !== undefined) {
         count++;
@@ -48,12 +54,10 @@ function nextStored(base: Generator<Row>): { key: KeyText; row: Row } | undefine
   return next.done ? undefined : { key: keyText(next.value[0]), row: next.value };
 }
 
-function smallestKey(
-  layers: readonly RowCursor<BufferedValue>[],
-  stored: KeyText | undefined,
-): KeyText | undefined {
+function smallestKey(layers: readonly Layer[], stored: KeyText | undefined): KeyText | undefined {
   let smallest = stored;
-  for (const { key } of layers) {
+  for (const { cursor } of layers) {
+    const { key } = cursor;
     if (key !== undefined && (smallest === undefined || key < smallest)) {
       smallest = key;
     }

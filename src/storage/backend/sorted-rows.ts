@@ -81,14 +81,14 @@ export class SortedRows<V> {
 
   /** Returns the previous value, if any. */
   set(key: KeyText, value: V): V | undefined {
+    const { lastKey } = this;
+    if (lastKey !== undefined && lastKey < key) {
+      this.#append(this.#chunks.length - 1, key, value);
+      return undefined;
+    }
     const position = this.#chunkIndex(key);
     if (position < 0) {
       this.#insertFirst(key, value);
-      return undefined;
-    }
-    const isLast = position === this.#chunks.length - 1;
-    if (isLast && lastKeyOf(this.#chunks[position] as Chunk<V>) < key) {
-      this.#append(position, key, value);
       return undefined;
     }
     const chunk = this.#writable(position);
@@ -171,8 +171,6 @@ export class SortedRows<V> {
     const chunks = this.#chunks;
     let low = 0;
     let high = chunks.length;
-    // Most writes append, so check the last chunk first.
-    if (high > 0 && ((chunks[high - 1] as Chunk<V>).keys[0] as KeyText) <= key) return high - 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (((chunks[middle] as Chunk<V>).keys[0] as KeyText) <= key) {

@@ -1,9 +1,11 @@
 import type { KeyText } from '../../base/bytes.js';
+import type { Slab } from '../../base/slab.js';
 import { type Bucket, mapBuckets } from './backend.js';
 import { type DeferredRows, SortedRows } from './sorted-rows.js';
+import { MAX_ARENA_VALUE_BYTES, ValueArena } from './value-arena.js';
 
-/** A buffered value, or null if the row is deleted. */
-export type BufferedValue = Buffer | null;
+/** A buffered value, its position in the {@link ValueArena}, or null if the row is deleted. */
+export type BufferedValue = Buffer | number | null;
 
 /** Writes that are not committed to LMDB yet; for each key only the last one. */
 export class WriteBuffer {
@@ -12,9 +14,17 @@ export class WriteBuffer {
   operations = 0;
   /** Total length of the keys and values written, without deferred rows. */
   bytes = 0;
+  readonly #arena: ValueArena;
 
-  set(bucket: Bucket, key: KeyText, value: BufferedValue): void {
-    this.tables[bucket].set(key, value);
+  /** @param spare see {@link ValueArena} */
+  constructor(spare: Slab[]) {
+    this.#arena = new ValueArena(spare);
+  }
+
+  /** @param value null deletes the row */
+  set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
+    const isSmall = value !== null && value.length <= MAX_ARENA_VALUE_BYTES;
+    this.tables[bucket].set(key, isSmall ? this.#arena.add(value) : value);
     this.operations++;
     this.bytes += key.length + (value?.length ?? 0);
   }
@@ -22,5 +32,20 @@ export class WriteBuffer {
   append(bucket: Bucket, rows: DeferredRows<Buffer>): void {
     this.tables[bucket].append(rows);
     this.operations += rows.length;
+  }
+
+  /** Returns the bytes of a value from {@link tables}. The caller may keep them. */
+  read(value: BufferedValue): Buffer | null {
+    return typeof value === 'number' ? Buffer.from(this.#arena.view(value)) : value;
+  }
+
+  /** Like {@link read}, but the bytes are valid only until {@link release}. */
+  view(value: BufferedValue): Buffer | null {
+    return typeof value === 'number' ? this.#arena.view(value) : value;
+  }
+
+  /** Frees the memory of the values. Call it after the commit. */
+  release(): void {
+    this.#arena.release();
   }
 }
