@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import { KeySearch } from './key-search.js';
 
 /** Maximum number of entries in a leaf and of children in an inner node. */
 export const NODE_CAPACITY = 64;
@@ -39,7 +40,7 @@ export interface TreeLeaf<V> {
 }
 
 /** A leaf with its neighbours. */
-export class Leaf<V> implements TreeLeaf<V> {
+export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   /** If this is set, `keys` and `values` are still empty; see {@link load}. */
   deferred: DeferredLeaf<V> | undefined = undefined;
   keys: KeyText[];
@@ -54,12 +55,18 @@ export class Leaf<V> implements TreeLeaf<V> {
   previous: Leaf<V> | undefined = undefined;
 
   constructor(keys: KeyText[], values: V[]) {
+    super();
     this.keys = keys;
     this.values = values;
   }
 
   get firstKey(): KeyText | undefined {
     return this.deferred === undefined ? this.keys[0] : this.deferred.firstKey;
+  }
+
+  /** Returns the position of `key`, or the position at which it would be inserted. */
+  positionOf(key: KeyText): number {
+    return this.search(this.keys, key, true);
   }
 
   /** Creates the entries if that was deferred. */
@@ -69,6 +76,7 @@ export class Leaf<V> implements TreeLeaf<V> {
     this.keys = keys;
     this.values = values;
     this.deferred = undefined;
+    this.keysChanged();
   }
 
   setNote(position: number, note: number): void {
@@ -78,13 +86,20 @@ export class Leaf<V> implements TreeLeaf<V> {
   }
 
   insert(position: number, key: KeyText, value: V): void {
+    this.keysChanged();
     this.notes?.copyWithin(position + 1, position, this.keys.length);
     this.notes?.fill(0, position, position + 1);
+    if (position === this.keys.length) {
+      this.keys.push(key);
+      this.values.push(value);
+      return;
+    }
     this.keys.splice(position, 0, key);
     this.values.splice(position, 0, value);
   }
 
   remove(position: number): void {
+    this.keysChanged();
     this.notes?.copyWithin(position, position + 1, this.keys.length);
     this.keys.splice(position, 1);
     this.values.splice(position, 1);
@@ -93,6 +108,7 @@ export class Leaf<V> implements TreeLeaf<V> {
 
   /** Removes the entries from `position` on and returns them as a new leaf. */
   splitAt(position: number): Leaf<V> {
+    this.keysChanged();
     const right = new Leaf<V>(this.keys.slice(position), this.values.slice(position));
     right.#copyNotes(this.notes?.subarray(position), 0);
     this.notes?.fill(0, position);
@@ -103,6 +119,7 @@ export class Leaf<V> implements TreeLeaf<V> {
 
   /** Appends the entries of the next leaf. */
   append(next: Leaf<V>): void {
+    this.keysChanged();
     this.#copyNotes(next.notes?.subarray(0, next.keys.length), this.keys.length);
     this.keys = this.keys.concat(next.keys);
     this.values = this.values.concat(next.values);
@@ -129,7 +146,7 @@ export class Leaf<V> implements TreeLeaf<V> {
   }
 }
 
-export class Inner<V> {
+export class Inner<V> extends KeySearch {
   /**
    * `bounds[i]` is greater than all keys in `children[i]`, and not greater than any key in the next
    * child.
@@ -141,8 +158,39 @@ export class Inner<V> {
   parent: Inner<V> | undefined = undefined;
 
   constructor(bounds: KeyText[], children: Node<V>[]) {
+    super();
     this.bounds = bounds;
     this.children = children;
+  }
+
+  /** Returns the child that contains `key` or would contain it. */
+  childOf(key: KeyText): Node<V> {
+    return this.children[this.search(this.bounds, key, false)] as Node<V>;
+  }
+
+  /** Inserts the child `right` after the child `left`. `bound` separates their keys. */
+  insertAfter(left: Node<V>, bound: KeyText, right: Node<V>): void {
+    this.keysChanged();
+    const position = this.children.indexOf(left);
+    this.bounds.splice(position, 0, bound);
+    this.children.splice(position + 1, 0, right);
+    right.parent = this;
+  }
+
+  remove(child: Node<V>): void {
+    this.keysChanged();
+    const position = this.children.indexOf(child);
+    this.children.splice(position, 1);
+    this.bounds.splice(Math.max(0, position - 1), 1);
+  }
+
+  /** Removes the children from `position` on and returns them as a new node. */
+  splitAt(position: number): Inner<V> {
+    this.keysChanged();
+    const right = new Inner<V>(this.bounds.slice(position), this.children.slice(position));
+    this.bounds = this.bounds.slice(0, position - 1);
+    this.children = this.children.slice(0, position);
+    return right;
   }
 }
 

@@ -83,7 +83,7 @@ export class KeyTree<V> {
     // Most transactions compare a key and then write it.
     if (key !== this.#sought) {
       this.#cursorLeaf = this.#leafOf(key);
-      this.#cursorPosition = lowerBound(this.#cursorLeaf.keys, key);
+      this.#cursorPosition = this.#cursorLeaf.positionOf(key);
       this.#sought = key;
     }
     const { keys, values } = this.#cursorLeaf;
@@ -323,9 +323,7 @@ export class KeyTree<V> {
   /** Like {@link #leafOf}, but the leaf may still be marked by {@link clearSome}. */
   #findLeaf(key: KeyText): Leaf<V> {
     let node = this.#root;
-    while (node instanceof Inner) {
-      node = node.children[upperBound(node.bounds, key)] as Node<V>;
-    }
+    while (node instanceof Inner) node = node.childOf(key);
     node.load();
     return node;
   }
@@ -371,10 +369,7 @@ export class KeyTree<V> {
       this.#root = root;
       return;
     }
-    const position = parent.children.indexOf(left);
-    parent.bounds.splice(position, 0, bound);
-    parent.children.splice(position + 1, 0, right);
-    right.parent = parent;
+    parent.insertAfter(left, bound, right);
     if (parent.children.length > NODE_CAPACITY) {
       this.#splitInner(parent);
     }
@@ -384,10 +379,8 @@ export class KeyTree<V> {
     const last = node.children.length - 1;
     const isRightmost = node.parent === undefined || node.parent.children.at(-1) === node;
     const middle = isRightmost ? last - 1 : node.children.length >>> 1;
-    const right = new Inner<V>(node.bounds.slice(middle), node.children.slice(middle));
     const bound = node.bounds[middle - 1] as KeyText;
-    node.bounds = node.bounds.slice(0, middle - 1);
-    node.children = node.children.slice(0, middle);
+    const right = node.splitAt(middle);
     let weight = 0;
     for (const child of right.children) {
       child.parent = right;
@@ -411,9 +404,7 @@ export class KeyTree<V> {
   #detach(node: Node<V>): void {
     const parent = node.parent;
     if (parent === undefined) return;
-    const position = parent.children.indexOf(node);
-    parent.children.splice(position, 1);
-    parent.bounds.splice(Math.max(0, position - 1), 1);
+    parent.remove(node);
     if (parent.children.length === 0) {
       this.#detach(parent);
       if (parent === this.#root) {

@@ -1,0 +1,100 @@
+import { dataViewOf, type KeyText, writeKeyText } from '../../base/bytes.js';
+import { lowerBound, upperBound } from '../../base/sorted-keys.js';
+
+/** Number of bytes that are compared at once, and the length of an abbreviation. */
+const WORD_BYTES = 4;
+/** Abbreviating reads all keys of a node, so it waits for this many searches without a change. */
+const SEARCHES_BEFORE_ABBREVIATING = 32;
+/** Maximum length of the common prefix that is stored. */
+const MAX_PREFIX_BYTES = 256;
+
+/** The first bytes of {@link loadedKey}, then zeros. */
+const scratch = Buffer.alloc(MAX_PREFIX_BYTES + WORD_BYTES);
+const scratchWords = dataViewOf(scratch);
+let loadedKey: KeyText = '';
+
+/**
+ * Searches the sorted keys of a tree node. The strings of the keys are scattered over the heap, so a
+ * plain binary search waits for memory at every step. This one compares abbreviations: the four
+ * bytes after the common prefix, as numbers in one array. It reads a key only if they are equal.
+ */
+export class KeySearch {
+  /** The words of the common prefix, then the abbreviation of each key; undefined: not built. */
+  #words: number[] | undefined = undefined;
+  #prefixBytes = 0;
+  #searches = 0;
+
+  /** Must be called whenever the keys of the node change. */
+  protected keysChanged(): void {
+    this.#words = undefined;
+    this.#searches = 0;
+  }
+
+  /** Returns the first position whose key is greater than `key`, or equal if `orEqual` is set. */
+  protected search(keys: readonly KeyText[], key: KeyText, orEqual: boolean): number {
+    if (this.#words === undefined) {
+      if (keys.length === 0 || ++this.#searches < SEARCHES_BEFORE_ABBREVIATING) {
+        return orEqual ? lowerBound(keys, key) : upperBound(keys, key);
+      }
+      this.#prefixBytes = commonPrefixBytes(keys[0] as KeyText, keys.at(-1) as KeyText);
+      this.#words = abbreviate(keys, this.#prefixBytes);
+    }
+    const words = this.#words;
+    const prefixBytes = this.#prefixBytes;
+    load(key);
+    let first = 0;
+    for (let at = 0; at < prefixBytes; at += WORD_BYTES) {
+      const word = wordAt(at, prefixBytes - at);
+      const common = words[first++] as number;
+      if (word !== common) return word < common ? 0 : keys.length;
+    }
+    const wanted = wordAt(prefixBytes, WORD_BYTES);
+    let low = 0;
+    let high = keys.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const found = words[first + middle] as number;
+      if (found === wanted && keys[middle] === key) return orEqual ? middle : middle + 1;
+      if (found === wanted ? (keys[middle] as KeyText) < key : found < wanted) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** Prepares a key for {@link wordAt}. All nodes on the way to a leaf search for the same key. */
+function load(key: KeyText): void {
+  if (key === loadedKey) return;
+  const used = Math.min(loadedKey.length, scratch.length);
+  const end = writeKeyText(
+    scratch,
+    key.length > scratch.length ? key.slice(0, scratch.length) : key,
+    0,
+  );
+  for (let at = end; at < used; at++) scratch[at] = 0;
+  loadedKey = key;
+}
+
+/** Returns up to four bytes of the loaded key as a signed integer that sorts like the bytes. */
+function wordAt(at: number, bytes: number): number {
+  const word = scratchWords.getInt32(at) ^ (1 << 31);
+  return bytes < WORD_BYTES ? word >> (8 * (WORD_BYTES - bytes)) : word;
+}
+
+function commonPrefixBytes(first: KeyText, last: KeyText): number {
+  const most = Math.min(first.length, MAX_PREFIX_BYTES);
+  let bytes = 0;
+  while (bytes < most && first[bytes] === last[bytes]) bytes++;
+  return bytes;
+}
+
+function abbreviate(keys: readonly KeyText[], prefixBytes: number): number[] {
+  const abbreviations = keys.map((key) => {
+    load(key);
+    return wordAt(prefixBytes, WORD_BYTES);
+  });
+  // The last key is still loaded, and it has the prefix.
+  const prefix: number[] = [];
+  for (let at = 0; at < prefixBytes; at += WORD_BYTES) prefix.push(wordAt(at, prefixBytes - at));
+  return prefix.concat(abbreviations);
+}
