@@ -170,14 +170,15 @@ export class RawPeer {
     let resetCode: number | undefined;
     let isEnded = false;
     for (const { type, flags, streamId: id, payload } of this.frames) {
+      // All streams share the dynamic table, so every header block must be decoded.
+      if (type === FrameType.Headers) {
+        decoder.decode(payload, 0, payload.length, ({ name, value }) => {
+          if (id === streamId) fields[name] = value;
+        });
+      }
       if (id !== streamId) continue;
       if (type === FrameType.RstStream) resetCode = payload.readUInt32BE(0);
       if (type === FrameType.Data) body.push(payload);
-      if (type === FrameType.Headers) {
-        decoder.decode(payload, 0, payload.length, ({ name, value }) => {
-          fields[name] = value;
-        });
-      }
       if (type === FrameType.Data || type === FrameType.Headers) {
         isEnded ||= (flags & FLAG_END_STREAM) !== 0;
       }

@@ -248,6 +248,16 @@ export function encodeHeader(name: string, value: string): Buffer {
   return Buffer.from(head + stringOctets(value), 'latin1');
 }
 
+/** Encodes a field as a literal that the decoder adds to its dynamic table. */
+export function encodeTableEntry(name: string, value: string): Buffer {
+  return Buffer.from(`\x40${stringOctets(name)}${stringOctets(value)}`, 'latin1');
+}
+
+/** Encodes a reference to an entry of the dynamic table. The newest entry has `age` 0. */
+export function encodeTableReference(age: number): Buffer {
+  return encodeInteger(STATIC_TABLE.length + 1 + age, 7, 0x80);
+}
+
 /**
  * Encodes an integer with a prefix of `prefixBits` bits; `pattern` fills the bits before the
  * prefix.

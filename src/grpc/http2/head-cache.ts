@@ -1,3 +1,4 @@
+import { dataViewOf } from '../../base/bytes.js';
 import type { RequestHead } from './request-head.js';
 
 /** Number of cached blocks per connection; must be a power of two. */
@@ -6,7 +7,8 @@ const SLOTS = 64;
 const MAX_BLOCK_BYTES = 512;
 
 interface Slot {
-  readonly block: Buffer;
+  readonly block: DataView;
+  readonly length: number;
   readonly head: RequestHead;
   /** Version of the decoder's dynamic table for which this entry is valid; -1: any version. */
   readonly tableVersion: number;
@@ -31,14 +33,31 @@ export class HeadCache {
   /** Adds a block. The block must not change the dynamic table. */
   keep(bytes: Buffer, start: number, end: number, head: RequestHead, tableVersion: number): void {
     if (end - start > MAX_BLOCK_BYTES) return;
-    const block = Buffer.from(bytes.subarray(start, end));
-    this.#last = { block, head, tableVersion };
+    const block = dataViewOf(Buffer.from(bytes.subarray(start, end)));
+    this.#last = { block, length: end - start, head, tableVersion };
     this.#slots[slotOf(bytes, start, end)] = this.#last;
   }
 }
 
+/** The received chunk that was compared last, and a view of it. A chunk may have many blocks. */
+let chunk: Buffer | undefined;
+let chunkView: DataView;
+
+/** Compares four bytes at a time, which is faster than a call of `Buffer.compare`. */
 function isBlock(slot: Slot | undefined, bytes: Buffer, start: number, end: number): slot is Slot {
-  return slot?.block.length === end - start && slot.block.compare(bytes, start, end) === 0;
+  if (slot?.length !== end - start) return false;
+  if (bytes !== chunk) {
+    chunk = bytes;
+    chunkView = dataViewOf(bytes);
+  }
+  const { block, length } = slot;
+  const view = chunkView;
+  let at = 0;
+  for (; at + 4 <= length; at += 4) {
+    if (block.getInt32(at, true) !== view.getInt32(start + at, true)) return false;
+  }
+  for (; at < length; at++) if (block.getUint8(at) !== view.getUint8(start + at)) return false;
+  return true;
 }
 
 function slotOf(bytes: Buffer, start: number, end: number): number {

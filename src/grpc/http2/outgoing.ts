@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { SOCKET_FULL_BYTES } from './limits.js';
 
@@ -11,6 +11,14 @@ const MIN_SLAB_BYTES = 8 * 1024;
 const MAX_SLAB_BYTES = 64 * 1024;
 /** Payloads of at least this size are passed to the socket by reference instead of being copied. */
 const REFERENCE_BYTES = 4 * 1024;
+/** Maximum number of {@link spareSlabs}. */
+const MAX_SPARE_SLABS = 32;
+
+/**
+ * Large slabs whose bytes the kernel has accepted. Any connection may reuse them, which is faster
+ * than writing to new memory.
+ */
+const spareSlabs: Buffer[] = [];
 
 /**
  * Output buffer of a connection. It collects everything written in one turn of the event loop and
@@ -91,9 +99,24 @@ export class Outgoing {
     this.#pieces = [];
     this.#pieceBytes = 0;
     this.#hasNewSlab = false;
-    if (this.#slab.length > MIN_SLAB_BYTES) this.#dropSlab();
+    const slab = this.#slab;
+    if (slab.length > MIN_SLAB_BYTES) this.#dropSlab();
+    if (!this.#socket.writable) return;
+    this.#write(pieces);
+    const isWanted = slab.length === MAX_SLAB_BYTES && spareSlabs.length < MAX_SPARE_SLABS;
+    if (isWanted && this.#isAllSent) spareSlabs.push(slab);
+  }
+
+  /**
+   * Whether the kernel has copied everything that was written. Only a plain socket knows this right
+   * after a write: TLS finishes later, and other streams may keep the buffers.
+   */
+  get #isAllSent(): boolean {
+    return this.#socket.constructor === Socket && this.#socket.writableLength === 0;
+  }
+
+  #write(pieces: readonly Buffer[]): void {
     const socket = this.#socket;
-    if (!socket.writable) return;
     const [first] = pieces;
     if (pieces.length === 1 && first !== undefined) {
       socket.write(first);
@@ -108,13 +131,17 @@ export class Outgoing {
     this.#cut();
     if (this.#hasNewSlab) this.#slabBytes = Math.min(2 * this.#slabBytes, MAX_SLAB_BYTES);
     this.#hasNewSlab = true;
-    this.#slab = Buffer.allocUnsafeSlow(Math.max(this.#slabBytes, bytes));
+    // Take a spare slab only if no data is queued. Otherwise a client that reads slowly would hold
+    // a large slab for each small write.
+    const spare = bytes <= MAX_SLAB_BYTES && this.#isAllSent ? spareSlabs.pop() : undefined;
+    this.#slab = spare ?? Buffer.allocUnsafeSlow(Math.max(this.#slabBytes, bytes));
     this.#from = 0;
     this.#end = 0;
   }
 
   #dropSlab(): void {
-    if (4 * this.#end < this.#slabBytes) this.#slabBytes /= 2;
+    if (4 * this.#end < this.#slabBytes)
+      this.#slabBytes = Math.max(this.#slabBytes / 2, MIN_SLAB_BYTES);
     this.#slab = EMPTY_BYTES;
     this.#from = 0;
     this.#end = 0;

@@ -1,10 +1,9 @@
 import type { RpcStatus } from '../../proto/errors.js';
-import { encodeHeader } from '../framing/hpack.js';
+import { encodeHeader, encodeTableEntry, encodeTableReference } from '../framing/hpack.js';
 
 /**
- * Header blocks of responses. `:status 200` is in HPACK's static table, and all other fields are
- * literals without indexing. So no block depends on another one, and the same bytes are valid on
- * every connection.
+ * Header blocks of responses. Except for {@link INDEXING_REPLY} and {@link INDEXED_REPLY}, they do
+ * not use HPACK's dynamic table, so the same bytes are valid at any time on every connection.
  */
 
 const STATUS_200 = Buffer.of(0x88);
@@ -15,6 +14,24 @@ export const RESPONSE_HEADERS: Buffer = responseHeaders('');
 
 /** Trailers of a successful call. */
 export const OK_TRAILERS: Buffer = encodeHeader('grpc-status', '0');
+
+/** The header blocks of a successful call. */
+export interface ReplyBlocks {
+  readonly headers: Buffer;
+  readonly trailers: Buffer;
+}
+
+/** Like {@link RESPONSE_HEADERS} and {@link OK_TRAILERS}, and adds both to the client's table. */
+export const INDEXING_REPLY: ReplyBlocks = {
+  headers: Buffer.concat([STATUS_200, encodeTableEntry('content-type', CONTENT_TYPE)]),
+  trailers: encodeTableEntry('grpc-status', '0'),
+};
+
+/** The same fields after {@link INDEXING_REPLY}. The client need not decode any text. */
+export const INDEXED_REPLY: ReplyBlocks = {
+  headers: Buffer.concat([STATUS_200, encodeTableReference(1)]),
+  trailers: encodeTableReference(0),
+};
 
 /**
  * Returns the header block at the start of a response. `subtype` is the part of the request's

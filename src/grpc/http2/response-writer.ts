@@ -1,4 +1,4 @@
-import { asBuffer } from '../../base/bytes.js';
+import { asBuffer, writeBytes } from '../../base/bytes.js';
 import {
   DEFAULT_MAX_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,
@@ -16,7 +16,13 @@ import type { PingPolicy } from '../ping-policy.js';
 import { ConnectionError } from './connection-error.js';
 import type { Http2Stream } from './http2-stream.js';
 import type { Outgoing } from './outgoing.js';
-import { OK_TRAILERS } from './response-headers.js';
+import {
+  INDEXED_REPLY,
+  INDEXING_REPLY,
+  OK_TRAILERS,
+  RESPONSE_HEADERS,
+  type ReplyBlocks,
+} from './response-headers.js';
 import { SendQueue } from './send-queue.js';
 
 /** A table size update to 0, for the start of a header block. */
@@ -59,9 +65,11 @@ export class ResponseWriter {
   #isTurnOver = false;
   /** Streams with queued data and an open window, in the order in which they write next. */
   readonly #ready = new Set<Http2Stream>();
-  /** Size of the client's dynamic table, bytes. The server never adds entries to it. */
+  /** Size of the client's dynamic table, bytes. */
   #tableBytes = DEFAULT_TABLE_BYTES;
   #hasSmallerTable = false;
+  /** The blocks of the next small response; undefined once the client has reduced its table. */
+  #replyBlocks: ReplyBlocks | undefined = INDEXING_REPLY;
 
   /**
    * @param onEnded called for each stream whose last frame was written
@@ -114,20 +122,26 @@ export class ResponseWriter {
       this.trailers(stream, OK_TRAILERS);
       return;
     }
+    const blocks = headers === RESPONSE_HEADERS ? this.#replyBlocks : undefined;
+    if (blocks !== undefined) this.#replyBlocks = INDEXED_REPLY;
+    this.#smallReply(stream, blocks?.headers ?? headers, message, blocks?.trailers ?? OK_TRAILERS);
+  }
+
+  #smallReply(stream: Http2Stream, headers: Buffer, message: Uint8Array, trailers: Buffer): void {
+    const bytes = MESSAGE_PREFIX_BYTES + message.length;
     this.#spend(stream, bytes);
     const { id } = stream;
-    const size = 3 * FRAME_HEADER_BYTES + headers.length + bytes + OK_TRAILERS.length;
+    const size = 3 * FRAME_HEADER_BYTES + headers.length + bytes + trailers.length;
     let at = this.#outgoing.reserve(size);
     const { slab } = this.#outgoing;
     at = writeFrameHeader(slab, at, headers.length, FrameType.Headers, FLAG_END_HEADERS, id);
-    slab.set(headers, at);
-    at = writeFrameHeader(slab, at + headers.length, bytes, FrameType.Data, 0, id);
+    at = writeBytes(slab, at, headers);
+    at = writeFrameHeader(slab, at, bytes, FrameType.Data, 0, id);
     at = writePrefix(slab, at, message.length);
-    slab.set(message, at);
-    at += message.length;
+    at = writeBytes(slab, at, message);
     const flags = FLAG_END_HEADERS | FLAG_END_STREAM;
-    at = writeFrameHeader(slab, at, OK_TRAILERS.length, FrameType.Headers, flags, id);
-    slab.set(OK_TRAILERS, at);
+    at = writeFrameHeader(slab, at, trailers.length, FrameType.Headers, flags, id);
+    writeBytes(slab, at, trailers);
     this.#onEnded(stream);
   }
 
@@ -265,12 +279,13 @@ export class ResponseWriter {
   }
 
   /**
-   * Records the size of the client's dynamic table, bytes. The server never uses the table, but
-   * when it becomes smaller, the next header block must begin with a table size update (RFC 7541,
-   * section 4.2); we always announce 0. Otherwise nghttp2 ends the connection.
+   * Records the size of the client's dynamic table, bytes. When it becomes smaller, the next header
+   * block must begin with a table size update (RFC 7541, section 4.2), or nghttp2 ends the
+   * connection. We always announce 0 and do not use the table again.
    */
   setTableBytes(bytes: number): void {
     this.#hasSmallerTable ||= bytes < this.#tableBytes;
+    if (this.#hasSmallerTable) this.#replyBlocks = undefined;
     this.#tableBytes = bytes;
   }
 
