@@ -10,6 +10,11 @@ const MAX_DELAY_MILLIS = 5;
  */
 const PAUSE_MILLIS = 250;
 /**
+ * If entries have replaced this many notices in a row, the client evidently does not wait for
+ * notices. One notice that waits in vain then starts no pause.
+ */
+const MIN_REPLACED_NOTICES = 16;
+/**
  * Time for which a follower that has forwarded a request gets its notices without delay, in ms. Its
  * clients wait until it has applied their requests.
  */
@@ -53,6 +58,8 @@ export class CommitNotices {
   #pausedUntil = Number.NEGATIVE_INFINITY;
   /** Whether the last entries followed a notice quickly. */
   #isSteady = false;
+  /** Number of notices that entries have replaced since a delayed notice was last sent. */
+  #replaced = 0;
   #timer: Timer | undefined;
   #isDeferred = false;
 
@@ -89,7 +96,7 @@ export class CommitNotices {
     const now = clock.monotonicMillis();
     if (entries.length > 0) {
       this.#isSteady = now - this.#lastNotice < MAX_DELAY_MILLIS;
-      this.#held.delete(to);
+      if (this.#held.delete(to)) this.#replaced++;
       return false;
     }
     const forwarded = this.#forwarded.get(to) ?? Number.NEGATIVE_INFINITY;
@@ -112,7 +119,8 @@ export class CommitNotices {
   /** Sends the notices that have waited in vain. */
   #look(): void {
     this.#timer = undefined;
-    if (this.#sendDue()) {
+    const isReliable = this.#replaced >= MIN_REPLACED_NOTICES;
+    if (this.#sendDue() && !isReliable) {
       this.#pausedUntil = this.#options.clock.monotonicMillis() + PAUSE_MILLIS;
     }
     if (this.#held.size === 0) return;
@@ -131,7 +139,9 @@ export class CommitNotices {
       this.#held.delete(to);
       due.push(message);
     }
-    if (due.length > 0) this.#options.transport.send(due);
-    return due.length > 0;
+    if (due.length === 0) return false;
+    this.#replaced = 0;
+    this.#options.transport.send(due);
+    return true;
   }
 }

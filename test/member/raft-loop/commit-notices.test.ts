@@ -95,3 +95,19 @@ it('sends notices at once during a membership change', () => {
   notices.send([append(2n, 5, 0)]);
   expect(sent).toEqual(['0 entries 5 to 2']);
 });
+
+it('continues to leave notices out if a fast client was late only once', () => {
+  const { clock, sent, notices } = setUp();
+  const write = (count: number): number => {
+    sent.length = 0;
+    for (let commit = 0; commit < count; commit++) {
+      notices.send([append(2n, commit, 1)]);
+      notices.send([append(2n, commit + 1, 0)]);
+      clock.advance(1);
+    }
+    clock.advance(10);
+    return sent.length - count;
+  };
+  // Only the first and the last notice of a series are sent, until a short series causes a pause.
+  expect([write(30), write(30), write(3), write(30)]).toEqual([2, 2, 2, 30]);
+});
