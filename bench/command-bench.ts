@@ -4,7 +4,7 @@ import { type Figure, medianOf, plainFigure, type Target } from './results.js';
 import { runTool } from './tool-process.js';
 
 /** How many processes of each program are measured where other workloads make one run. */
-const PROCESSES_PER_RUN = 5;
+const PROCESSES_PER_RUN = 20;
 /** Limit for the time of our command divided by that of an empty program. */
 const START_TARGET: Target = { most: 1.35 };
 
@@ -36,13 +36,15 @@ export class CommandBench {
     const title = 'etcdctl get, whole process';
     const description = { workload: 'command', title, unit: 'ms', target: undefined } as const;
     const figure = plainFigure(description, millis);
-    const [ours, least] = [figure.values.ours, medianOf(empty)];
-    if (ours === undefined || least === undefined) return [figure];
+    const ours = millis.get('ours');
+    if (ours === undefined) return [figure];
+    // Compare the processes of one round, because the speed of a machine changes over time.
+    const ratio = medianOf(empty.map((least, round) => (ours[round] as number) / least));
     // The target applies to our command beside an empty program, not to the comparison with etcd.
     const start = plainFigure(
       { ...description, title: '  beside `node -e 0`', target: START_TARGET },
       new Map([['ours', empty]]),
     );
-    return [figure, { ...start, ratio: ours / least }];
+    return [figure, { ...start, ratio }];
   }
 }
