@@ -1,9 +1,21 @@
 import type { InitialCluster } from '../member/bootstrap/new-member.js';
 import type { OpenMemberOptions } from '../member/bootstrap/open-member-options.js';
+import { memoryLimit } from '../platform/memory-limit.js';
+import { ROW_CACHE_BYTES } from '../storage/mvcc/row-cache.js';
 import type { ServerConfig } from './config/server-config.js';
 
 /** Interval between Raft log entries that record the remaining time of a lease, ms. */
 const LEASE_CHECKPOINT_MILLIS = 5 * 60 * 1000;
+
+/** By default, the row cache may use this share of the memory, up to the following size. */
+const READ_CACHE_SHARE = 1 / 16;
+const MAX_DEFAULT_READ_CACHE_BYTES = 1024 * 1024 * 1024;
+
+/** Returns the default of `--read-cache-bytes` for a machine or container with so much memory. */
+export function defaultReadCacheBytes(memoryBytes: number): number {
+  const share = Math.floor(memoryBytes * READ_CACHE_SHARE);
+  return Math.max(ROW_CACHE_BYTES, Math.min(share, MAX_DEFAULT_READ_CACHE_BYTES));
+}
 
 /** Returns the part of the configuration that the member uses. */
 export function memberSettings(config: ServerConfig): OpenMemberOptions['settings'] {
@@ -19,6 +31,7 @@ export function memberSettings(config: ServerConfig): OpenMemberOptions['setting
     unsafeNoFsync: config.unsafeNoFsync,
     warningApplyMillis: config.warningApplyMillis,
     maxLearners: config.maxLearners,
+    rowCacheBytes: config.readCacheBytes ?? defaultReadCacheBytes(memoryLimit()),
     compactionBatchLimit: config.compactionBatchLimit,
     compactionSleepMillis: config.compactionSleepMillis,
     leaseCheckpointMillis: config.features.LeaseCheckpoint ? LEASE_CHECKPOINT_MILLIS : undefined,

@@ -1,3 +1,4 @@
+import { SharedWait } from '../base/shared-wait.js';
 import type { CallContext, ResponseMessage, RpcMethod, ServerStream } from '../grpc/transport.js';
 import { putCost, txnCost } from '../member/apply/kv/cost.js';
 import {
@@ -58,6 +59,7 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
   const options: KvParts = {
     ...settings,
     reads,
+    waitingGets: new SharedWait(),
     put: {
       kind: 'put',
       caller: ANONYMOUS,
@@ -95,6 +97,7 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
 /** Dependencies of the handlers. */
 interface KvParts extends KvServiceOptions {
   readonly reads: LongReads;
+  readonly waitingGets: SharedWait;
   /** How puts and transactions of anonymous callers are proposed and answered. */
   readonly put: KnownRequest;
   readonly txn: KnownRequest;

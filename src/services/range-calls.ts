@@ -1,3 +1,5 @@
+import { Deferred } from '../base/deferred.js';
+import type { SharedWait, Waiter } from '../base/shared-wait.js';
 import type { CallContext, ResponseMessage } from '../grpc/transport.js';
 import {
   type EncodedRange,
@@ -23,6 +25,8 @@ export interface RangeParts {
   readonly callers: Callers;
   readonly reads: LongReads;
   readonly observer: ReadObserver;
+  /** The reads of one key that wait until the leader has confirmed them. */
+  readonly waitingGets: SharedWait;
 }
 
 /** A range request with its times, in monotonic milliseconds. */
@@ -41,7 +45,7 @@ export function range(
   parts: RangeParts,
   bytes: Buffer,
   context: CallContext,
-): ResponseMessage | Promise<ResponseMessage> {
+): ResponseMessage | PromiseLike<ResponseMessage> {
   const { member, callers, observer } = parts;
   const keyEnd = callers.enabled ? 0 : plainKeyEnd(bytes);
   if (keyEnd === 0) return anyRange(parts, bytes, context);
@@ -50,21 +54,52 @@ export function range(
   if (keyEnd < bytes.length) {
     return plainGet(parts, bytes, keyEnd, arrived, arrived) ?? anyRange(parts, bytes, context);
   }
-  return member.linearizableRead().then(
-    () => {
-      const agreed = observer.requestTime();
-      // Authentication may have been enabled in the meantime.
-      const response = callers.enabled
-        ? undefined
-        : plainGet(parts, bytes, keyEnd, arrived, agreed);
-      if (response !== undefined) return response;
-      return agreedRange(parts, { request: decode(bytes), bytes, context, arrived, agreed });
-    },
-    (error: unknown) => {
-      observer.failed('Range', arrived, bytes, error);
-      throw error;
-    },
-  );
+  const get = new LinearizableGet(parts, bytes, context, arrived);
+  parts.waitingGets.add(member.linearizableRead(), get);
+  return get;
+}
+
+/** A request that contains only a key. It resolves to the response. */
+class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
+  readonly #parts: RangeParts;
+  readonly #bytes: Buffer;
+  readonly #context: CallContext;
+  readonly #arrived: number;
+
+  constructor(parts: RangeParts, bytes: Buffer, context: CallContext, arrived: number) {
+    super();
+    this.#parts = parts;
+    this.#bytes = bytes;
+    this.#context = context;
+    this.#arrived = arrived;
+  }
+
+  proceed(): void {
+    try {
+      this.resolve(this.#read());
+    } catch (error) {
+      this.reject(error);
+    }
+  }
+
+  fail(error: unknown): void {
+    this.#parts.observer.failed('Range', this.#arrived, this.#bytes, error);
+    this.reject(error);
+  }
+
+  #read(): ResponseMessage | Promise<ResponseMessage> {
+    const parts = this.#parts;
+    const bytes = this.#bytes;
+    const arrived = this.#arrived;
+    const agreed = parts.observer.requestTime();
+    // Authentication may have been enabled in the meantime.
+    const response = parts.callers.enabled
+      ? undefined
+      : plainGet(parts, bytes, bytes.length, arrived, agreed);
+    if (response !== undefined) return response;
+    const context = this.#context;
+    return agreedRange(parts, { request: decode(bytes), bytes, context, arrived, agreed });
+  }
 }
 
 /**

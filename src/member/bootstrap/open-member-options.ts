@@ -47,6 +47,8 @@ export interface OpenMemberOptions {
     /** The configured quota: 0 for the default, a negative number for no quota. */
     readonly quotaBytes: number;
     readonly unsafeNoFsync: boolean;
+    /** Maximum size of the row cache, in bytes; undefined: its default. */
+    readonly rowCacheBytes?: number | undefined;
     readonly compactionBatchLimit: number;
     readonly compactionSleepMillis: number;
     /**

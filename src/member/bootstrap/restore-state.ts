@@ -53,6 +53,7 @@ export async function restoreState(
     clock,
     logger: logger.at('mvcc/store.ts'),
     onFatal,
+    rowCacheBytes: settings.rowCacheBytes,
     compactionBatchLimit: settings.compactionBatchLimit,
     compactionSleepMillis: settings.compactionSleepMillis,
     metrics: metrics?.mvcc,

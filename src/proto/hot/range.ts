@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import {
   bytesFieldSize,
   bytesFieldsSize,
@@ -11,7 +12,7 @@ import {
 import type { MessagePieces } from '../wire/message-pieces.js';
 
 /** Field number of the KeyValues in a RangeResponse. */
-const KEY_VALUES = 2;
+export const KEY_VALUES = 2;
 
 /** Encodes a RangeResponse from an encoded header (undefined: none) and encoded KeyValues. */
 export function encodeRangeResponse(
@@ -51,35 +52,7 @@ export function writeRangeKeyValue(
 export function encodeRangeRow(header: Uint8Array, row: Uint8Array): Buffer {
   const buffer = Buffer.allocUnsafe(bytesFieldSize(header.length) + row.length + 2);
   const offset = writeBytesField(buffer, 0, 1, header);
-  buffer.set(row, offset);
-  writeOptionalNumberField(buffer, offset + row.length, 4, 1);
-  return buffer;
-}
-
-/** The KeyValues of a RangeResponse, which can write themselves as fields. */
-export interface RangePieces {
-  /** Total size of the fields. */
-  readonly bytes: number;
-  /** Writes the fields and returns the offset after them. */
-  write(buffer: Buffer, start: number): number;
-}
-
-/** Encodes a RangeResponse from an encoded header and KeyValues in pieces. */
-export function encodeRangePieces(
-  header: Uint8Array,
-  pieces: RangePieces,
-  more: boolean,
-  count: number,
-): Buffer {
-  const size =
-    bytesFieldSize(header.length) +
-    pieces.bytes +
-    optionalFlagSize(more) +
-    optionalNumberFieldSize(count);
-  const buffer = Buffer.allocUnsafe(size);
-  let offset = pieces.write(buffer, writeBytesField(buffer, 0, 1, header));
-  offset = writeOptionalFlag(buffer, offset, 3, more);
-  writeOptionalNumberField(buffer, offset, 4, count);
+  writeOptionalNumberField(buffer, writeBytes(buffer, offset, row), 4, 1);
   return buffer;
 }
 

@@ -72,6 +72,8 @@ export interface ServerConfig {
   readonly socketReusePort: boolean;
   /** Number of threads that serve the connections of clients; 0: the main thread does. */
   readonly threads: number;
+  /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
+  readonly readCacheBytes?: number | undefined;
   readonly raftReadTimeoutMillis: number;
   readonly raftWriteTimeoutMillis: number;
 
@@ -328,6 +330,7 @@ function requests(settings: Settings, note: Note) {
 function background(settings: Settings, note: Note) {
   return {
     autoCompaction: autoCompaction(settings),
+    readCacheBytes: settings.number('read-cache-bytes') || undefined,
     compactionBatchLimit: settings.number('compaction-batch-limit') || 1000,
     compactionSleepMillis: settings.millis('compaction-sleep-interval') || 10,
     corruptCheckMillis: settings.millis('corrupt-check-time'),

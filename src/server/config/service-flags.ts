@@ -240,6 +240,13 @@ export const FEATURES: FlagRows = {
     '3.0',
     'History to keep: hours, a duration or a number of revisions; 0: all.',
   ],
+  'read-cache-bytes': [
+    'uint',
+    '0',
+    '=',
+    '',
+    'Memory for cached rows; 0: a sixteenth of the memory, from 64 MiB to 1 GiB.',
+  ],
   'compaction-batch-limit': ['int', '0', '=', '3.6', 'Revisions per compaction batch; 0: 1000.'],
   'compaction-sleep-interval': [
     'duration',

@@ -2,6 +2,7 @@ import type { Steps } from '../../base/steps.js';
 import { type CallContext, LargeMessage } from '../../grpc/transport.js';
 import type { ReadPace } from '../../member/apply/kv/range-steps.js';
 import type { Clock } from '../../platform/clock.js';
+import type { SplitMessage } from '../../proto/hot/range-builder.js';
 import type { MessagePieces } from '../../proto/wire/message-pieces.js';
 import type { PinnedReader } from '../../storage/mvcc/pinned-reader.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
@@ -34,10 +35,16 @@ export class LongReads {
    * Counts a finished response towards the memory limit if it is large. Returns undefined if there
    * is not enough memory now.
    */
-  account(response: Buffer): Buffer | LargeMessage | undefined {
-    if (response.length < LARGE_BYTES) return response;
-    const share = this.#memory.take(response.length);
-    return share && new LargeMessage([response], response.length, () => share.release());
+  account(response: Buffer | SplitMessage): Buffer | LargeMessage | undefined {
+    const { length } = response;
+    const isSplit = !ArrayBuffer.isView(response);
+    if (length < LARGE_BYTES) return isSplit ? Buffer.concat(response.pieces) : response;
+    return this.#hold(isSplit ? response : { pieces: [response], length, heldBytes: length });
+  }
+
+  #hold({ pieces, length, heldBytes }: SplitMessage): LargeMessage | undefined {
+    const share = this.#memory.take(heldBytes);
+    return share && new LargeMessage(pieces, length, () => share.release());
   }
 
   /**

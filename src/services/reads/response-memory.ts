@@ -1,5 +1,5 @@
-import { totalmem } from 'node:os';
 import type { Clock } from '../../platform/clock.js';
+import { memoryLimit } from '../../platform/memory-limit.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 
 /** Share of the memory of the machine or container that all large responses together may use. */
@@ -210,8 +210,6 @@ function exhausted(text: string): RpcError {
   return new RpcError(GrpcCode.ResourceExhausted, `etcdkit: ${text}`);
 }
 
-/** Uses the container's memory limit if it is lower than the memory of the machine. */
 function defaultCapacity(): number {
-  const limit = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
-  return Math.floor(MEMORY_SHARE * Math.min(totalmem(), limit));
+  return Math.floor(MEMORY_SHARE * memoryLimit());
 }

@@ -15,7 +15,7 @@ import {
 } from './key-record.js';
 import { type ClearedKeys, KeyTree } from './key-tree.js';
 import type { DeferredLeaf, TreeLeaf } from './key-tree-nodes.js';
-import { RowCache } from './row-cache.js';
+import { MAX_CACHED_ROW_BYTES, RowCache } from './row-cache.js';
 
 /** Thrown to abort a count that visits too many keys. */
 const TOO_MANY_VISITED = Symbol('too many keys visited');
@@ -205,7 +205,7 @@ export class KeyIndex {
 
   /**
    * Returns the newest row of a key: its position in {@link rows}, or the encoded KeyValue if the
-   * row is not cached. Returns undefined if that row is not visible at `atRevision`.
+   * row has no position. Returns undefined if that row is not visible at `atRevision`.
    * @param mayAdd whether to cache the row
    */
   newestRow(
@@ -219,7 +219,9 @@ export class KeyIndex {
     const known = this.#tree.noteAtCursor;
     if (this.rows.holds(known)) return known;
     lookUp(record, atRevision, this.#found);
-    const keyValue = rows.fetch(this.#found);
+    const { large } = this.rows;
+    const keyValue = large.get(this.#found) ?? rows.fetch(this.#found);
+    if (mayAdd && keyValue.length > MAX_CACHED_ROW_BYTES) large.add(this.#found, keyValue);
     const position = mayAdd ? this.rows.add(keyValue) : 0;
     if (position === 0) return keyValue;
     this.#tree.noteAtCursor = position;

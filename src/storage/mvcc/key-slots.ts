@@ -1,15 +1,18 @@
 /** A slot has 4 bytes for the hash, 4 unused ones, and 8 for the position. */
 const SLOT_BYTES = 16;
-/** Number of slots in which the entry of one hash may be. They are in one cache line. */
-const WAYS = 4;
+/** Number of consecutive slots in which the entry of one hash may be. */
+const WAYS = 8;
 const FIRST_SLOTS = 1024;
-const MAX_SLOTS = 2 ** 18;
+/** Growing beyond this number of slots would block the event loop for too long. */
+const MAX_SLOTS = 2 ** 21;
 
 /**
  * Maps hashes of keys to positions in a {@link RowCache}. It is a cache of limited size: an entry
  * may disappear.
  */
 export class KeySlots {
+  /** The table does not grow beyond this size, in bytes. */
+  maxBytes: number = MAX_SLOTS * SLOT_BYTES;
   #count = FIRST_SLOTS;
   /** The hashes, at every fourth index. */
   #hashes = new Int32Array((FIRST_SLOTS * SLOT_BYTES) / 4);
@@ -52,7 +55,7 @@ export class KeySlots {
    * lowest position.
    */
   set(hash: number, position: number): void {
-    if (2 * this.#used > this.#count && this.#count < MAX_SLOTS) this.#grow();
+    if (2 * this.#used > this.#count && this.#mayGrow) this.#grow();
     const start = this.#startOf(hash);
     let chosen = this.find(hash);
     if (chosen === -1) {
@@ -64,6 +67,17 @@ export class KeySlots {
     if (this.position(chosen) === 0) this.#used++;
     this.#hashes[4 * chosen] = hash;
     this.#positions[2 * chosen + 1] = position;
+  }
+
+  /** Changes the position of an entry, if the table has one with this hash and position. */
+  replace(hash: number, position: number, replacement: number): void {
+    const slot = this.find(hash);
+    if (slot !== -1 && this.position(slot) === position)
+      this.#positions[2 * slot + 1] = replacement;
+  }
+
+  get #mayGrow(): boolean {
+    return 2 * this.#count <= Math.min(MAX_SLOTS, this.maxBytes / SLOT_BYTES);
   }
 
   #startOf(hash: number): number {

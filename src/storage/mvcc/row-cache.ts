@@ -1,16 +1,18 @@
+import { Slab } from '../../base/slab.js';
 import { rangeKeyValueSize, writeRangeKeyValue } from '../../proto/hot/range.js';
 import { KeySlots } from './key-slots.js';
+import { LargeRows, MAX_LARGE_ROWS_BYTES } from './large-rows.js';
 
-/** Maximum size of all cached rows, bytes. */
+/**
+ * The capacity if none is given, in bytes. A cache with a higher capacity grows beyond this size
+ * only while at least half of its bytes belong to rows that are up to date.
+ */
 export const ROW_CACHE_BYTES: number = 64 * 1024 * 1024;
 /** Rows are copied into buffers of this size. The cache allocates them as it grows. */
 const SLAB_BYTES = 256 * 1024;
-/**
- * Number of slabs whose rows are no longer found but stay intact, because a response under way may
- * refer to them. A response adds rows of about 1 MiB at most.
- */
-const SPARE_SLABS = 8;
-/** Larger rows are not cached: copying them takes longer than finding them in the backend. */
+/** Maximum size of the table of keys, as a share of the capacity. */
+const TABLE_SHARE = 1 / 16;
+/** Larger rows are not copied into slabs, because that takes longer than finding them. */
 export const MAX_CACHED_ROW_BYTES: number = 16 * 1024;
 
 /** After this many misses the cache decides again whether new rows are worth their copy. */
@@ -22,26 +24,37 @@ const RARELY = 16;
 export const MISSED_BEFORE = -1;
 /** Stands in the table of keys for a key that was missed once. No row has this position. */
 const MISSED_ONCE = 1;
+/** Stands in the table of keys for a key that was written after its row was cached. */
+const OUTDATED = 2;
 
-/** First byte of a cached row: the tag of the field. */
-const ROW = 0x12;
-/** Replaces {@link ROW} when the key has a newer revision. */
-const OUTDATED = 0;
+class RowSlab extends Slab {
+  /** Total size of its rows that are up to date. */
+  liveBytes = 0;
+}
 
 /**
  * Copies of rows that were read recently, encoded as the field `kvs` of a RangeResponse. Only the
  * newest revision of a key is cached.
  *
  * A row is identified by its position, a number above 0 that is never used again. When the cache is
- * full, new rows overwrite the oldest ones. Rows that were added one after another lie next to each
- * other, so that a response can copy many of them at once.
+ * full, new rows replace the oldest ones. Rows that were added one after another lie next to each
+ * other, so that a response can take many of them at once. The bytes of a row never change, so a
+ * response may refer to them until it is sent.
  *
- * If the keys that are read do not fit into the cache, most new rows would be overwritten before they
+ * If the keys that are read do not fit into the cache, most new rows would be replaced before they
  * are read again. A full cache with more misses than hits therefore adds only a few of them.
  */
 export class RowCache {
-  readonly #slabs: Buffer[] = [];
-  readonly #maxSlabs: number;
+  /** Rows of single keys that are longer than {@link MAX_CACHED_ROW_BYTES}. */
+  readonly large = new LargeRows();
+  /** The slabs from number `#firstSlab` on. */
+  readonly #slabs: RowSlab[] = [];
+  #firstSlab = 1;
+  #capacity = 0;
+  /** Total size of the rows that the cache holds and that are up to date. */
+  #liveBytes = 0;
+  /** Whether the newest slab has replaced another one. */
+  #isFull = false;
   readonly #slots = new KeySlots();
   /** The slab that is being filled. The first slab has number 1. */
   #slab = 0;
@@ -54,9 +67,20 @@ export class RowCache {
   #misses = 0;
   #addsRarely = false;
 
-  /** @param capacity maximum size of the cache in bytes, at least a few megabytes */
   constructor(capacity: number = ROW_CACHE_BYTES) {
-    this.#maxSlabs = Math.floor(capacity / SLAB_BYTES) + SPARE_SLABS;
+    this.setCapacity(capacity);
+  }
+
+  /** Sets the maximum size of all rows, in bytes. The cache always has room for 256 KiB. */
+  setCapacity(capacity: number): void {
+    this.#capacity = capacity;
+    this.#slots.maxBytes = capacity * TABLE_SHARE;
+    this.large.capacity = Math.min(capacity / 4, MAX_LARGE_ROWS_BYTES);
+  }
+
+  /** Memory for the rows that the cache holds, in bytes. */
+  get bytes(): number {
+    return (this.#slab + 1) * SLAB_BYTES - this.#oldest;
   }
 
   /**
@@ -68,8 +92,7 @@ export class RowCache {
     if (keyValue.length > MAX_CACHED_ROW_BYTES || !this.#isWorthAdding()) return 0;
     const size = rangeKeyValueSize(keyValue.length);
     const position = this.#reserve(size);
-    const slab = this.#slabs[this.#slab % this.#maxSlabs] as Buffer;
-    writeRangeKeyValue(slab, position - this.#slab * SLAB_BYTES, keyValue);
+    writeRangeKeyValue(this.#slabAt(position).bytes, offsetOf(position), keyValue);
     return position;
   }
 
@@ -80,8 +103,7 @@ export class RowCache {
 
   #isWorthAdding(): boolean {
     if (++this.#misses >= MISSES_PER_DECISION) {
-      const isFull = this.#slab >= this.#maxSlabs;
-      this.#addsRarely = isFull && this.#hits < this.#misses;
+      this.#addsRarely = this.#isFull && this.#hits < this.#misses;
       this.#hits = 0;
       this.#misses = 0;
     }
@@ -95,8 +117,8 @@ export class RowCache {
   move(position: number): number {
     const row = this.view(position, this.endOf(position));
     const target = this.#reserve(row.length);
-    (this.#slabs[this.#slab % this.#maxSlabs] as Buffer).set(row, target - this.#slab * SLAB_BYTES);
-    this.outdate(position);
+    this.#slabAt(target).bytes.set(row, offsetOf(target));
+    this.#retire(position, target);
     return target;
   }
 
@@ -107,27 +129,46 @@ export class RowCache {
 
   /** Must be called when the key of a cached row is written or deleted. */
   outdate(position: number): void {
+    this.#retire(position, OUTDATED);
+  }
+
+  /**
+   * Counts a row as unused, and replaces its position in the table of keys. A large cache then frees
+   * its oldest slabs if none of their rows is in use.
+   */
+  #retire(position: number, replacement: number): void {
     if (!this.holds(position)) return;
-    const number = Math.floor(position / SLAB_BYTES);
-    const slab = this.#slabs[number % this.#maxSlabs] as Buffer;
-    slab[position - number * SLAB_BYTES] = OUTDATED;
+    const slab = this.#slabAt(position);
+    const { bytes } = slab;
+    const size = fieldSize(bytes, offsetOf(position));
+    slab.liveBytes -= size;
+    this.#liveBytes -= size;
+    const field = contentStart(bytes, offsetOf(position));
+    const hash = KeySlots.hash(bytes, contentStart(bytes, field), field + fieldSize(bytes, field));
+    this.#slots.replace(hash, position, replacement);
+    while (this.bytes > ROW_CACHE_BYTES && this.#slabAt(this.#oldest).liveBytes === 0) {
+      this.#oldest += SLAB_BYTES;
+      this.#freeEvicted();
+    }
+  }
+
+  #freeEvicted(): void {
+    const first = this.#oldest / SLAB_BYTES;
+    this.#slabs.splice(0, first - this.#firstSlab);
+    this.#firstSlab = first;
   }
 
   /** Returns the position after the row at `position`, which the cache must hold. */
   endOf(position: number): number {
-    const number = Math.floor(position / SLAB_BYTES);
-    const slab = this.#slabs[number % this.#maxSlabs] as Buffer;
-    return position + fieldSize(slab, position - number * SLAB_BYTES);
+    return position + fieldSize(this.#slabAt(position).bytes, offsetOf(position));
   }
 
   /**
-   * Returns rows that lie next to each other. The bytes stay valid until about 2 MiB of further
-   * rows were added.
+   * Returns rows that lie next to each other. The cache must have held them before the last call of
+   * {@link add}, or hold them now. The caller may keep the bytes.
    */
   view(start: number, end: number): Buffer {
-    const number = Math.floor(start / SLAB_BYTES);
-    const base = number * SLAB_BYTES;
-    return (this.#slabs[number % this.#maxSlabs] as Buffer).subarray(start - base, end - base);
+    return this.#slabAt(start).view(offsetOf(start), end - start);
   }
 
   /**
@@ -159,17 +200,10 @@ export class RowCache {
   }
 
   #hasKey(position: number, bytes: Buffer, start: number, end: number): boolean {
-    const number = Math.floor(position / SLAB_BYTES);
-    const slab = this.#slabs[number % this.#maxSlabs] as Buffer;
-    let at = position - number * SLAB_BYTES;
-    if (slab[at] !== ROW) return false;
-    // Skip the length of the row and the tag of the key.
-    while ((slab[++at] as number) >= 0x80);
-    at += 2;
-    let length = slab[at] as number;
-    if (length >= 0x80) length = (length & 0x7f) | ((slab[++at] as number) << 7);
-    at++;
-    if (length !== end - start) return false;
+    const slab = this.#slabAt(position).bytes;
+    const field = contentStart(slab, offsetOf(position));
+    let at = contentStart(slab, field);
+    if (field + fieldSize(slab, field) - at !== end - start) return false;
     for (let from = start; from < end; from++, at++) {
       if (slab[at] !== bytes[from]) return false;
     }
@@ -182,15 +216,46 @@ export class RowCache {
     if (this.#end + size >= (this.#slab + 1) * SLAB_BYTES) this.#beginSlab();
     const position = this.#end;
     this.#end = position + size;
+    this.#slabAt(position).liveBytes += size;
+    this.#liveBytes += size;
     return position;
   }
 
   #beginSlab(): void {
+    // The slabs that the previous call evicted were kept until now for `view`.
+    this.#freeEvicted();
+    this.#isFull = !this.#hasRoom;
+    // Evicting two slabs for one new one lets a cache with many outdated rows shrink.
+    for (let evicted = 0; evicted < 2 && !this.#hasRoom; evicted++) {
+      this.#liveBytes -= this.#slabAt(this.#oldest).liveBytes;
+      this.#oldest += SLAB_BYTES;
+    }
+    this.#slabs.push(new RowSlab(SLAB_BYTES));
     this.#slab++;
-    this.#slabs[this.#slab % this.#maxSlabs] ??= Buffer.allocUnsafeSlow(SLAB_BYTES);
     this.#end = this.#slab * SLAB_BYTES;
-    this.#oldest = Math.max(1, this.#slab - this.#maxSlabs + SPARE_SLABS + 1) * SLAB_BYTES;
   }
+
+  /** Whether the cache may grow by one slab. */
+  get #hasRoom(): boolean {
+    const useful = Math.max(ROW_CACHE_BYTES, 2 * this.#liveBytes);
+    return this.bytes === 0 || this.bytes + SLAB_BYTES <= Math.min(this.#capacity, useful);
+  }
+
+  #slabAt(position: number): RowSlab {
+    return this.#slabs[Math.floor(position / SLAB_BYTES) - this.#firstSlab] as RowSlab;
+  }
+}
+
+/** Returns the offset of a position in its slab. The size of a slab is a power of two. */
+function offsetOf(position: number): number {
+  return position & (SLAB_BYTES - 1);
+}
+
+/** Returns the offset after the tag and the length of the field at `at`. */
+function contentStart(bytes: Buffer, at: number): number {
+  let last = at + 1;
+  while ((bytes[last] as number) >= 0x80) last++;
+  return last + 1;
 }
 
 /** Returns the size of a length-delimited field of at most {@link MAX_CACHED_ROW_BYTES} bytes. */

@@ -9,10 +9,7 @@ import type { MvccState } from './state.js';
 
 /** Receives the rows of a {@link RowScan} in key order. */
 export interface RowSink {
-  /**
-   * Adds rows that are encoded as fields of a RangeResponse. The cache overwrites the bytes after
-   * some megabytes of further reads, so copy them soon.
-   */
+  /** Adds rows that are encoded as fields of a RangeResponse. The sink may keep them. */
   addFields(fields: Buffer, count: number): void;
   /** Adds an encoded KeyValue, which the sink may keep. */
   addKeyValue(keyValue: Buffer): void;
@@ -120,7 +117,7 @@ export class RowScan {
 
   /**
    * Moves the rows of the last step next to each other if they are scattered in the cache, so that
-   * the next scan of these keys copies them at once. Call it when the sink has copied the rows.
+   * the next scan of these keys takes them at once.
    */
   gather(): void {
     const rows = this.rows - this.#firstRow;

@@ -33,6 +33,8 @@ export interface MvccStoreOptions extends CompactionLimits {
   readonly logger: Logger;
   /** Called once if the backend fails during a compaction. The owner must then stop the member. */
   readonly onFatal: (error: Error) => void;
+  /** Maximum size of the row cache, in bytes; undefined: its default. */
+  readonly rowCacheBytes?: number | undefined;
   readonly metrics?: MvccMetrics | undefined;
   /** Called with the number of rows read while the index is rebuilt. */
   readonly onRestoreProgress?: (rows: number) => void;
@@ -333,7 +335,8 @@ export class MvccStore implements MvccHistory {
   }
 
   #adopt(restored: RestoredState): void {
-    const { leases, logger } = this.#options;
+    const { leases, logger, rowCacheBytes } = this.#options;
+    if (rowCacheBytes !== undefined) restored.state.index.rows.setCapacity(rowCacheBytes);
     for (const [key, lease] of restored.leases) {
       if (leases.has(lease)) {
         leases.attach(lease, key);

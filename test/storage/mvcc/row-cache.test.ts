@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
 import { encodeKeyValue } from '../../../src/proto/hot/key-value.js';
 import { rangeKeyValueSize, writeRangeKeyValue } from '../../../src/proto/hot/range.js';
-import { MAX_CACHED_ROW_BYTES, RowCache } from '../../../src/storage/mvcc/row-cache.js';
+import {
+  MAX_CACHED_ROW_BYTES,
+  ROW_CACHE_BYTES,
+  RowCache,
+} from '../../../src/storage/mvcc/row-cache.js';
 
 const CAPACITY = 1024 * 1024;
 
@@ -22,7 +26,7 @@ function fieldOf(keyValue: Buffer): Buffer {
   return field;
 }
 
-it('the row cache returns the rows that it holds, and overwrites the oldest ones', () => {
+it('the row cache returns the rows that it holds, and replaces the oldest ones', () => {
   const cache = new RowCache(CAPACITY);
   const rows: { key: Buffer; position: number; field: Buffer }[] = [];
   for (let index = 0; index < 3000; index++) {
@@ -115,4 +119,37 @@ it('the row cache finds almost all rows that were missed once before', () => {
   }
   const found = keys.filter((key) => cache.find(key, 0, key.length) > 0);
   expect(found.length).toBeGreaterThan(0.95 * keys.length);
+});
+
+it('the row cache grows for rows that are up to date, and shrinks when they are outdated', () => {
+  const cache = new RowCache(1.5 * ROW_CACHE_BYTES);
+  const keyValue = row('key', 16_000);
+  const add = (): number => {
+    cache.countHits(2);
+    return cache.add(keyValue);
+  };
+  const positions = Array.from({ length: 8000 }, add);
+  expect(cache.bytes).toBe(1.5 * ROW_CACHE_BYTES);
+  for (const position of positions) cache.outdate(position);
+  expect(cache.bytes).toBe(ROW_CACHE_BYTES);
+  for (let count = 0; count < 8000; count++) cache.outdate(add());
+  expect(cache.bytes).toBe(ROW_CACHE_BYTES);
+});
+
+it('the row cache finds a moved row until its key is written', () => {
+  const cache = new RowCache(CAPACITY);
+  const key = Buffer.from('long/'.repeat(50));
+  const position = cache.add(row(key.toString(), 10));
+  cache.remember(key, 0, key.length, position);
+  const moved = cache.move(position);
+  expect(cache.find(key, 0, key.length)).toBe(moved);
+  cache.outdate(moved);
+  expect(cache.find(key, 0, key.length)).toBe(0);
+});
+
+it('the row cache keeps the newest large rows, up to a quarter of its capacity', () => {
+  const { large } = new RowCache(CAPACITY);
+  const revisions = [1, 2, 3, 4].map((main) => ({ main, sub: 0 }));
+  for (const revision of revisions) large.add(revision, row('key', 100_000));
+  expect(revisions.filter((revision) => large.get(revision))).toEqual(revisions.slice(2));
 });

@@ -8,6 +8,7 @@ import { AT_ONCE, executeRange } from '../../../../src/member/apply/kv/range.js'
 import { seededRandom } from '../../../../src/platform/seeded-random.js';
 import type { RangeRequest } from '../../../../src/proto/gen/etcdserverpb/rpc.js';
 import { encodeRangeResponse } from '../../../../src/proto/hot/range.js';
+import type { SplitMessage } from '../../../../src/proto/hot/range-builder.js';
 import type { MvccReader } from '../../../../src/storage/mvcc/reader.js';
 import { openClosingStore } from '../../../storage/mvcc/support.js';
 import { Client, range } from './support.js';
@@ -19,6 +20,14 @@ const HEADER = Buffer.from([0x18, 0x01]);
 function expected(reader: MvccReader, request: RangeRequest): Buffer {
   const { keyValues, more, count } = executeRange(reader, request);
   return encodeRangeResponse(HEADER, keyValues, more, count);
+}
+
+function joined(response: Buffer | SplitMessage | undefined): Buffer | undefined {
+  if (response === undefined || Buffer.isBuffer(response)) return response;
+  const bytes = Buffer.concat(response.pieces);
+  expect(response.length).toBe(bytes.length);
+  expect(response.heldBytes).toBeGreaterThanOrEqual(bytes.length);
+  return bytes;
 }
 
 it('gives the same responses as the general code, whatever was cached before', async () => {
@@ -49,9 +58,9 @@ it('gives the same responses as the general code, whatever was cached before', a
     });
     expect(isPlainRange(request)).toBe(true);
     const found = encodePlainRange(reader, request, AT_ONCE, () => HEADER);
-    expect(found?.response.equals(expected(reader, request)), `round ${round}`).toBe(true);
+    expect(joined(found?.response)?.equals(expected(reader, request)), `round ${round}`).toBe(true);
     const bytes = Buffer.from(`..${key}.`);
-    const row = encodeNewestRow(store.reader, bytes, 2, bytes.length - 1, HEADER);
+    const row = joined(encodeNewestRow(store.reader, bytes, 2, bytes.length - 1, HEADER));
     const one = expected(store.reader, range(key));
     // There is no response for deleted keys and for keys that are being changed.
     const mayLack = one.length === HEADER.length + 2 || open !== undefined;
@@ -71,4 +80,37 @@ it('returns nothing for ranges with more keys or bytes than allowed', async () =
   expect(encode(19, 10_000)).toBeUndefined();
   expect(encode(20, 1000)).toBeUndefined();
   expect(encode(20, 1000, 5)?.rows).toBe(5);
+});
+
+it('does not change an unsent response when its keys are written and evicted', async () => {
+  const { store } = await openClosingStore({ rowCacheBytes: 1024 * 1024 });
+  const client = new Client(store);
+  const request = range('\0', '\0', { limit: 499 });
+  const encode = () => encodePlainRange(store.reader, request, AT_ONCE, () => HEADER)?.response;
+  const unsent = [...'abcdef'].map((letter) => {
+    for (let index = 0; index < 500; index++) client.put(`key/${index}`, letter.repeat(1000));
+    encode();
+    return { response: encode(), bytes: expected(store.reader, request) };
+  });
+  expect(store.reader.rows.bytes).toBe(1024 * 1024);
+  for (const { response, bytes } of unsent) {
+    expect(response).toHaveProperty('pieces');
+    expect(joined(response)?.equals(bytes)).toBe(true);
+  }
+});
+
+it('returns the newest large value of each key, also if one transaction wrote both', async () => {
+  const { store } = await openClosingStore();
+  for (const round of [1, 2]) {
+    const transaction = store.write();
+    for (const key of 'ab')
+      transaction.put(Buffer.from(key), Buffer.alloc(100_000, key + round), 0n);
+    transaction.end();
+    for (const key of 'ababab') {
+      const response = encodeNewestRow(store.reader, Buffer.from(key), 0, 1, HEADER);
+      expect(joined(response)?.equals(expected(store.reader, range(key)))).toBe(true);
+    }
+  }
+  new Client(store).del('a', '');
+  expect(encodeNewestRow(store.reader, Buffer.from('a'), 0, 1, HEADER)).toBeUndefined();
 });
