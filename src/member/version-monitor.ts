@@ -45,6 +45,8 @@ export class VersionMonitor implements BackgroundJob {
   #round: Promise<void> | undefined;
   /** Time until which the monitor waits for unknown versions, monotonic ms. */
   #patienceEnds: number | undefined;
+  /** The release that each current peer reported last, by id. */
+  #lastReleases = new Map<bigint, string | undefined>();
   #isStopped = false;
 
   constructor(options: VersionMonitorOptions) {
@@ -107,8 +109,16 @@ export class VersionMonitor implements BackgroundJob {
     const { cluster } = this.#options.member;
     // Ask the other members only if the cluster version does not decide.
     if (cluster.isAtLeast(3, 5)) return 'v3';
-    const releases = await this.#releases();
-    return entryForm(cluster.version, releases);
+    return this.#formFor(await this.#releases());
+  }
+
+  /**
+   * Also considers the earlier answers of members that do not answer now. A stopped 3.4 member reads
+   * the entry when it starts again, and would panic at every start.
+   */
+  #formFor(releases: readonly (string | undefined)[]): EntryForm {
+    const { version } = this.#options.member.cluster;
+    return entryForm(version, [...releases, ...this.#lastReleases.values()]);
   }
 
   async #update(): Promise<void> {
@@ -125,7 +135,7 @@ export class VersionMonitor implements BackgroundJob {
       logger.error('Failed to monitor cluster version', { error: error.message });
     }
     if (next === undefined) return;
-    await this.#propose(version, next, entryForm(version, releases));
+    await this.#propose(version, next, this.#formFor(releases));
   }
 
   async #propose(version: string | undefined, next: string, form: EntryForm): Promise<void> {
@@ -165,10 +175,10 @@ export class VersionMonitor implements BackgroundJob {
     }
   }
 
-  #askAll(): Promise<(string | undefined)[]> {
+  async #askAll(): Promise<(string | undefined)[]> {
     const { cluster, calls } = this.#options.member;
     const peers = cluster.members().filter(({ id }) => id !== cluster.localMemberId);
-    return Promise.all(
+    const releases = await Promise.all(
       peers.map(async ({ peerUrls }) => {
         try {
           return (await calls.version(peerUrls, VERSION_TIMEOUT_MILLIS)).server;
@@ -179,5 +189,9 @@ export class VersionMonitor implements BackgroundJob {
         }
       }),
     );
+    this.#lastReleases = new Map(
+      peers.map(({ id }, at) => [id, releases[at] ?? this.#lastReleases.get(id)]),
+    );
+    return releases;
   }
 }

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { versionEntry } from '../../src/member/membership/entry-form.js';
 import { UNKNOWN_MEMBERS_MILLIS, VersionMonitor } from '../../src/member/version-monitor.js';
 import { ManualClock } from '../../src/platform/manual-clock.js';
 import { etcdError } from '../../src/proto/errors.js';
@@ -90,6 +91,19 @@ describe('the version monitor', () => {
     await pass(ROUND_MILLIS);
     expect(cluster.version).toBe('3.7.0');
     monitor.stop();
+  });
+
+  it('writes entries that a 3.4 member can read if it stops before the cluster has a version', async () => {
+    const { monitor, answer, pass, cluster, entries } = setUp();
+    answer('3.7.1', '3.4.23');
+    expect(await monitor.entryForm()).toBe('v2');
+    answer('3.7.1', undefined);
+    void monitor.update();
+    await pass(UNKNOWN_MEMBERS_MILLIS + 200);
+    expect(entries).toEqual([versionEntry('v2', 7n, '3.0.0')]);
+    expect(await monitor.entryForm()).toBe('v2');
+    cluster.remove(3n);
+    expect(await monitor.entryForm()).toBe('v3');
   });
 
   it('checks immediately when the member becomes the leader, and never on followers', async () => {
