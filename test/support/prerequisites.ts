@@ -1,10 +1,13 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasRealEtcd, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
+import { hasRealEtcd, isRealSince, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
 import { SHARED_DIRECTORY } from './shared.js';
 
 const PRINTED = 'ETCDKIT_PREREQUISITES_PRINTED';
+/** Programs that a few tests run. */
+const OPTIONAL_PROGRAMS = ['faketime', 'fish', 'tmux', 'zsh'];
 
 /** Prints, before and after the tests, which of them are skipped on this machine, and why. */
 export default function setup(): () => void {
@@ -25,6 +28,12 @@ function missingPrerequisites(): string[] {
     notes.push(
       `tests that compare with a real etcd: there is no ${REAL_ETCD} with ${REAL_ETCDCTL}. On Debian: apt-get install etcd-server etcd-client; or name their directory in ETCDKIT_ETCD_BIN_DIR`,
     );
+  } else if (!isRealSince(7)) {
+    notes.push(`tests that need a newer real etcd: ${REAL_ETCD} is older than 3.7`);
+  }
+  for (const program of OPTIONAL_PROGRAMS) {
+    const { error } = spawnSync(program, ['--version']);
+    if (error !== undefined) notes.push(`tests that run ${program}: it is not installed`);
   }
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   const scenarios = join(SHARED_DIRECTORY, 'raft-testdata');
