@@ -75,6 +75,6 @@ export function buildServer(root, settings) {
     first: 'server.cjs',
     rest: 'server-rest.cjs',
     exports: ['src/cli/server-program.ts'],
-    always: ['src/storage/backend/lmdb.ts'],
+    always: ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'],
   });
 }

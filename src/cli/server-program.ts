@@ -1,6 +1,5 @@
 import { writeFileSync } from 'node:fs';
 import { tuneRuntime } from '../platform/tune-runtime.js';
-import { runServe } from '../server/serve.js';
 import { exitAs, processServeHost } from './serve-host.js';
 
 /**
@@ -10,6 +9,7 @@ import { exitAs, processServeHost } from './serve-host.js';
 export async function serveAndExit(argv: readonly string[]): Promise<never> {
   nameProcess();
   tuneRuntime();
+  const { runServe } = await import('../server/serve.js');
   return exitAs(await runServe(argv, processServeHost()));
 }
 
