@@ -103,7 +103,8 @@ export class Bench {
     }
     if (this.#options.only.includes('cluster')) figures.push(...(await this.#clusterRates.run()));
     if (this.#options.only.includes('million')) figures.push(...(await this.#memoryAndRestart()));
-    if (this.#options.only.includes('files')) figures.push(...(await this.#files.run()));
+    if (this.#options.only.some((name) => name === 'files' || name === 'snapshot'))
+      figures.push(...(await this.#files.run()));
     if (this.#options.only.includes('backup')) figures.push(...(await this.#backups.run()));
     if (this.#options.only.includes('offline')) figures.push(...(await this.#offline.run()));
     if (this.#options.only.includes('command')) figures.push(...(await this.#commands.run()));

@@ -66,6 +66,7 @@ export class FilesBench {
     this.#parts = parts;
   }
 
+  /** The workload `snapshot` is the part of `files` in which etcd's etcdctl saves snapshots. */
   async run(): Promise<Figure[]> {
     const { options, attempt, create, load, end, tool } = this.#parts;
     for (const kind of options.servers) {
@@ -80,9 +81,10 @@ export class FilesBench {
       });
     }
     const figures: Figure[] = [];
-    for (const step of STEPS) figures.push(...(await this.#step(step)));
+    const isWhole = options.only.includes('files');
+    if (isWhole) for (const step of STEPS) figures.push(...(await this.#step(step)));
     figures.push(...(await this.#savesByEtcd()));
-    figures.push(...(await this.#writers()));
+    if (isWhole) figures.push(...(await this.#writers()));
     for (const server of this.#servers.values()) await end(server);
     return figures;
   }
@@ -103,7 +105,7 @@ export class FilesBench {
 
   /** Saves snapshots of both servers with etcd's tool. */
   async #savesByEtcd(): Promise<Figure[]> {
-    const title = "  with etcd's etcdctl";
+    const title = "snapshot save by etcd's etcdctl";
     const results = await this.#inTurn(title, (kind, server) => this.#save('etcd', kind, server));
     return this.#timeAndMemory(title, ETCD_SAVE_TARGET, results).slice(0, 1);
   }

@@ -29,6 +29,7 @@ export const WORKLOAD_NAMES = [
   'audit',
   'million',
   'cluster',
+  'snapshot',
   'files',
   'backup',
   'offline',
