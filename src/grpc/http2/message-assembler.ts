@@ -2,6 +2,7 @@ import { gunzipSync } from 'node:zlib';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { errorMessage, isError } from '../../base/errors.js';
 import { quoteGo } from '../../base/go-format.js';
+import { allocateWithMargins } from '../../base/margins.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 import {
   checkPrefix,
@@ -92,7 +93,7 @@ export class MessageAssembler {
   #grow(needed: number): void {
     if (needed <= this.#message.length) return;
     const size = Math.max(needed, FIRST_PART_BYTES, 4 * this.#message.length);
-    const larger = Buffer.allocUnsafe(Math.min(size, this.#messageBytes));
+    const larger = allocateWithMargins(Math.min(size, this.#messageBytes));
     this.#message.copy(larger, 0, 0, this.#filled);
     this.#message = larger;
   }

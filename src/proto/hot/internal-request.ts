@@ -1,4 +1,5 @@
-import { EMPTY_BYTES, writeBytes } from '../../base/bytes.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { widen } from '../../base/margins.js';
 import {
   optionalBigintFieldSize,
   optionalBytesFieldSize,
@@ -86,30 +87,23 @@ export function encodeInternalRequest(
     optionalBytesFieldSize(username.length) +
     optionalNumberFieldSize(header.authRevision);
   const field = FIELDS[kind];
-  const buffer = Buffer.allocUnsafe(
-    fieldSize(HEADER_FIELD, headerSize) + fieldSize(field, request.length),
-  );
+  const headerBytes = prefixSize(HEADER_FIELD, headerSize) + headerSize;
   // Write the fields in ascending order, as other protobuf encoders do.
-  let offset = field < HEADER_FIELD ? writeRequest(buffer, 0, field, request) : 0;
+  const start = field < HEADER_FIELD ? 0 : headerBytes;
+  const buffer = widen(request, start + prefixSize(field, request.length), headerBytes - start);
+  writeVarint(buffer, writeVarint(buffer, start, tagOf(field)), request.length);
+  let offset = field < HEADER_FIELD ? buffer.length - headerBytes : 0;
   offset = writeVarint(buffer, offset, tagOf(HEADER_FIELD));
   offset = writeVarint(buffer, offset, headerSize);
   offset = writeOptionalBigintField(buffer, offset, 1, header.id);
   offset = writeOptionalBytesField(buffer, offset, 2, username);
-  offset = writeOptionalNumberField(buffer, offset, 3, header.authRevision);
-  if (field > HEADER_FIELD) {
-    writeRequest(buffer, offset, field, request);
-  }
+  writeOptionalNumberField(buffer, offset, 3, header.authRevision);
   return buffer;
 }
 
-function fieldSize(field: number, length: number): number {
-  return varintSize(tagOf(field)) + varintSize(length) + length;
-}
-
-function writeRequest(buffer: Buffer, start: number, field: number, request: Uint8Array): number {
-  let offset = writeVarint(buffer, start, tagOf(field));
-  offset = writeVarint(buffer, offset, request.length);
-  return writeBytes(buffer, offset, request);
+/** Returns the size of the tag and the length before the contents of a field. */
+function prefixSize(field: number, length: number): number {
+  return varintSize(tagOf(field)) + varintSize(length);
 }
 
 /** A client's request: the decoded message, and the bytes to write to the log. */
