@@ -20,8 +20,8 @@ function project(name: ProjectName, globalSetup: readonly string[]): TestProject
 }
 
 /**
- * Runs the projects in the order of {@link PROJECTS}, so that at the end no core is idle while
- * another one runs a long test.
+ * Runs the projects in the order of {@link PROJECTS}, which puts the shortest tests last. This
+ * keeps cores from sitting idle at the end of the run while one long test finishes.
  */
 class InOrderOfProjects extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

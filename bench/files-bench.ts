@@ -66,7 +66,10 @@ export class FilesBench {
     this.#parts = parts;
   }
 
-  /** The workload `snapshot` is the part of `files` in which etcd's etcdctl saves snapshots. */
+  /**
+   * Runs all measurements if the workload `files` is selected. If only `snapshot` is selected, it
+   * measures only `snapshot save` with etcd's etcdctl.
+   */
   async run(): Promise<Figure[]> {
     const { options, attempt, create, load, end, tool } = this.#parts;
     for (const kind of options.servers) {

@@ -14,7 +14,7 @@ import { importLazily, MODULE_URL } from './lazy-imports.js';
 
 /** Lines are kept short, because Node.js prints the whole line with an uncaught error. */
 const LINE_LIMIT = 120;
-/** `src/platform/code-loader.ts` calls the function. */
+/** Start of the function that wraps a bundle. `src/platform/code-loader.ts` calls it. */
 const FUNCTION_START = '(function(exports,require,module,__filename,__dirname){';
 
 /**
@@ -22,9 +22,9 @@ const FUNCTION_START = '(function(exports,require,module,__filename,__dirname){'
  * @param parts
  *   directory, first, rest: where the files are written, and their names
  *   exports: the modules whose exports the first file has
- *   always: more modules for the first file. It also has all that they import
- *   later: modules that are on demand although others import them with a plain `import`
- *   copied: folders of modules without state, of which each file has the parts that it needs
+ *   always: more modules to put in the first file, together with their static imports
+ *   later: modules to load on demand, even though other modules import them statically
+ *   copied: folders of stateless modules. Each output file gets its own copy of the code it uses
  *   areFunctions: whether the files are functions, see `CodeLoader`, and not CommonJS modules
  * @returns the files to write, like esbuild's `outputFiles`
  */
@@ -72,7 +72,7 @@ export async function splitBundle(root, settings, parts) {
       format: 'cjs',
       outfile: 'unused.js',
       define: { ...settings.define, 'import.meta.url': MODULE_URL },
-      // So that modules which are imported on demand are part of the file. Jest lacks such imports.
+      // Convert `import()` to `require`, because Jest does not support dynamic imports.
       supported: { 'dynamic-import': false },
       plugins: [otherFile],
     });
@@ -128,7 +128,8 @@ function lazyTable(paths) {
 }
 
 /**
- * Returns code that exports modules for the other file. All run at the start, which is faster.
+ * Returns code that exports modules for the other file. Unlike in `lazyTable`, the modules are
+ * evaluated at startup, which is faster than evaluating each on first use.
  * @param modules the names of the exports that the other file uses; undefined: all
  */
 function readyTable(modules) {
@@ -144,12 +145,12 @@ function readyTable(modules) {
   return lines.map(([line]) => line).join('\n') + lookUp(lines.map(([, line]) => line));
 }
 
-/** A function takes less time at start than a table. */
+/** Returns the code of `moduleOf`. A `switch` costs less at startup than a lookup object. */
 function lookUp(cases) {
   return `export function moduleOf(path) {\nswitch (path) {\n${cases.join('\n')}\n}\n}`;
 }
 
-/** Returns modules and all that are loaded together with them, except `later`. */
+/** Returns `paths` and their transitive static imports, except the modules in `later`. */
 function staticImports(inputs, paths, later, found = new Set()) {
   for (const path of paths) {
     if (found.has(path) || later.has(path)) continue;

@@ -90,7 +90,8 @@ function compareNames(left: string, right: string): number {
   const bIsLetter = LETTER.test(String.fromCodePoint(b));
   if (aIsLetter && bIsLetter) return a - b;
   if (aIsLetter || bIsLetter) return aIsLetter ? 1 : -1;
-  // A zero within a number is no leading zero: `10` and `1` differ at the zero.
+  // If the names differ at a zero inside a number (`100` and `12`), prepend a 1 to the remaining
+  // digits of both, so that the zero is not dropped as a leading zero.
   const hasZero = left[at] === '0' || right[at] === '0';
   const isInside = hasZero && /[1-9]\d*$/.test(left.slice(0, at)) ? '1' : '';
   const aDigits = digitsAt(left, at);
@@ -106,7 +107,7 @@ function digitsAt(text: string, at: number): string {
   return DIGITS.exec(text)?.[0] ?? '';
 }
 
-/** Returns the number of up to 64 bits that go-yaml compares, which is negative if it overflows. */
+/** Parses digits as a signed 64-bit integer that wraps around on overflow, as go-yaml does. */
 function int64(digits: string): bigint {
   return BigInt.asIntN(64, BigInt(digits));
 }

@@ -2,7 +2,7 @@
 export interface QueueHooks {
   /** Called when the number of queued items has reached the bound. */
   readonly onFull?: () => void;
-  /** Called when all items have been taken, or the queue has ended, after it was full. */
+  /** Called once after each `onFull`, when the queue becomes empty or ends. */
   readonly onDrained?: () => void;
   /** Called when the consumer stops iterating before the end. */
   readonly onAbandoned?: () => void;

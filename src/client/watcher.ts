@@ -47,8 +47,8 @@ export interface WatchUpdate {
   /** Why the watch ended; undefined unless `canceled`. */
   readonly error: Error | undefined;
   /**
-   * Whether the next update has more events of the last revision in this one. Only with
-   * `separateFragments`.
+   * Whether this update is a fragment that the next update continues, so the events of its last
+   * revision may be incomplete. Set only with `separateFragments`.
    */
   readonly isFragment?: boolean;
 }
@@ -74,7 +74,8 @@ export interface WatcherHooks {
 /**
  * A watch. Iterate over it to get its updates. The iteration ends after an update with `canceled`,
  * or when the watch is cancelled by the caller. Stopping the iteration earlier cancels the watch.
- * After a reconnect the watch continues without losing or repeating events.
+ * After a reconnect the watch continues without losing or repeating events, except that with
+ * `separateFragments` the fragments of an incomplete response are delivered again.
  */
 export class Watcher implements AsyncIterable<WatchUpdate> {
   /** Resolves when the server has created the watch, or when the watch has ended. */

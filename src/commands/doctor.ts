@@ -14,7 +14,7 @@ import { isEndpoint } from '../sources/endpoint-text.js';
 
 const FLAGS = {
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
-  'key-names': boolFlag('let the bundle name prefixes of keys'),
+  'key-names': boolFlag('include key prefixes in the bundle'),
 };
 
 /** `doctor`, which only etcdkit has: says what is wrong with a cluster, and how to mend it. */

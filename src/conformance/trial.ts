@@ -53,7 +53,7 @@ export class Trial {
     this.options = { signal: this.#abort.signal };
   }
 
-  /** Starts the time limit, or starts it anew for a check that waits for the server's clock. */
+  /** Starts or restarts the time limit. A check restarts it to wait for a lease to expire. */
   allow(limitMillis: number): void {
     this.#timer?.cancel();
     this.#limitMillis = limitMillis;
@@ -140,8 +140,8 @@ export class Trial {
   }
 
   /**
-   * Writes a key that a check needs, and returns the revision. Some servers only accept the
-   * transactions of Kubernetes; the check then still finds out about its own feature.
+   * Writes a key that a check needs, and returns the revision. If the server refuses plain puts, it
+   * uses the transaction that Kubernetes sends, so that the check can still test its feature.
    */
   async write(name: string, value: string | Buffer = name, lease = 0n): Promise<number> {
     const fields = { key: this.key(name), value: Buffer.from(value), lease };

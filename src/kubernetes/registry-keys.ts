@@ -26,11 +26,11 @@ const KNOWN_DIRECTORY = new RegExp(
     'storageclasses',
   ].join('|')})/`,
 );
-/** The number of different directories that make a prefix that of an API server. */
+/** A prefix belongs to an API server if it has at least this many different known directories. */
 const ENOUGH_DIRECTORIES = 2;
 /** Maximum number of prefixes that are considered. */
 const MAX_CANDIDATES = 1_000;
-/** The default prefix, also below another one. */
+/** Matches the default prefix `/registry/`, also when it is nested, as in `/cluster1/registry/`. */
 const DEFAULT_PREFIX = /^(?:.*?\/)?registry\//;
 
 /** Directories that do not have the name of the resource. */

@@ -20,8 +20,8 @@ export interface Amount {
 /** Disk usage of the keys with a prefix, or of a Kubernetes resource. */
 export interface PrefixUsage {
   /**
-   * In Latin-1. With {@link DiskUsageOptions.byKind} the resource of Kubernetes, or an empty text
-   * for all other keys.
+   * The key prefix, in Latin-1. With {@link DiskUsageOptions.byKind}, this is the name of the
+   * Kubernetes resource instead, or an empty string for keys that belong to no resource.
    */
   readonly prefix: string;
   /** Current values: one row per key. */

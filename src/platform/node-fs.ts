@@ -190,9 +190,9 @@ class NodeFileHandle implements FileHandle {
 /**
  * A file whose writes are durable when their promise resolves. Short writes with `mayBlock` are
  * made directly in this thread if the disk is fast. A trip to the thread pool needs two thread
- * switches, which take longer than a fast disk, and on a machine with few processors each of them
- * may have to wait. If the disk becomes slow, {@link WritePace} notices it after a few writes, and
- * the following ones go through the thread pool.
+ * switches, which take longer than a write to a fast disk. On a machine with few processors, each
+ * switch may also have to wait for a free processor. If the disk becomes slow, {@link WritePace}
+ * notices it after a few writes, and the following ones go through the thread pool.
  */
 class DurableFileHandle extends NodeFileHandle {
   readonly #descriptor: number;

@@ -146,7 +146,7 @@ describe('calls through a proxy', () => {
     expect((await client.kv.range({ key: Buffer.from('k') })).count).toBe(7);
   });
 
-  it('report why the server failed, even if the proxy fails when they look for the reason', async () => {
+  it('report the server failure, even if the proxy refuses the diagnostic connection', async () => {
     const closing = createTcpServer((socket) => socket.resume().end());
     cleanups.push(() => once(closing.close(), 'close'));
     const { address } = await startProxy(

@@ -6,7 +6,7 @@ import { type CheckOptions, runChecks } from '../../src/conformance/run-checks.j
 import { nodeClock } from '../../src/platform/node-clock.js';
 import { nodeRandom } from '../../src/platform/node-random.js';
 
-/** Runs all checks on a server of the test, or those that `options` choose. */
+/** Runs the conformance checks against a test server: all, unless `options` selects some. */
 export async function checkServer(
   endpoint: string,
   options: Partial<CheckOptions> = {},

@@ -26,7 +26,10 @@ export type Server = (typeof SERVERS)[number];
 /** The fixtures have authentication enabled. */
 export const ROOT = { user: 'root', password: 'rootpw' };
 
-/** Of all releases only 3.6 refuses the database of a 3.7 cluster, even that of a real etcd. */
+/**
+ * Whether the installed etcd refuses our database. Only etcd 3.6 does: it refuses every database of
+ * a 3.7 cluster, including one that a real etcd 3.7 wrote.
+ */
 export const refusesOurs = isRealSince(6) && isRealBefore(7);
 
 export interface RestoreOutcome {

@@ -16,8 +16,8 @@ declare global {
 }
 
 /**
- * Builds dist/ once before the tests of all projects. If the build fails, only those tests fail that
- * start a program, because they call `binaryPath`.
+ * Builds dist/ once before the tests of all projects. If the build fails, `binaryPath` throws, so
+ * only the tests that start a program fail.
  */
 export default async function setup(project: TestProject): Promise<void> {
   globalThis.buildOfTestRun ??= build();

@@ -94,7 +94,7 @@ export class S3Upload implements UnpublishedFile {
     const part = this.#part;
     this.#part = newPart();
     this.#sending = this.#sendPart(this.#uploadId, part);
-    // The next call reports a failure.
+    // If sending fails, the next `#startPart` or `publish` throws the error.
     this.#sending.catch(() => {});
   }
 
@@ -149,8 +149,8 @@ export class S3Upload implements UnpublishedFile {
       bodyHash: part?.hash.copy().digest('hex'),
       retryMillis,
       signal,
-      // Parts are not visible, so sending one can be broken off. Any other request may publish the
-      // file.
+      // The signal may abort the upload of a part, because a part does not make the object visible.
+      // Other requests run to their end, because some of them publish the object.
       isIndivisible: query.partNumber === undefined,
     });
   }

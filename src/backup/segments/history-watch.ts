@@ -22,8 +22,8 @@ export interface RevisionPart {
   /** Leases of the keys in `rows`. */
   readonly leases: ReadonlySet<bigint>;
   /**
-   * Whether these are certainly the last changes of the revision. If not, either more of them
-   * follow, or a part of the next revision.
+   * True if these are known to be the last changes of the revision. If false, the next part either
+   * continues this revision or starts the next one.
    */
   readonly isComplete: boolean;
 }

@@ -10,7 +10,7 @@ const HEADING = 'ID       TYPE       ITEMS  OVRFLW\n======== ========== ====== =
 export default class BboltPages extends BboltCommand<NoFlags> {
   static override summary = 'print a list of pages in bbolt database';
   static override description =
-    'Prints a table of the pages with their types: meta, leaf, branch, freelist or free. For leaf and branch pages the column "items" contains the number of keys, for the freelist that of free pages. The last column contains the number of further pages that a page needs for large keys and values.';
+    'Prints a table of the pages with their types: meta, leaf, branch, freelist or free. For leaf and branch pages the column "items" contains the number of keys. For the freelist it contains the number of free pages. The last column contains the number of further pages that a page needs for large keys and values.';
   static override usage = 'bbolt pages <bbolt-file>';
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {

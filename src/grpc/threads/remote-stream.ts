@@ -6,7 +6,7 @@ import type { CallContext, FramedMessages, ServerStream } from '../transport.js'
 import { RecordKind } from './records.js';
 import { RemoteCall } from './remote-call.js';
 
-/** `send` returns false when this many bytes of a stream have not left for the client. */
+/** `send` returns false when this many bytes of a stream are waiting to be sent to the client. */
 const UNSENT_HIGH_BYTES = 128 * 1024;
 /** A full stream calls `onDrain` when this many unsent bytes are left. */
 const UNSENT_LOW_BYTES = 64 * 1024;

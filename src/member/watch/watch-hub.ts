@@ -52,11 +52,11 @@ interface WaitingChange {
 }
 
 /**
- * All watchers of a member. Synced watchers get a change in the turn of the event loop that makes
- * it, unless there are so many events or watchers that it takes several turns. The others read
- * older events from the store until they are synced. A watcher whose stream has no room becomes
- * unsynced. Each watcher gets its events once and in order. A revision is split only for clients
- * that accept fragments.
+ * All watchers of a member. Synced watchers get a change in the same turn of the event loop as the
+ * write, unless there are so many events or watchers that delivery takes several turns. Unsynced
+ * watchers read older events from the store until they are synced. A watcher whose stream has no
+ * room becomes unsynced. Each watcher gets its events once and in order. A revision is split only
+ * for clients that accept fragments.
  */
 export class WatchHub implements StreamRegistry {
   readonly #history: MvccHistory;

@@ -19,8 +19,8 @@ import { DELETE_RANGE, INTERNAL_RAFT_REQUEST, PUT, RANGE, TXN } from './request-
  */
 
 /**
- * Maximum number of fields of a request that is formatted, which takes a few milliseconds. For a
- * larger one, the text is only its size.
+ * Maximum number of fields to format in one request. Formatting this many takes a few milliseconds.
+ * For a request with more fields, only its size in bytes is logged.
  */
 const MAX_FIELDS = 10_000;
 

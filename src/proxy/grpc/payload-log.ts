@@ -126,8 +126,8 @@ class PayloadLog {
       DEFINITIONS.get(this.#path)?.[role].decode(message);
       return [...jsonSteps([asBuffer(message)], table)].join('');
     } catch (error) {
-      // The handler refuses the request.
       if (!(error instanceof DecodeError)) throw error;
+      // Only log a malformed request here. The method's handler rejects it afterwards.
       return `(malformed: ${error.message})`;
     }
   }

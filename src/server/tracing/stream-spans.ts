@@ -7,7 +7,7 @@ import type { StreamFollower } from './traced-stream.js';
 /** Starts a span below the span of the call. */
 export type StartSpan = (span: RequestSpan) => Span;
 
-/** Returns undefined if `read` throws, because the service refuses the request then. */
+/** Returns undefined if `read` throws. The service itself refuses such a malformed request. */
 export function attempt<Result>(read: () => Result): Result | undefined {
   try {
     return read();

@@ -41,7 +41,7 @@ export const WATCH = [
     endWhen: /DELETE\nw\n\n/,
   }),
   run('watch w --rev={rev+1}', {
-    name: 'watch what is to come',
+    name: 'watch from a future revision',
     meanwhile: { steps: LIVE },
     endWhen: /last\n/,
   }),
@@ -86,13 +86,13 @@ export const WATCH = [
   }),
   run('watch k', { name: 'watch with two keys', environment: { ETCDCTL_WATCH_KEY: 'k' } }),
   run(`watch --rev=${START}`, {
-    name: 'watch with a key of the environment',
+    name: 'watch with the key from an environment variable',
     setup: HISTORY,
     environment: { ETCDCTL_WATCH_KEY: 'w' },
     endWhen: /DELETE\nw\n\n/,
   }),
   run(`watch --rev=${START}`, {
-    name: 'watch with a range of the environment',
+    name: 'watch with the range from environment variables',
     setup: HISTORY,
     environment: { ETCDCTL_WATCH_KEY: 'w', ETCDCTL_WATCH_RANGE_END: 'y' },
     endWhen: /DELETE\nw\n\n/,
@@ -128,7 +128,7 @@ export const WATCH = [
   }),
   run('watch -i', { name: 'watch -i with bad quotes', stdin: 'watch "\\q"\n', endWhen: /never/ }),
   run('watch -i', {
-    name: 'watch -i with a key of the environment',
+    name: 'watch -i with the key from an environment variable',
     setup: [compact(), put('w', '1')],
     stdin: 'watch --rev=9999\nwatch --rev=2 --prev-kv\n',
     environment: { ETCDCTL_WATCH_KEY: 'w' },
