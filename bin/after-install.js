@@ -4,9 +4,9 @@
  * Releases up to 0.1.0 also installed commands with the names of etcd's programs. This links those
  * names again, so that they still work after an update.
  *
- * The first command saves its compiled code beside the program, so that later ones start faster. The
- * users of a global installation usually can't write there, so a command runs now, with an etcd of
- * its own.
+ * The first command that runs saves its compiled code beside the program, so that later commands
+ * start faster. Users of a global installation usually can't write to that directory. This script
+ * therefore runs one command now, against a temporary server.
  */
 const { spawnSync } = require('node:child_process');
 const { existsSync } = require('node:fs');

@@ -10,10 +10,10 @@ get module(){return this.value??=this.load()}}
 const ${MODULE_URL}=new $Lazy(()=>require("node:url").pathToFileURL(__filename).href);`;
 
 /**
- * Changes code that esbuild has bundled, so that it loads another file when it first uses one of
- * its exports, not at start. Modules that esbuild itself starts on demand stay as they are.
- * @returns the code, and for each file that it loads the exports that it uses, or undefined if it
- *   may use all
+ * Rewrites an esbuild bundle so that it loads each imported file when one of the file's exports is
+ * first used, not at startup. Modules that esbuild already initializes lazily stay as they are.
+ * @returns the new code, and a map from each imported file to the exports that the code uses. The
+ *   value is undefined if the code may use any export of the file
  */
 export function importLazily(code) {
   const files = new Map([...code.matchAll(/require\("([^"]+)"\)/g)].map(([, file]) => [file]));

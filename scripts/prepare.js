@@ -1,7 +1,7 @@
 /**
- * Builds the program after `npm ci`. The compiler esbuild, and the packages that become a part of
- * the program, are development dependencies. An installation without those (`--omit=dev`,
- * NODE_ENV=production) downloads them from the registry for this build only.
+ * Builds the program after `npm ci`. esbuild and the packages that it bundles into the program are
+ * development dependencies. If they were not installed (`--omit=dev`, NODE_ENV=production), this
+ * script downloads them from the registry for this build only.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';

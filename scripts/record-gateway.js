@@ -1,6 +1,6 @@
 /**
- * Records what the JSON gateway of a real etcd answers to the requests of test/interop/gateway, in
- * test/fixtures.
+ * Sends the requests of test/interop/gateway to the JSON gateway of a real etcd, and saves the
+ * responses in test/fixtures.
  *
  *     node scripts/record-gateway.js DIRECTORY
  *

@@ -22,7 +22,7 @@ if (programs === undefined || output === undefined) {
   process.exit(2);
 }
 
-/** All servers, so that none of them continues if this script fails. */
+/** All started servers, so that they can be stopped if this script fails. */
 const servers = [];
 process.on('exit', () => {
   for (const server of servers) server.kill('SIGKILL');

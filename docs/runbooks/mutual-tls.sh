@@ -21,7 +21,7 @@ trap stop EXIT
 trap 'exit 1' INT TERM
 cd "$directory"
 
-# The commands of this program under names that no other etcd has.
+# Link etcdkit's commands under names that cannot collide with an installed etcd.
 mkdir bin
 for name in etcd etcdctl etcdkit; do ln -s "$program/bin/$name.js" "bin/this-$name"; done
 PATH=$directory/bin:$PATH
@@ -31,8 +31,8 @@ ETCDCTL=${ETCDCTL:-this-etcdctl}
 PORTS=${PORTS:-32379 32380 32381 32382 32383 32384}
 export PATH
 
-# An authority, and a pair for each member, which is both a server and a client of its peers, and
-# one for the client.
+# Create a CA, a certificate and key for each member, and a certificate and key for the client. A
+# member uses its certificate both as a server and as a client of its peers.
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 \
   -subj "/CN=runbook authority" -keyout ca-key.pem -out ca.pem 2>/dev/null
 pair() {

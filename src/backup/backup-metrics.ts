@@ -4,7 +4,7 @@ import { backupOf, type Manifest, ManifestError, manifestFile } from './manifest
 import type { BackupStore } from './store.js';
 
 const METRIC_PREFIX = 'etcdkit_backup_';
-/** Number of backups among which the last drill is looked for. */
+/** Number of recent backups that are searched for the last drill. */
 const MAX_MANIFESTS = 100;
 
 /** Creates gauges without labels. A gauge has no value until `with()` is used. */

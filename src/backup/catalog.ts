@@ -12,7 +12,10 @@ import {
 } from './manifest.js';
 import { type BackupStore, StoreError } from './store.js';
 
-/** Manifests are much smaller. Reading stops here, and a larger one counts as damaged. */
+/**
+ * Size limit for reading a manifest. Real manifests are much smaller, so a larger file counts as
+ * damaged.
+ */
 const MAX_MANIFEST_BYTES = 1024 * 1024;
 
 /** A backup in a store. */
@@ -88,8 +91,8 @@ export async function readEntry(
 }
 
 /**
- * Returns the manifest of the latest backup of a cluster; undefined if there is none, or if a
- * problem with it is known. Backups without a usable manifest do not count.
+ * Returns the manifest of the latest backup of a cluster. Returns undefined if there is no backup,
+ * or if the latest one has a known problem. Backups without a usable manifest are ignored.
  * @param until backups that were started later do not count
  * @throws StoreError
  */

@@ -17,8 +17,8 @@ export async function* startingWith(
 }
 
 /**
- * Reads ahead. `start` has at least `length` bytes, unless there are fewer. `all` yields
- * everything, including `start`.
+ * Reads ahead. `start` has at least `length` bytes, unless the whole input is shorter. `all` yields
+ * the whole input, including `start`.
  */
 export async function peek(
   chunks: AsyncGenerator<Uint8Array>,

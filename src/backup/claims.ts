@@ -49,8 +49,8 @@ export class Claims {
   }
 
   /**
-   * See {@link BackupStore.removeBackup}. Several processes can do this at the same time, so a claim
-   * that a killed process left does not prevent it.
+   * See {@link BackupStore.removeBackup}. Several processes may remove the same backup at once, so
+   * an existing claim, which a killed process may have left, does not prevent the removal.
    */
   async removeBackup(backup: string): Promise<void> {
     await this.#files.createExclusively(claimFile(backup));
@@ -65,7 +65,7 @@ export class Claims {
       // The process may have been killed between publishing the manifest and releasing the name.
       const isComplete = entries.some((entry) => entry.name === manifestFile(backup));
       const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, entries);
-      // If the store refuses this, the new backup can still be made.
+      // Ignore a failed removal, because the new backup can still be made.
       await removal.catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
       });
@@ -73,8 +73,9 @@ export class Claims {
   }
 
   /**
-   * Removes the manifest first: without it the other files are not listed. Removes it again at the
-   * end, because another process may have recorded a check in it meanwhile.
+   * Removes the files of a backup. The manifest goes first, because without it the other files are
+   * not listed. It is removed again at the end, because another process may have rewritten it
+   * meanwhile to record a check.
    */
   async #removeFiles(backup: string, entries: readonly StoreEntry[]): Promise<void> {
     const manifest = manifestFile(backup);
@@ -109,8 +110,8 @@ export interface ClaimedName extends Claim {
 }
 
 /**
- * Claims the name of a backup that starts now. If another backup has it, takes a time that is some
- * milliseconds later.
+ * Claims a name for a backup that starts now. Names are timestamps, so if the name is taken, this
+ * tries the following milliseconds.
  * @throws StoreError
  */
 export async function claimName(store: BackupStore, wallMillis: number): Promise<ClaimedName> {

@@ -6,8 +6,8 @@ import { createGunzip, gzip } from 'node:zlib';
 /** Number of bytes that are compressed at once. */
 const BLOCK_BYTES = 1024 * 1024;
 /**
- * Number of blocks that are compressed or wait for the receiver. Other work needs Node's threads,
- * too.
+ * Maximum number of blocks that are being compressed or waiting for the consumer. It is small,
+ * because other work also needs Node's thread pool.
  */
 const MAX_BLOCKS = 3;
 /** Number of bytes that zlib returns at once when it decompresses. */
@@ -16,15 +16,16 @@ const CHUNK_BYTES = 256 * 1024;
 const compress = promisify<Uint8Array, { readonly chunkSize: number }, Buffer>(gzip);
 
 /**
- * Compresses blocks of the data on several threads. `gunzip` reads the result like that of a single
- * thread, because a gzip file may have several parts.
+ * Compresses blocks of the data on several threads. Each block becomes one gzip member. A gzip file
+ * may have several members, so `gunzip` reads the result like any other gzip file.
  */
 export async function* compressed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const started: Promise<Buffer>[] = [];
   for await (const block of blocksOf(chunks)) {
-    // Incompressible data grows a little. With enough space for it, zlib needs one step.
+    // Incompressible data grows a little. An output buffer with room for that lets zlib finish in
+    // one call.
     const compressing = compress(block, { chunkSize: 2 * BLOCK_BYTES });
-    // If the iteration ends early, nobody waits for this.
+    // Avoid an unhandled rejection: if the iteration ends early, this promise is never awaited.
     compressing.catch(() => {});
     started.push(compressing);
     if (started.length === MAX_BLOCKS) yield (await started.shift()) as Buffer;

@@ -6,17 +6,17 @@ import type { EncryptionKeys } from './encryption-keys.js';
 
 /** Rows of the bucket `meta` that say how far the member has applied the Raft log. */
 const LOG_POSITION: readonly string[] = ['consistent_index', 'term'];
-/** Comes before the length of a bucket's name, where rows have the length of a key. */
+/** Marks the start of a bucket in the hashed lengths. No key has this length. */
 const NEW_BUCKET = 0xffffffff;
 
 /**
  * Computes a hash of all rows of a snapshot: keys with their history, leases, users, members and so
- * on. It depends neither on the pages where the rows are nor on the position in the Raft log, so two
+ * on. The hash depends neither on the page layout nor on the position in the Raft log, so two
  * members with the same data have the same hash.
  * @throws BboltError if the file is damaged
  */
 export async function contentHash(fs: Fs, path: string): Promise<string> {
-  // Two hashes, so that one call hashes all rows of a page, and another one all their lengths.
+  // Hash the rows and their lengths separately, so that each hash needs only one update per page.
   const rows = createHash('sha256');
   const lengths = createHash('sha256');
   const file = await BboltFile.open(fs, path);
@@ -55,12 +55,12 @@ function lengthsOf({ count, places }: LeafPlaces): Uint32Array {
 }
 
 /**
- * Returns a text that is equal for two backups if one file can serve both, because they have the
- * same content and are encrypted for the same readers. Undefined if the backup is encrypted and
- * there is no `secret`.
+ * Returns a fingerprint that is equal for two backups if they can share one file, that is, if they
+ * have the same content and are encrypted for the same readers. Returns undefined if the backup is
+ * encrypted and there is no `secret`.
  *
- * The manifest shows this text to everybody. If the backup is encrypted, it therefore depends on a
- * secret; otherwise, whoever guesses the data could check the guess.
+ * Anybody can read the fingerprint in the manifest. For an encrypted backup it therefore depends on
+ * a secret. Otherwise an attacker could use it to confirm a guess of the data.
  */
 export function fingerprintOf(
   content: string,

@@ -47,8 +47,8 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
   }
 
   /**
-   * Creates the directory if it is missing, but not its parent: that may be a disk that is not
-   * mounted. Removes what killed processes left there.
+   * Creates the directory if it is missing. Does not create its parent, because a missing parent
+   * may mean that a disk is not mounted. Removes files that killed processes left in the directory.
    */
   async prepare(): Promise<void> {
     const { fs, path } = this.#options;
@@ -60,7 +60,7 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
     const entries = await this.entries();
     for (const { name, ageMillis = 0 } of entries) {
       if (UNPUBLISHED.test(name) && ageMillis > ABANDONED_MILLIS) {
-        // It may belong to another user.
+        // Ignore a failure: the file may belong to another user.
         await this.remove(name).catch(() => {});
       }
     }
@@ -149,8 +149,8 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
   }
 
   /**
-   * Makes a hard link. The file is read first: both names stand for the same bytes on the disk, so
-   * damage would pass from one backup to all later ones.
+   * Makes a hard link, after checking the file against its SHA-256. Both names refer to the same
+   * bytes on disk, so without the check, damage would pass from one backup to all later ones.
    */
   async duplicate(
     { name, sha256 }: { readonly name: string; readonly sha256: string },

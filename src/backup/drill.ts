@@ -40,8 +40,8 @@ export interface DrillOptions {
 /**
  * Restores a snapshot, starts a member on it, and uses it like a client: compares the hash and the
  * number of keys, and tries a read, a watch and a lease.
- * @param path the snapshot. It is changed if authentication is enabled in it
- * @throws DrillFailure if something does not work; an ErrnoException if this machine is the reason
+ * @param path the snapshot file. If it has authentication enabled, the file is modified
+ * @throws DrillFailure if a step fails; an ErrnoException if the cause is on this machine
  */
 export async function drillSnapshot(
   path: string,
@@ -85,8 +85,8 @@ function systemErrorIn(error: unknown): Error | undefined {
 }
 
 /**
- * Allows calls without a login, because the passwords are unknown. Returns whether the file was
- * changed; it then has no valid hash at its end.
+ * Disables authentication in the snapshot, because the drill does not know the passwords. Returns
+ * whether the file was changed, in which case the hash at its end is no longer valid.
  */
 async function disableAuthentication(fs: Fs, path: string): Promise<boolean> {
   const rows: Row[] = [];
@@ -132,7 +132,8 @@ async function useMember(
 async function compareKeys(client: Client, facts: SnapshotFacts): Promise<void> {
   const { revision, compactRevision, keys, hashKv } = facts;
   const answer = await client.maintenance.hashKv(revision);
-  // While a member finishes a compaction that the snapshot interrupted, it hashes more rows.
+  // The snapshot may have been taken during a compaction. Until the member has finished that
+  // compaction, it hashes more rows, so the hashes cannot be compared.
   if (answer.compactRevision === compactRevision) {
     requireEqual('HashKV', answer.hash, hashKv);
   }

@@ -3,7 +3,7 @@ import { fileErrorText } from '../platform/file-error-text.js';
 import type { Fs } from '../platform/fs.js';
 import { StoreError } from './store.js';
 
-/** Key files are much smaller. A larger file is refused. */
+/** Size limit of a key file. Real key files are much smaller. */
 const MAX_KEY_FILE_BYTES = 1024 * 1024;
 const NATIVE_IDENTITY = /^AGE-SECRET-KEY-/;
 
@@ -12,7 +12,7 @@ export type EncryptionKeys =
   | { readonly recipients: readonly string[] }
   | {
       readonly passphrase: string;
-      /** Base-2 logarithm of the work that each guess takes. Tests need less than the default. */
+      /** The scrypt cost as a base-2 logarithm. Tests use a lower value than the default. */
       readonly workFactor?: number | undefined;
     };
 
@@ -28,12 +28,12 @@ export class BackupKeyError extends Error {
   override readonly name = 'BackupKeyError';
 }
 
-/** The settings from which {@link encryptionKeys} takes the keys. Empty ones do not count. */
+/** The settings from which {@link encryptionKeys} takes the keys. Empty values are ignored. */
 export interface EncryptionSettings {
   readonly recipients: readonly string[];
   readonly recipientsFile: string;
   readonly passphraseFile: string;
-  /** The passphrase of the environment. It counts only if there is no other setting. */
+  /** The passphrase from an environment variable. It is used only if no other field is set. */
   readonly passphrase: string | undefined;
 }
 
@@ -62,11 +62,11 @@ export async function encryptionKeys(
   return passphrase === undefined || passphrase === '' ? undefined : { passphrase };
 }
 
-/** The settings from which {@link decryptionKeys} takes the keys. Empty ones do not count. */
+/** The settings from which {@link decryptionKeys} takes the keys. Empty values are ignored. */
 export interface DecryptionSettings {
   readonly identityFile: string;
   readonly passphraseFile: string;
-  /** The passphrase of the environment. It counts only if there is no file with one. */
+  /** The passphrase from an environment variable. It is used only without a passphrase file. */
   readonly passphrase: string | undefined;
 }
 
@@ -119,7 +119,7 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
   }
 }
 
-/** Returns the keys in a file of age: one on each line; lines that begin with `#` are comments. */
+/** Returns the keys in an age key file, which has one key per line. `#` starts a comment line. */
 async function readKeys(fs: Fs, path: string): Promise<readonly string[]> {
   const lines = (await readText(fs, path)).split('\n').map((line) => line.trim());
   const keys = lines.filter((line) => line !== '' && !line.startsWith('#'));

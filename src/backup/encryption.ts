@@ -36,8 +36,8 @@ export async function* encrypted(
 }
 
 /**
- * Decrypts while it reads. Each part is known to be authentic when it is returned; only the end of
- * the iteration shows that nothing is missing.
+ * Decrypts as a stream. Each chunk is authenticated before it is yielded, but a truncated file is
+ * detected only at the end of the iteration.
  * @throws BackupKeyError if the key is missing or does not fit
  * @throws BackupDamage, and the errors of `chunks`
  */
@@ -97,7 +97,10 @@ async function readHeader(
   throw new BackupDamage('it cannot be decrypted: its header is damaged');
 }
 
-/** Yields the chunks and keeps the error that ends them, to tell it from errors of the library. */
+/**
+ * Yields the chunks and records any error from reading them, so that the caller can tell it from
+ * the library's errors.
+ */
 async function* rememberingFailure(
   chunks: AsyncIterable<Uint8Array>,
   failures: unknown[],

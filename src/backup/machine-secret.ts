@@ -55,6 +55,7 @@ async function createSecret(fs: Fs, random: Random, path: string): Promise<Buffe
     await file.close();
   }
   await fs.rename(temporaryPath, path);
-  // Another process may have created its own secret at the same time. The last one counts.
+  // Read the file back: another process may have written its own secret at the same time, and the
+  // last write wins.
   return readSecret(fs, path);
 }

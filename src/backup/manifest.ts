@@ -65,8 +65,8 @@ export interface Manifest {
   readonly snapshotBytes: number;
   readonly file: BackupFile;
   /**
-   * Equal in two backups of a cluster if its data did not change in between; see fingerprintOf.
-   * Undefined if that cannot be told.
+   * Fingerprint of the data; see fingerprintOf. Two backups of a cluster have the same fingerprint
+   * if the data did not change between them. Undefined if no fingerprint could be computed.
    */
   readonly content?: string | undefined;
   readonly verification: Verification;

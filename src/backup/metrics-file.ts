@@ -24,7 +24,7 @@ class FileMetrics implements GaugeRegistry {
     return family;
   }
 
-  /** Takes over the values of an earlier file. */
+  /** Sets the gauges to the values in the text of an earlier metrics file. */
   restore(text: string): void {
     for (const [, name = '', value] of text.matchAll(SAMPLE)) {
       this.#gauges.get(name)?.family.with().set(Number(value));

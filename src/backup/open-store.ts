@@ -37,9 +37,10 @@ export function isBucket(location: string): boolean {
 const LOCAL_SNAPSHOT = /^etcdkit-backup-snapshot-[0-9a-f]{16}\.part$/;
 
 /**
- * Returns the path of a new file for the snapshot from which a backup is made. The snapshot is
- * never encrypted. If the backup will be, the snapshot stays on this machine, because others may
- * read the store. Also removes the snapshots that killed processes left on this machine.
+ * Returns the path of a new temporary file for the snapshot from which a backup is made. This file
+ * is never encrypted. For an encrypted backup it is therefore kept on this machine and outside the
+ * store, which others may be able to read. Also removes the snapshots that killed processes left on
+ * this machine.
  */
 export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Promise<string> {
   const directory = tmpdir();
@@ -48,7 +49,7 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
     const path = join(directory, name);
     const now = nodeClock.wallMillis();
     const changed = (await nodeFs.changedMillis?.(path)) ?? now;
-    // Those of other users cannot be removed.
+    // Ignore a failure: the snapshots of other users cannot be removed.
     if (now - changed > ABANDONED_MILLIS) await nodeFs.remove(path).catch(() => {});
   }
   if (!isEncrypted) return store.temporaryPath('snapshot');

@@ -13,9 +13,12 @@ const CIPHER = 'chacha20-poly1305';
 const TAG_BYTES = 16;
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
-/** Base-2 logarithm of the work for new backups. It takes 64 MiB of memory. */
+/** The scrypt cost for new backups, as a base-2 logarithm. It needs 64 MiB of memory. */
 const WORK_FACTOR = 16;
-/** Limit for reading. It takes 1 GiB; the program age uses a quarter of that by default. */
+/**
+ * The highest scrypt cost accepted for decryption. It needs 1 GiB of memory, four times as much as
+ * the default of the `age` program.
+ */
 const MAX_WORK_FACTOR = 20;
 const BLOCK_SIZE = 8;
 

@@ -45,10 +45,10 @@ function intervals(length: number, unit: string): KeepRule['intervalOf'] {
 }
 
 /**
- * Returns the backups that no rule keeps, oldest first. Only the times of the backups count, not
- * the current time, so that neither a pause nor a wrong clock removes everything. Always kept are
- * the latest backup, the latest one that was verified, the latest one that was drilled, and all
- * with a known problem. A backup with a problem does not count for a rule.
+ * Returns the backups that no rule keeps, oldest first. The result depends only on the times of the
+ * backups, not on the current time, so neither a pause in backups nor a wrong clock removes them
+ * all. These backups are always kept: the latest, the latest verified, the latest drilled, and
+ * every backup with a known problem. A backup with a problem does not count toward a rule.
  * @param catalog all backups of one cluster, oldest first
  */
 export function expiredBackups(
@@ -91,7 +91,8 @@ export async function removeExpired(
     ({ manifest }) => manifest instanceof ManifestError || manifest.clusterId === latest.clusterId,
   );
   const names = new Set(ofCluster.map(({ name }) => name));
-  // `backup follow` extends this one, with changes that the new backup may lack.
+  // Keep the backup that `backup follow` extends: its segments may have changes that the new backup
+  // lacks.
   const followed = (await store.list())
     .flatMap((file) => parseSegment(file) ?? [])
     .findLast(({ backup }) => names.has(backup))?.backup;

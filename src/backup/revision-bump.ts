@@ -7,10 +7,10 @@ const STEP = 1_000_000_000;
 const WRITES_PER_SECOND = 1500;
 
 /**
- * Returns by how much to raise the revisions of a restored cluster, so that no client has seen a
- * higher one.
+ * Returns how much to add to the revision of a restored cluster, so that it exceeds every revision
+ * that a client may have seen.
  * @param missed number of revisions that are known to have followed the restored one
- * @param ageMillis how long the cluster may have gone on after them
+ * @param ageMillis how long the cluster may have kept running after the last known revision
  */
 export function safeRevisionBump(missed: number, ageMillis: number): number {
   const unknown = (Math.max(0, ageMillis) / 1000) * WRITES_PER_SECOND;

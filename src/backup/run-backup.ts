@@ -17,10 +17,10 @@ export interface RunBackupOptions extends StoreSnapshotOptions {
 }
 
 /**
- * Backs up a member. The snapshot is first fetched at full speed, because the member keeps old
- * pages of its database for as long as the download takes. Then it is read completely and stored; if
- * the latest backup has the same data, the store duplicates its file instead. The new backup counts
- * from the moment when its manifest is published.
+ * Backs up a member. The snapshot is first downloaded at full speed, because the member cannot
+ * reuse old pages of its database until the download ends. Then the snapshot is read completely and
+ * stored. If the latest backup has the same data, the store duplicates that backup's file instead.
+ * The new backup becomes visible when its manifest is published.
  * @throws SnapshotSaveError if the snapshot is incomplete or cannot be stored
  * @throws RpcError if the member fails
  * @throws StoreError
@@ -52,7 +52,8 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       verification: {},
     };
     await writeManifest(store, manifest);
-    // If the store refuses this, the claim expires. It has no effect on a complete backup.
+    // If the release fails, the claim expires later. A leftover claim does not affect a complete
+    // backup.
     await claimed.release().catch(() => {});
     return manifest;
   } catch (error) {

@@ -55,25 +55,26 @@ export interface ScheduledWork {
   readonly schedule: Schedule;
   readonly clock: Clock;
   /**
-   * Must do nothing if the work was done since it was due, perhaps by another process.
+   * The scheduled task. It must do nothing if it has already been done since `due`, perhaps by
+   * another process.
    * @param due in milliseconds since the Unix epoch
    */
   readonly work: (due: number) => Promise<void>;
   /**
    * Called when `work` failed.
-   * @param retryMillis time until the next attempt; undefined if that is the next time of the
-   *   schedule
+   * @param retryMillis time until the retry; undefined if there is no retry before the next
+   *   scheduled time
    */
   readonly onFailure: (error: unknown, retryMillis: number | undefined) => void | Promise<void>;
-  /** Ends the work. `work` must notice it, too. */
+  /** Stops the schedule. `work` must also stop when this signal is aborted. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Does some work at each time of a schedule until the signal is aborted. Begins with the last time
- * that has passed. Failed work is tried again, after longer and longer pauses, until the next time.
- * Of several times that passed during the work, or because the clock was set, only the last one
- * counts.
+ * Runs `work` at each scheduled time until the signal is aborted, beginning with the most recent
+ * scheduled time in the past. Failed work is retried with growing pauses until the next scheduled
+ * time. If several scheduled times pass while `work` runs, or because the clock was changed, `work`
+ * runs only for the last of them.
  */
 export async function runOnSchedule(options: ScheduledWork): Promise<void> {
   const { schedule, clock, signal } = options;
@@ -100,8 +101,8 @@ async function handle(due: number, options: ScheduledWork): Promise<void> {
       if (signal.aborted) return;
       const now = clock.wallMillis();
       const left = schedule.next(now) - now;
-      // At most half of the time that is left, so that another attempt fits in before the next
-      // time.
+      // Wait at most half of the remaining time, so that another attempt fits in before the next
+      // scheduled time.
       const retryMillis = Math.min(
         FIRST_RETRY_MILLIS * 2 ** failures,
         MAX_RETRY_MILLIS,

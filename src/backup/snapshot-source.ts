@@ -18,7 +18,7 @@ export interface SnapshotSource {
   snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;
 }
 
-/** Any key. The member must only answer, whether the key exists or not. */
+/** An arbitrary key. Only the member's response matters, not whether the key exists. */
 const PROBE_KEY = Buffer.from('health');
 
 /**

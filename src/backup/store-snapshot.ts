@@ -18,8 +18,8 @@ export interface StoreSnapshotOptions {
   /** For whom the backup is encrypted; undefined if it is not. */
   readonly keys?: EncryptionKeys | undefined;
   /**
-   * What machineSecret returns. Without it, an encrypted backup is stored again even if the data has
-   * not changed.
+   * The result of machineSecret. Without it, an encrypted backup is stored again even if the data
+   * has not changed.
    */
   readonly secret?: Uint8Array | undefined;
   /** Ends the backup when aborted. It then removes its files and rejects with the reason. */
@@ -44,14 +44,15 @@ export async function storeSnapshot(
   const content = fingerprintOf(await contentHash(fs, snapshot.partPath), keys, secret);
   const duplicate = await duplicateLatest(name, content, options);
   if (duplicate === undefined) return { ...(await pack(name, snapshot, options)), content };
-  // The member's own database is checked although it is not stored.
+  // The new snapshot is not stored, but check it anyway to detect damage in the member's database.
   const facts = await snapshotFacts(fs, snapshot.partPath);
   return { ...facts, ...duplicate, content };
 }
 
 /**
- * Duplicates the file of the latest backup if it has the same data. Returns the facts about it in
- * which the new snapshot may differ; undefined if the new snapshot must be stored itself.
+ * Duplicates the file of the latest backup if that backup has the same data. Returns the fields
+ * that describe the duplicated file and may differ from the new snapshot's. Returns undefined if
+ * the new snapshot has to be stored.
  */
 async function duplicateLatest(
   name: string,

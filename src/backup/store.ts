@@ -38,8 +38,8 @@ export interface BackupStore {
    */
   claim(backup: string): Promise<Claim | undefined>;
   /**
-   * Removes a backup with all its files. If that is interrupted, the rest is not listed, and a later
-   * {@link BackupStore.prepare} removes it.
+   * Removes a backup with all its files. If the removal is interrupted, the remaining files are not
+   * listed, and a later {@link BackupStore.prepare} removes them.
    */
   removeBackup(backup: string): Promise<void>;
   /** Returns the published files, sorted by name. */
@@ -62,7 +62,7 @@ export interface BackupStore {
   temporaryPath(name: string): string;
 }
 
-/** A text names no place where backups can be kept. */
+/** The given location is not a valid place for backups. */
 export class StoreLocationError extends Error {
   override readonly name = 'StoreLocationError';
 }

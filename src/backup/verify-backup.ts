@@ -29,8 +29,8 @@ const FACT_NAMES: Readonly<Record<keyof SnapshotFacts, string>> = {
 };
 
 /**
- * Checks the sizes and the SHA-256 of a backup, every page and row of its database, and whether it
- * is the one that the manifest describes. Returns what is in it.
+ * Checks the sizes and the SHA-256 of a backup, every page and row of its database, and whether the
+ * database matches the manifest. Returns the facts read from the snapshot.
  * @throws BackupDamage with the first problem; a DrillFailure if only the drill failed
  * @throws BackupKeyError if the backup is encrypted and the keys do not fit
  * @throws StoreError, or an ErrnoException if the temporary directory cannot be written
@@ -56,7 +56,8 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<Snapsh
 function compare(facts: SnapshotFacts, manifest: Manifest): void {
   for (const fact of Object.keys(FACT_NAMES) as (keyof SnapshotFacts)[]) {
     if (facts[fact] === manifest[fact]) continue;
-    // Snapshots of etcd 3.4 do not contain the term. The manifest then has that of the member.
+    // Snapshots of etcd 3.4 do not contain the term, so the manifest has the term that the member
+    // reported.
     if (fact === 'raftTerm' && facts.raftTerm === 0) continue;
     // The manifest of an encrypted backup has no hash.
     if (fact === 'hashKv' && manifest.hashKv === undefined) continue;
@@ -92,14 +93,14 @@ export async function recordVerification(
   const now = new Date(clock.wallMillis()).toISOString();
   const verification = verificationAfter(manifest.verification, result, now);
   await writeManifest(store, { ...manifest, verification });
-  // A damaged backup may lack its file, and its manifest stays.
+  // A damaged backup may have lost its file. Keep its manifest anyway.
   if (result.damage !== undefined) return;
-  // If the backup was removed during the write, its manifest is there again.
+  // If the backup was removed meanwhile, the write above has recreated its manifest.
   const isPresent = (await store.list()).some((file) => file.name === manifest.file.name);
   if (!isPresent) await store.remove(manifestFile(name));
 }
 
-/** A check replaces what an earlier one found out about the same things. */
+/** Merges a new result into the earlier ones. Only the fields that the new check covers change. */
 function verificationAfter(
   before: Verification,
   { damage, isDrilled, durationMillis }: CheckResult,

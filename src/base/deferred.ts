@@ -5,8 +5,9 @@ export interface Receiver<T> {
 }
 
 /**
- * A result that is known later. It can be awaited like a promise. Where there are very many results,
- * {@link passTo} saves the promises and functions that `await` and `then` create for each of them.
+ * A result that becomes available later. It can be awaited like a promise. On hot paths, use
+ * {@link passTo}, which avoids the promises and closures that `await` and `then` allocate for each
+ * result.
  */
 export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
   #receiver: Receiver<T> | undefined;
@@ -36,8 +37,8 @@ export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
   }
 
   /**
-   * Returns the receiver and removes it. If this object is in the old part of the heap, the garbage
-   * collector would otherwise move the receiver there, too.
+   * Returns the receiver and clears the reference to it. Otherwise, if this object is in the old
+   * generation of the heap, the garbage collector would promote the receiver, too.
    */
   #takeReceiver(): Receiver<T> {
     const receiver = this.#receiver as Receiver<T>;

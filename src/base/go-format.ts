@@ -119,8 +119,9 @@ export function formatGoFloat(value: number): string {
 const SIZE_UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
 
 /**
- * Formats a size in powers of 1000: `20 kB`, `2.1 GB`. It is first rounded to one decimal. From 10
- * on, it is then rounded half to even: 20480 bytes are 20.5, then `20 kB`.
+ * Formats a size in powers of 1000: `20 kB`, `2.1 GB`. The number is first rounded to one decimal.
+ * If the result is 10 or more, it is rounded again to an integer, half to even: 20480 bytes become
+ * 20.5, then `20 kB`.
  */
 export function humanizeBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;

@@ -7,7 +7,10 @@ export function readGoBool(text: string): boolean | undefined {
   return FALSE_WORDS.has(text) ? false : undefined;
 }
 
-/** Matches base 0: `0x`, `0o`, `0b`, a leading 0 for octal, and underscores between digits. */
+/**
+ * Matches the integers that Go accepts with base 0: the prefixes `0x`, `0o` and `0b`, a leading 0
+ * for octal, and underscores between digits.
+ */
 const WITH_PREFIX = /^(?:0[xX][\da-fA-F_]+|0[bB][01_]+|0[oO][0-7_]+|0[0-7_]*|[1-9][\d_]*)$/;
 
 /**

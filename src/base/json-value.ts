@@ -7,21 +7,21 @@ const LONG_NUMBER = /\d{16}/;
 const TOKEN =
   /[\s,:]*(?:([{}[\]])|"([^"\\]*(?:\\.[^"\\]*)*)("?)|(-?\d+(?:\.\d*)?(?:[eE][-+]?\d*)?)|(true|false|null))/sy;
 
-/** Where a text stops being readable, as an index of a character, and why. */
+/** The character index at which parsing failed, and the reason. */
 export interface JsonFault {
   readonly end: number;
   readonly reason: string;
 }
 
-/** JSON text as a value. If there is a fault, the value has what is before it. */
+/** The parsed JSON. If there is a fault, the value contains what was parsed before the fault. */
 export interface JsonValue {
   readonly value: PlainValue;
   readonly fault: JsonFault | undefined;
 }
 
 /**
- * Reads JSON with all digits of integers, and damaged or too deeply nested JSON as far as possible.
- * Returns undefined if there is no value.
+ * Parses JSON without losing digits of large integers. JSON that is damaged or nested too deeply is
+ * parsed as far as possible. Returns undefined if there is no value.
  */
 export function readJson(text: string): JsonValue | undefined {
   if (!LONG_NUMBER.test(text)) {
@@ -111,7 +111,7 @@ function unescaped(content: string): string {
   try {
     return JSON.parse(`"${content}"`);
   } catch {
-    // A wrong escape, or a control character: the text as it is written.
+    // The string has an invalid escape or a control character, so return it undecoded.
     return content;
   }
 }

@@ -3,7 +3,7 @@ import { FROM_KEY, ONE_KEY } from './key-range.js';
 import { type KeyRange, KeyRangeSet } from './key-range-set.js';
 
 /**
- * Whether the granted ranges cover the wanted one, with the granted ranges that explain the answer.
+ * Whether the granted ranges cover the wanted range, and which granted ranges explain the answer.
  */
 export interface Coverage<Range extends KeyRange> {
   readonly isCovered: boolean;

@@ -1,6 +1,7 @@
 /**
- * What code needs of a metric. The server passes Prometheus metrics with etcd's names. Code that
- * gets no metrics, for example in the simulator, uses the silent ones.
+ * The metric interfaces that instrumented code uses. The server passes Prometheus metrics with
+ * etcd's names. Code that gets no metrics, for example in the simulator, uses the no-op
+ * implementations.
  */
 
 export interface Counter {

@@ -3,7 +3,7 @@ import { formatGoFloat } from './go-format.js';
 /** Lines are broken at the first space beyond this column. */
 const LINE_WIDTH = 80;
 
-/** Words that YAML 1.1 reads as something else than text. */
+/** Words that YAML 1.1 does not read as strings. */
 const RESERVED = new Set(
   (
     'y Y yes Yes YES true True TRUE on On ON n N no No NO false False FALSE off Off OFF ' +
@@ -17,13 +17,13 @@ const TIME =
   /^(\d{4})-(\d{1,2})-(\d{1,2})(?:[Tt](\d{1,2}):(\d{1,2}):(\d{1,2})(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)| +(\d{1,2}):(\d{1,2}):(\d{1,2})(?:[.,]\d+)?)?$/;
 
 /**
- * Characters that can't stand in a plain or literal scalar: those that go-yaml escapes, among them
- * all above U+FFFF, and those that change the direction of writing.
+ * Characters that are not allowed in a plain or literal scalar: the characters that go-yaml
+ * escapes, which include everything above U+FFFF, and bidirectional control characters.
  */
 const SPECIAL =
   /[^\n\x20-\x7e\xa0-\ud7ff\ue000-\ufefe\uff00-\ufffd]|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
 const SPECIAL_OR_QUOTED = new RegExp(`${SPECIAL.source}|["\\\\\\n]`, 'gu');
-/** A start, or a combination of characters, that has a meaning in YAML. */
+/** Matches prefixes and character sequences that have a special meaning in YAML. */
 const INDICATOR = /^(?:---|\.\.\.|[#,[\]{}&*!|>'"%@`]|[-?:](?: |$))|:(?: |$)| #|^ | $/;
 
 const ESCAPES: ReadonlyMap<string, string> = new Map([

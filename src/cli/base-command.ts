@@ -141,7 +141,7 @@ function withGlobalFlags(
       name in global &&
       batch.given.has(name) &&
       !input.given.has(name) &&
-      // The password and the token of the batch belong to its own user.
+      // A command with its own `--user` does not inherit the password or token of the batch.
       !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),
   );
   if (added.length === 0) return input;

@@ -41,7 +41,7 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   protected readonly ownVariables: readonly string[] = [];
   /** Name of the client in log lines; undefined if the command expects errors and logs none. */
   protected readonly loggerName: string | undefined = 'etcd-client';
-  /** The formats that etcdctl lacks and the command has. */
+  /** The output formats that this command supports in addition to etcdctl's. */
   protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
 
   /** Runs `work` with a session and closes the session afterwards. */
@@ -98,8 +98,8 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   }
 
   /**
-   * Refuses a format that only etcdkit has, if this command lacks it, before the request is sent.
-   * With one of etcdctl's formats, the command fails after the request, as in etcdctl.
+   * Rejects an etcdkit-only format that this command does not support, before the request is sent.
+   * An unsupported etcdctl format fails only after the request, as it does in etcdctl.
    * @throws CommandFailure
    */
   protected checkFormat(format: OutputFormat): void {

@@ -7,7 +7,7 @@ import { CommandFailure, ExitCode } from './exit.js';
 export const EXIT_DIFFERENT = 1;
 const EXIT_TROUBLE = 2;
 
-/** Returns the failure of a command that compares, for an error that ended it. */
+/** Converts an error that ended a diff command into a failure with diff's exit code for errors. */
 export function diffTrouble(error: unknown): unknown {
   if (error instanceof CommandFailure && error.exitCode === ExitCode.BadFeature) return error;
   const message = errorMessage(error);

@@ -75,9 +75,10 @@ function linkTarget(path: string): string | undefined {
 }
 
 /**
- * Keeps the names that releases up to 0.1.0 installed. In a project, it links all names that no
- * other program has; globally, only those that such a release had installed. npm removes the old
- * links while it updates the package, but keeps them as `.NAME-RANDOM` until the installation ends.
+ * Restores the links with etcd's program names, which releases up to 0.1.0 installed. In a project,
+ * this links every name that no other program uses. In a global installation, it links only the
+ * names that such a release had installed. These can be recognized because npm, during an update,
+ * renames the old links to `.NAME-RANDOM` and deletes them only when the installation ends.
  * @param root directory of the installed package
  * @param isGlobal whether npm installs the package globally
  * @returns the names that were linked

@@ -33,7 +33,7 @@ function flagOf(variable: string, flags: Flags): string | undefined {
  * etcdctl. An unknown or empty variable only causes a warning: many scripts still set
  * ETCDCTL_API=3, which etcdctl no longer knows since 3.6.
  * @param known variables that the command reads itself
- * @throws CommandFailure if the command line sets the flag of a variable, even of an empty one
+ * @throws CommandFailure if both a variable and its flag are set, even if the variable is empty
  */
 export function applyEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

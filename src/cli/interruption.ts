@@ -2,9 +2,9 @@
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /**
- * Runs `work` and aborts it on SIGINT or SIGTERM; it must then clean up after itself and throw the
- * reason of the abort. Afterwards raises the signal again, so that the parent process sees what
- * ended this one. A second signal ends the process at once.
+ * Runs `work` and aborts it on SIGINT or SIGTERM. `work` must then clean up and throw the abort
+ * reason. Afterwards the signal is raised again, so that the parent process sees which signal ended
+ * this process. A second signal ends the process at once.
  */
 export async function undoneBySignals(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const controller = new AbortController();
@@ -29,8 +29,8 @@ export async function undoneBySignals(work: (signal: AbortSignal) => Promise<voi
 }
 
 /**
- * Returns a signal that the first SIGINT or SIGTERM aborts, so that a command can end in order. A
- * second one ends the process at once.
+ * Returns an AbortSignal that the first SIGINT or SIGTERM aborts, so that a command can stop
+ * gracefully. A second SIGINT or SIGTERM ends the process at once.
  */
 export function abortedBySignals(): AbortSignal {
   const controller = new AbortController();
@@ -43,8 +43,8 @@ export function abortedBySignals(): AbortSignal {
 }
 
 /**
- * Ignores SIGINT and SIGTERM until the work has ended. Ctrl-C still reaches the programs that it
- * runs, because the terminal sends the signal to them too.
+ * Ignores SIGINT and SIGTERM until `work` has ended. Ctrl-C still reaches the child processes of
+ * `work`, because the terminal sends the signal to them too.
  */
 export async function ignoringSignals<Result>(work: () => Promise<Result>): Promise<Result> {
   const ignore = (): void => {};

@@ -62,8 +62,8 @@ interface BackupKeys extends KeysAt {
 }
 
 /**
- * Whether the backup had this value earlier. Revisions alone do not tell, because a restored cluster
- * uses them again.
+ * Whether the cluster's value is an earlier version of the key in the backup's history. Comparing
+ * revisions is not enough, because a restored cluster reuses revision numbers.
  */
 async function hadBefore(
   { source, revision, compacted }: BackupKeys,

@@ -12,15 +12,15 @@ export interface RestoreKeysOptions extends BulkWriteOptions {
   /** Whether to delete keys that were created since the backup. */
   readonly deletesCreated: boolean;
   /**
-   * The revision at which the differences were shown. Keys that were changed later are refused in
-   * any case.
+   * The cluster's revision when the differences were shown. Keys that changed after it are left
+   * alone, whatever the other options say.
    */
   readonly shownRevision: number;
 }
 
 /**
  * Puts back the keys of a backup. An interrupted run can be repeated.
- * @yields what became of each key that had to be written or deleted
+ * @yields the result for each key that had to be written or deleted
  * @throws EtcdError, CallError
  */
 export function restoreKeys(

@@ -14,7 +14,7 @@ const FIRST_PAUSE_MILLIS = 100;
 const MAX_PAUSE_MILLIS = 10_000;
 /** Time limit of one attempt until its answer begins. A part of an upload takes longest. */
 const ATTEMPT_MILLIS = 5 * 60 * 1000;
-/** A list of 1000 objects is smaller. */
+/** Size limit of a response body. A listing of 1000 objects fits within it. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
 
 const RETRIED_STATUS = [429, 500, 502, 503, 504];
@@ -40,8 +40,9 @@ export interface S3Request {
   /** Ends the request, and the wait before the next attempt. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Whether the signal ends only the wait, not the request. The service may still carry out a
-   * request that was ended, even after the caller has undone its effect.
+   * If true, the signal aborts only the wait between attempts, not a request in flight. This
+   * matters because the service may still carry out an aborted request, even after the caller has
+   * cleaned up.
    */
   readonly isIndivisible?: boolean | undefined;
 }
@@ -67,7 +68,8 @@ export class S3Client {
   async request(request: S3Request): Promise<S3Result> {
     return this.#repeated(request, async (response) => {
       const body = await limitedText(response);
-      // The answer to a long request begins before its outcome is known.
+      // For a slow operation, the service sends a success status before it knows the outcome, and
+      // reports a failure in the body.
       if (body.includes('<Error>'))
         throw new S3Error(this.#context(request), { ...head(response), body });
       return { headers: response.headers, body };
@@ -200,7 +202,10 @@ function urlOf(bucketUrl: string, key: string | undefined, query: S3Request['que
   return `${bucketUrl}${path}${search === '' ? '' : `?${search}`}`;
 }
 
-/** Encodes all characters that the signature encodes, so that services need not normalize them. */
+/**
+ * Percent-encodes the same characters as the signature algorithm, so that the service does not have
+ * to normalize the URL.
+ */
 function encoded(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,

@@ -1,7 +1,10 @@
 import { StoreLocationError } from '../store.js';
 
 const SCHEME = 's3:';
-/** As the bucket is part of host names and paths, other characters cannot work. */
+/**
+ * Valid bucket names. Other characters cannot work, because the name is used in host names and
+ * paths.
+ */
 const BUCKET = /^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$/i;
 const OPTIONS = ['endpoint', 'region', 'path-style', 'sse', 'sse-kms-key-id'];
 const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'];
@@ -26,7 +29,8 @@ export interface S3Location {
 /**
  * Parses `s3://BUCKET/PREFIX?endpoint=URL&region=R&path-style=true&sse=AES256&sse-kms-key-id=ID`.
  * If the URL has no endpoint or region, the environment may name it.
- * @param profileRegion the region in the profile files, used if neither names one
+ * @param profileRegion the region from the profile files, used if neither the URL nor the
+ *   environment has one
  * @throws StoreLocationError
  */
 export function parseS3Location(
@@ -105,9 +109,9 @@ function serviceUrl(endpoint: string | undefined, region: string): URL {
 }
 
 /**
- * Whether the bucket is part of the path instead of the host name. By default it is for services
- * other than Amazon's, because many have no host name for each bucket, and for names with a dot,
- * which do not fit Amazon's certificate.
+ * Whether the bucket name goes in the URL's path instead of its host name. This is the default in
+ * two cases: for services other than Amazon's, because many have no host name per bucket, and for
+ * bucket names with a dot, which do not match Amazon's wildcard certificate.
  */
 function pathStyle(
   option: string | undefined,

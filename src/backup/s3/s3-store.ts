@@ -18,7 +18,7 @@ import type { S3Location } from './s3-location.js';
 import { S3Upload } from './s3-upload.js';
 import { elements, elementText } from './xml.js';
 
-/** How often in a row a read is resumed without receiving any data, before it fails. */
+/** Maximum number of consecutive attempts to resume a read that receive no data. */
 const MAX_RESUMES = 10;
 /** Files of backups, and of the changes after them. */
 const BACKUP_FILE = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.[^/]+$/;
@@ -68,7 +68,7 @@ export class S3Store implements BackupStore, ClaimFiles {
     let at = 0;
     let tag: string | undefined;
     for (let failures = 0; ; failures++) {
-      // The tag makes sure that the rest belongs to the same content.
+      // When resuming, the ETag ensures that the remaining bytes come from the same object version.
       const headers = tag === undefined ? {} : { range: `bytes=${at}-`, 'if-match': tag };
       const response = await this.#client.open({ method: 'GET', key, headers });
       if (tag !== undefined && response.status !== 206) {
@@ -148,8 +148,8 @@ export class S3Store implements BackupStore, ClaimFiles {
   }
 
   /**
-   * Creates the file with a condition that Amazon and most other services check. Because some
-   * ignore it, first looks whether the file exists.
+   * Creates the file with a conditional request, which Amazon and most other services support. Some
+   * services ignore the condition, so this first checks whether the file exists.
    */
   async createExclusively(name: string): Promise<boolean> {
     const key = this.#key(name);
@@ -205,7 +205,9 @@ class ConnectionLost extends Error {
   override readonly name = 'ConnectionLost';
 }
 
-/** Yields the chunks. Marks their errors, so that they differ from errors of the caller. */
+/**
+ * Yields the chunks. Wraps read errors in ConnectionLost, to tell them from the caller's errors.
+ */
 async function* received(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
@@ -216,7 +218,7 @@ async function* received(
   }
 }
 
-/** Returns the age by the clock of the service; undefined if it does not tell the time. */
+/** Returns the age by the service's clock, or undefined if the response does not give its time. */
 function age(time: string, headers: Headers): number | undefined {
   const millis = Date.parse(headers.get('date') ?? '') - Date.parse(time);
   return Number.isNaN(millis) ? undefined : millis;

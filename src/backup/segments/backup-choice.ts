@@ -10,17 +10,20 @@ import { readChains } from './recovery-plan.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 
 /**
- * After a longer pause a new full backup is made, because nobody knows when the changes of that
- * time were made.
+ * If the cluster was not followed for longer than this, a new full backup is made, because the
+ * times of the changes in the gap are unknown.
  */
 const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
 /** How often the store is searched for newer full backups of other processes. */
 const SEARCH_MILLIS = 60_000;
-/** Fewer bytes of segments cause no new full backup, however small the last full backup is. */
+/**
+ * Segments trigger a new full backup by their total size only from this many bytes on, however
+ * small the last full backup is.
+ */
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
 /** Number of segments after which a new full backup is made. */
 const MAX_SEGMENTS = 10_000;
-/** Pause after a failed full backup, while the segments go on. */
+/** Pause after a failed full backup. Segments are still written during the pause. */
 const RETRY_MILLIS = 5 * 60 * 1000;
 /** Time limit for the hash of a large database. */
 const HASH_MILLIS = 10 * 60 * 1000;
@@ -40,10 +43,11 @@ export interface FollowedBackup {
 /** Chooses the full backup to extend, and makes new ones. */
 export class BackupChoice {
   readonly #options: FollowerOptions;
-  /** Names of backups that certainly have the history of the cluster. */
+  /** Names of backups that are known to belong to the cluster's current history. */
   readonly #trusted = new Set<string>();
   /**
-   * Name of the last backup that the cluster cannot continue. It cannot continue older ones either.
+   * Name of the latest backup whose history the cluster no longer continues. Neither it nor any
+   * older backup can be extended.
    */
   #lost = '';
   #successor: Manifest | undefined;
@@ -57,8 +61,9 @@ export class BackupChoice {
   }
 
   /**
-   * Returns the backup to extend: the one with the last segment, or a newer one if the segments
-   * reach it. Makes one if there is none, if the cluster cannot continue it, or after a long pause.
+   * Returns the backup to extend: the one that has the latest segment, or a newer backup if the
+   * segments have reached its revision. Makes a new full backup if there is none, if the cluster no
+   * longer continues the backup's history, or after a long pause.
    * @throws RpcError, StoreError, and what a full backup throws
    */
   async next(): Promise<FollowedBackup> {
@@ -72,7 +77,7 @@ export class BackupChoice {
       ({ manifest }) =>
         manifest.clusterId === clusterId &&
         manifest.name > this.#lost &&
-        // A restored cluster begins with a low term.
+        // A restored cluster starts again with a low term, so skip backups with a higher term.
         manifest.raftTerm <= Number(header?.raftTerm ?? 0) &&
         manifest.file.encodings.includes('age') === isEncrypted,
     );
@@ -130,7 +135,7 @@ export class BackupChoice {
       bytes > Math.max(MIN_OUTGROWN_BYTES, manifest.file.bytes) || segments >= MAX_SEGMENTS;
     if (!isOutgrown || this.#successor !== undefined || this.#making !== undefined) return;
     if (this.#options.clock.monotonicMillis() < this.#retryMillis) return;
-    // The segments go on meanwhile, until they have reached the new backup.
+    // Segments of the old backup are still written until they reach the new backup's revision.
     this.#making = this.#backUp().then(
       (made) => {
         this.#successor = made;
@@ -165,7 +170,7 @@ export class BackupChoice {
     this.#searchedMillis = clock.monotonicMillis();
     const names = (await store.list()).flatMap(({ name }) => backupOf(name) ?? []);
     if (!names.includes(manifest.name)) {
-      // The new segment was published after the others had been removed.
+      // The backup was removed, and the new segment was published after that. Remove it, too.
       await store.removeBackup(manifest.name);
       throw new HistoryLostError(`the backup ${manifest.name} was removed`);
     }
@@ -181,8 +186,9 @@ export class BackupChoice {
   }
 
   /**
-   * Whether the cluster has the same keys as a backup had. Another cluster can have the same id,
-   * for example after a restore. Returns false if that cannot be found out, as after a compaction.
+   * Whether the cluster's keys at the backup's revision match the backup. The cluster id is not
+   * enough, because another cluster can have the same id, for example after a restore. Returns
+   * false if the hashes cannot be compared, as after a compaction.
    */
   async #isOfCluster({ name, revision, hashKv, compactRevision }: Manifest): Promise<boolean> {
     if (this.#trusted.has(name)) return true;

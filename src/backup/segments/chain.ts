@@ -7,7 +7,7 @@ export interface Chain {
   /** In the order of their revisions. They can overlap if two processes wrote them. */
   readonly segments: readonly Segment[];
   readonly end: Position;
-  /** Until when all changes are included, in milliseconds since the Unix epoch. */
+  /** The history is complete up to this time, in milliseconds since the Unix epoch. */
   readonly untilMillis: number;
   /** The first segment after a missing one, if there is a gap. */
   readonly cutOff: Segment | undefined;

@@ -26,6 +26,6 @@ export interface FollowerOptions {
   /** How long changes are collected before they are published. */
   readonly intervalMillis: number;
   readonly onEvent: (event: FollowerEvent) => void;
-  /** Ends the work in order: what was received is still published. */
+  /** Stops the follower gracefully: changes that were already received are still published. */
   readonly signal: AbortSignal;
 }

@@ -22,11 +22,14 @@ import { segmentEncryption } from './segment-keys.js';
 import { publishSegment } from './segment-store.js';
 import { Pending } from './waiting.js';
 
-/** Size at which a segment is published before its time. */
+/** Size at which a segment is published without waiting for the end of the interval. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
-/** How often the store learns that nothing has changed. */
+/** Interval at which an empty segment is published to record that nothing has changed. */
 const IDLE_MILLIS = 60_000;
-/** After a shorter interruption, missed changes count as made when they are received. */
+/**
+ * If an interruption is shorter than this, changes made during it are treated as made at the time
+ * when they are received.
+ */
 const LATE_MILLIS = 1000;
 const FIRST_PAUSE_MILLIS = 500;
 const MAX_PAUSE_MILLIS = 30_000;
@@ -63,10 +66,10 @@ export class Follower {
   }
 
   /**
-   * Follows until the signal is aborted. Failures of the cluster and of the store are reported, and
-   * the work goes on when they have passed.
-   * @throws errors of the cluster and of the store until each has worked once; errors that cannot
-   *   pass by themselves; StoreError if the last changes cannot be stored
+   * Follows until the signal is aborted. Failures of the cluster and of the store are reported and
+   * retried.
+   * @throws an error of the cluster or the store if that side has not yet worked once; any
+   *   permanent error; StoreError if the last changes cannot be stored
    */
   async run(): Promise<void> {
     const { signal, onEvent } = this.#options;
@@ -105,7 +108,8 @@ export class Follower {
     } catch (error) {
       if (error instanceof HistoryLostError) {
         this.#backups.giveUp(followed);
-        // The same revisions may now stand for other changes, made later.
+        // Forget the receipt times: the same revision numbers may now belong to other, later
+        // changes.
         this.#times = new ReceiptTimes();
         this.#liveMillis = 0;
       }
@@ -161,7 +165,7 @@ export class Follower {
       if (open.isComplete && !open.isEmpty) await publish();
       await this.#publishing;
     } catch (error) {
-      // If the cluster is lost, nobody else has these changes.
+      // Try to publish what was received: if the cluster is lost, this is the only copy.
       if (open.isComplete && !open.isEmpty) await publish().catch(() => {});
       throw error;
     } finally {
@@ -169,7 +173,10 @@ export class Follower {
     }
   }
 
-  /** @param missed the changes that were made before the watch began, and since when */
+  /**
+   * @param missed the cluster's revision when the watch began, and the earliest time at which the
+   *   missed changes up to that revision can have been made
+   */
   async #add(
     open: OpenSegment,
     part: RevisionPart,
@@ -188,7 +195,7 @@ export class Follower {
   }
 
   /**
-   * Publishes a segment while the next one is collected. Returns the next one.
+   * Starts publishing a segment in the background, and returns the next segment to collect.
    * @throws StoreError if the previous segment could not be published
    */
   async #publish(finished: FinishedSegment): Promise<OpenSegment> {
@@ -223,7 +230,7 @@ export class Follower {
     onEvent({ kind: 'segment', segment });
   }
 
-  /** Finds out whether really nothing has changed. */
+  /** Asks the cluster whether it is really idle, and if so, records that in the segment. */
   async #confirm(open: OpenSegment): Promise<void> {
     const now = this.#options.clock.wallMillis();
     if (now - open.untilMillis < IDLE_MILLIS) return;
@@ -249,7 +256,7 @@ function pauseMillis(failures: number): number {
   return Math.min(FIRST_PAUSE_MILLIS * 2 ** (failures - 1), MAX_PAUSE_MILLIS);
 }
 
-/** Whether an error may pass without anybody's help. */
+/** Whether an error may go away without intervention. */
 function isTemporary(error: unknown): boolean {
   const isKnown = error instanceof RpcError || error instanceof SnapshotSaveError;
   return isKnown || isSystemError(error) || (isError(error) && isTemporary(error.cause));

@@ -27,7 +27,7 @@ export async function* readHistory(
   let hash: number | undefined;
   for (const segment of segments) {
     const { header, records } = await reader.read(segment);
-    /** The hash of the last known revision according to this segment. */
+    /** Hash of the last revision read so far, as this segment records it. */
     let known = segment.firstRevision > revision ? header.previousHash : undefined;
     const added: SegmentRecord[] = [];
     let last = revision;

@@ -18,12 +18,12 @@ export function leaseRow(id: bigint, ttlSeconds: number | undefined): Row {
   return [key, Buffer.from(Lease.encode(lease).finish())];
 }
 
-/** Number of stored leases from which on those without keys are dropped. */
+/** Minimum number of stored leases at which the leases without keys are dropped. */
 const PRUNE_FROM = 10_000;
 
 /**
- * Finds out which leases the keys have at the end of a history. Only these are restored: the owners
- * of others have probably ended them.
+ * Tracks which leases have keys attached at the end of a history. Only these leases are restored,
+ * because the others have probably been revoked by their owners.
  */
 export class UsedLeases {
   readonly #leaseOfKey = new Map<KeyText, bigint>();
@@ -40,8 +40,8 @@ export class UsedLeases {
   }
 
   /**
-   * Takes a row of a lease from a segment. Each segment has the rows of all leases that its puts
-   * name, before the puts.
+   * Adds a lease row from a segment. In each segment, the row of a lease comes before the puts that
+   * use the lease.
    */
   addLease([key, value]: Row): void {
     this.#rows.set(key.readBigInt64BE(), [Buffer.from(key), Buffer.from(value)]);

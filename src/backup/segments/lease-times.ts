@@ -3,7 +3,7 @@ import type { Client } from '../../client/client.js';
 
 /** Number of leases whose TTL is remembered. */
 const MAX_REMEMBERED = 10_000;
-/** Number of questions to the cluster at the same time. */
+/** Maximum number of concurrent calls to the cluster. */
 const MAX_CALLS = 32;
 
 /** Reads the TTLs of leases from the cluster. */
@@ -18,7 +18,7 @@ export class LeaseTimes {
   }
 
   /**
-   * Returns the TTLs in seconds. A lease that no longer exists is missing.
+   * Returns the TTLs in seconds. Leases that no longer exist are omitted.
    * @throws RpcError
    */
   async read(leases: ReadonlySet<bigint>): Promise<ReadonlyMap<bigint, number>> {

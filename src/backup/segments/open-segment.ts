@@ -30,7 +30,7 @@ export class OpenSegment {
     return this.#untilMillis;
   }
 
-  /** Whether changes from before the watch began are still to come. */
+  /** Whether some changes from before the start of the watch have not been received yet. */
   get isBehind(): boolean {
     return this.#isBehind;
   }

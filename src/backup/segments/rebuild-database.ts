@@ -29,9 +29,9 @@ export interface RebuildOptions extends RecoveryPlan {
 
 /**
  * Writes the database that the cluster had at a revision: the rows of the full backup up to that
- * revision, and the rows of later changes, as etcd wrote them. Rows that a later compaction of the
- * cluster removed are in it. Memory use depends only on the size of a segment and the number of
- * keys with leases.
+ * revision, and the rows of later changes, as etcd wrote them. The result includes rows that the
+ * cluster removed in a later compaction. Memory use depends only on the size of a segment and the
+ * number of keys with leases.
  * @throws BackupDamage, BackupKeyError, StoreError, what readDatabase throws for a damaged snapshot,
  *   or an ErrnoException
  */
@@ -80,7 +80,8 @@ class Rebuilding {
   async *buckets(): AsyncGenerator<StreamedBucket> {
     const names = new Set(['key', 'lease']);
     for await (const { name } of this.#database.buckets()) names.add(name);
-    // In this order, the leases come after the keys, which tell the leases in use.
+    // Sorted by name, `lease` comes after `key`. The keys must be read first, because they
+    // determine which leases are in use.
     for (const name of [...names].sort()) yield { name, rows: () => this.#rowsOf(name) };
   }
 

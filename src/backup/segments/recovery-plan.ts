@@ -173,7 +173,7 @@ async function revisionAt(
         isPast = true;
       }
     }
-    // If the clock was set back afterwards, later changes can have the same time again.
+    // If the clock was set back after this segment, later segments can cover the same time again.
     const isEarlier = (later: Segment) => later.untilMillis < segment.untilMillis;
     if (isAfter(segment) && !segments.slice(index + 1).some(isEarlier)) break;
   }

@@ -22,18 +22,20 @@ export interface SegmentHeader {
   readonly backup: string;
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** Hash of the rows of the revision before the first one, as the writer got them. */
+  /** Hash of the rows of revision `firstRevision - 1`, as the segment's writer received them. */
   readonly previousHash?: number | undefined;
 }
 
 /**
- * When the changes in the records after this one were made, in milliseconds since the Unix epoch.
+ * Records when the changes that follow it were made. Times are milliseconds since the Unix epoch.
  */
 export interface TimeRecord {
   readonly kind: 'time';
-  /** They were received at this time, so they were not made later. */
+  /** Upper bound: the time at which the changes were received. */
   readonly millis: number;
-  /** They were not made earlier. Lower than `millis` if nobody followed the cluster meanwhile. */
+  /**
+   * Lower bound. It is less than `millis` if no follower was watching when the changes were made.
+   */
   readonly sinceMillis: number;
 }
 

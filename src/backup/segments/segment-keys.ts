@@ -3,13 +3,13 @@ import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../enc
 import type { BackupStore } from '../store.js';
 
 /*
- * To derive a key from a passphrase takes up to a second, which is too long for each of thousands of
- * segments. With a passphrase, the segments of a backup are therefore encrypted for an age identity,
- * and only this identity is encrypted with the passphrase. It has a file of its own.
+ * Deriving a key from a passphrase takes up to a second, which is too slow to repeat for thousands
+ * of segments. The segments of a backup are therefore encrypted for an age identity, and only this
+ * identity is encrypted with the passphrase. The encrypted identity is stored in a separate file.
  */
 
 const KEY_SUFFIX = '.key.age';
-/** Characters at the end of a recipient that make the name of the file unique. */
+/** Number of trailing characters of the recipient that go into the file name to make it unique. */
 const NAME_CHARACTERS = 8;
 
 /**

@@ -20,7 +20,7 @@ export interface Segment {
   readonly firstRevision: number;
   /** `end.revision` is `firstRevision - 1` if nothing changed. */
   readonly end: Position;
-  /** Until when all changes are included, in milliseconds since the Unix epoch. */
+  /** The history is complete up to this time, in milliseconds since the Unix epoch. */
   readonly untilMillis: number;
   /**
    * Whether the segment was written while older changes were still being fetched. `untilMillis` is
@@ -38,9 +38,9 @@ const SEGMENT_FILE = new RegExp(
 );
 
 /**
- * Returns the name of a segment's file. It begins with the name of the full backup, so that both
- * are removed together. It says all that is needed to list or continue the history, so the files
- * need not be read or decrypted. Only the hash is missing if the segment is encrypted.
+ * Returns the name of a segment's file. The name begins with the name of the full backup, so that
+ * both are removed together. It contains everything needed to list or continue the history, so the
+ * files need not be read or decrypted. The name of an encrypted segment omits the hash.
  */
 export function segmentFile(segment: Omit<Segment, 'file' | 'bytes'>): string {
   const { backup, firstRevision, end, untilMillis, isBehind, isEncrypted } = segment;

@@ -16,7 +16,7 @@ export interface StoredChanges {
 }
 
 /**
- * Returns for each backup how far the changes after it are stored, by the name of the backup.
+ * Returns the end of the stored changes after each backup, keyed by backup name.
  * Backups without segments are left out.
  * @throws StoreError
  */

@@ -92,7 +92,7 @@ export function valueFlag<Kind extends Exclude<FlagKind, 'bool'>>(
 
 const keepInput = async (input: unknown): Promise<unknown> => input;
 
-/** Adds the optional properties to a new flag. There are many flags, so it is not copied. */
+/** Adds the optional properties to a new flag in place, to avoid copying each of the many flags. */
 function complete<Kind extends FlagKind>(
   flag: Record<string, unknown>,
   extras: FlagExtras,

@@ -12,7 +12,7 @@ const FILE_IN_BUCKET = /^([^?]*\/)([^/?]+\.(?:db|gz|age|json))(\?.*)?$/i;
 
 export { openStore };
 
-/** A backup to which a command line refers, by its own location or by that of its store. */
+/** A backup that the command line selects, either directly or by naming its store. */
 export interface BackupTarget {
   readonly store: BackupStore;
   /** The name of the backup, or of a file without a manifest. */
@@ -20,12 +20,16 @@ export interface BackupTarget {
   readonly file: string;
   /** The manifest, or why it cannot be used; undefined for a snapshot without one. */
   readonly manifest: Manifest | ManifestError | undefined;
-  /** Whether the command line names this backup, not only its store, and it has a manifest. */
+  /**
+   * True if the command line names this backup directly, not just its store, and the backup has a
+   * manifest.
+   */
   readonly isNamed?: boolean | undefined;
 }
 
 /**
- * Returns the backups at a location, oldest first, or the one to which a file belongs.
+ * Returns the backups in a store, oldest first. If the location is a file, returns only the backup
+ * that the file belongs to.
  * @throws CommandFailure if there is none; StoreError
  */
 export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {

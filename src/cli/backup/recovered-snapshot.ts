@@ -43,8 +43,8 @@ export interface RecoverOptions {
 }
 
 /**
- * Writes a state of the cluster to a snapshot file: the one that the flags name, or by default the
- * latest one of the location or, if the location is a single backup, the state in that backup.
+ * Writes a state of the cluster to a snapshot file. The flags select the state. The default is the
+ * latest state in the store or, if the location is a single backup, the state in that backup.
  * @throws CommandFailure, StoreError, and the errors of damaged databases
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
@@ -97,7 +97,7 @@ function stateOf(flags: StateFlags): RecoveryTarget {
   if (revision < 0) throw badArguments('--to-revision must be above 0');
   if (time === '') return revision === 0 ? {} : { revision };
   const timeMillis = Date.parse(time);
-  // Date.parse takes many more forms, whose meaning nobody knows by heart.
+  // Require the ISO format, because Date.parse also accepts many ambiguous formats.
   if (/^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(time) && !Number.isNaN(timeMillis))
     return { timeMillis };
   throw badArguments(`invalid --to-time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);

@@ -42,8 +42,9 @@ function clusterSteps(): string[] {
 }
 
 /**
- * The order that the documentation of Kubernetes recommends: no API server may run while etcd is
- * restored, and whoever keeps a copy of the data starts again afterwards.
+ * Returns the restore steps in the order that the Kubernetes documentation recommends: no API
+ * server may run while etcd is restored, and components that cache the data are restarted
+ * afterwards.
  */
 function kubernetesSteps({ isWholeCluster, bumpRevision }: RestoreReport): string[] {
   const others = `Restore the other members from the same backup, with --bump-revision=${bumpRevision} --mark-compacted.`;

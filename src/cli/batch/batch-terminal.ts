@@ -18,7 +18,7 @@ export class KeptOutput {
     const bytes = Buffer.from(content as string);
     this.#bytes += bytes.length;
     if (this.#bytes > MAX_KEPT_BYTES) {
-      // Makes room for the message of the error below.
+      // Discard the output, so that the message of the error below fits within the limit.
       this.stdout.length = 0;
       this.stderr.length = 0;
       this.#bytes = 0;
@@ -30,8 +30,9 @@ export class KeptOutput {
 }
 
 /**
- * The terminal of the commands of a batch. Each command writes to its own {@link KeptOutput}, even
- * if several run at the same time; without one, it writes to the terminal of the batch.
+ * The terminal for the commands of a batch. Each command writes to its own {@link KeptOutput}, even
+ * if several run at the same time. A command without a KeptOutput writes to the terminal of the
+ * batch.
  */
 export class BatchTerminal implements Terminal {
   readonly environment: Terminal['environment'];
@@ -42,7 +43,7 @@ export class BatchTerminal implements Terminal {
 
   constructor(terminal: Terminal, keepsOutput: boolean) {
     this.#terminal = terminal;
-    // A copy, because reading the variables of the process takes long.
+    // Copy the variables, because reading `process.env` is slow.
     this.environment = { ...terminal.environment };
     this.errorIsTerminal = terminal.errorIsTerminal && !keepsOutput;
     this.outIsTerminal = terminal.outIsTerminal === true && !keepsOutput;

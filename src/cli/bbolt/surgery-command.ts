@@ -83,7 +83,7 @@ export abstract class SurgeryCommand<Declared extends OutputFlags> extends Bbolt
     return this.edit(name, source, async (copy) => change(await RawPages.open(copy)));
   }
 
-  /** Tells that pages which are free now may be missing in the freelist. */
+  /** Warns that the pages that were just freed may be missing from the freelist. */
   protected async adviseAbandoning(
     warning = 'The clearing has abandoned some pages that are not yet referenced from free list.',
   ): Promise<void> {

@@ -1,6 +1,6 @@
 import type { ServerSource } from './server-values.js';
 
-/** The possible values of an argument: a list of them, or what kind of thing they name. */
+/** The possible values of an argument: either a fixed list, or the kind of thing to complete. */
 export type ArgumentValues = readonly string[] | ServerSource | 'files' | 'commands';
 
 /** The values of arguments, by the names that the usage lines of the commands give to them. */

@@ -95,8 +95,8 @@ function escapeSequence(text: string): [escape: string, length: number, bytes: B
 }
 
 /**
- * Returns the text by which bash must replace the end of a line so that the last word of the line
- * becomes `word`; undefined if the part that remains does not fit `word`.
+ * Returns the replacement for the end of a line that turns the line's last word into `word`.
+ * Returns undefined if the part of the last word that bash keeps is not a prefix of `word`.
  * @param replaced the end of the line that bash replaces: only what follows the last `:`, `=` or
  *   quotation mark
  * @param isOnly whether `word` is the only candidate, so that open quotes are closed after it

@@ -1,10 +1,12 @@
-/** A word that can stand at the cursor. If it ends with a slash, more of it can follow. */
+/**
+ * A possible completion of the word at the cursor. If it ends with a slash, it may be incomplete.
+ */
 export interface Candidate {
   readonly text: string;
   readonly description?: string;
 }
 
-/** What can stand at the cursor. */
+/** The possible completions of the word at the cursor. */
 export interface Completions {
   /** What stands before the candidate in the current word: `--order=` in `--order=ASC`. */
   readonly lead: string;

@@ -88,7 +88,7 @@ async function flagsOf(
 }
 
 interface CursorPlace {
-  /** The flag whose value the current word is. */
+  /** The flag that takes the current word as its value, if any. */
   readonly flag: Flag | undefined;
   /** The number of arguments before the current word, if it is an argument itself. */
   readonly index: number;
@@ -125,9 +125,9 @@ function flagValues(flag: Flag, lead: string): Completions {
 }
 
 /**
- * Returns the flags that can still be added: those that are not on the command line yet, and lists.
- * The global ones, of which there are many, are offered only when a letter of their name has been
- * typed, unless the program's help pages list them.
+ * Returns the flags that can still be added: flags that are not on the command line yet, and list
+ * flags, which can be repeated. There are many global flags, so they are offered only after the
+ * first letter of a name has been typed, unless the program's help pages list them.
  */
 function flagNames(
   { program, current }: CompletionRequest,

@@ -1,8 +1,8 @@
 import { boolFlag, type Flags, valueFlag } from '../args/flags.js';
 
 /**
- * Returns the flags of the server, except ignored ones, in the form in which commands declare
- * theirs.
+ * Returns the flags of the server, except ignored ones, in the same form as the flag declarations
+ * of commands.
  */
 export async function serverFlags(): Promise<Flags> {
   const { FLAG_SPECS } = await import('../../server/config/flag-table.js');

@@ -18,7 +18,7 @@ const TIMEOUT_MILLIS = 1_000;
 const MAX_KEYS = 200;
 /** Number of keys that are read in one request. */
 const PAGE_KEYS = 100;
-/** How many parts of a path are completed together if there is only one way to go on. */
+/** Maximum number of path segments that are completed at once when each has only one candidate. */
 const MAX_PARTS = 16;
 const SLASH = 0x2f;
 
@@ -94,8 +94,9 @@ const READERS: Readonly<Record<ServerSource, Reader>> = {
 };
 
 /**
- * Returns the keys that start with a prefix, each up to the next slash, like the files of a
- * directory. The server skips what lies behind a slash, so this is quick in a large keyspace, too.
+ * Returns the keys that start with a prefix, each cut after the next slash, like the entries of a
+ * directory. Each request starts after the last "subdirectory" found, so this is fast even in a
+ * large keyspace.
  */
 async function keysFrom(client: Client, prefix: Buffer, parts: number): Promise<Buffer[]> {
   const found: Buffer[] = [];
@@ -121,8 +122,9 @@ async function keysFrom(client: Client, prefix: Buffer, parts: number): Promise<
 }
 
 /**
- * Returns the next key, if any, that does not start with what all found keys have in common.
- * Without it, the shell would complete a longer part than all keys on the server have in common.
+ * Returns the next key, if any, that does not start with the common prefix of the found keys. The
+ * list of found keys is truncated, so without this key the shell could complete a prefix that not
+ * all matching keys on the server share.
  */
 async function nextOther(
   client: Client,
@@ -134,7 +136,7 @@ async function nextOther(
   const different = first.findIndex((byte, at) => byte !== last[at]);
   const common = first.subarray(0, different < 0 ? first.length : different);
   const key = prefixEnd(common);
-  // Nothing in common, or only bytes after which no other key can follow.
+  // The common prefix is empty or all 0xff bytes, so no key sorts after the keys that have it.
   if (key.equals(FROM_KEY_END)) return [];
   const { kvs } = await client.kv.range({
     key,
@@ -146,7 +148,7 @@ async function nextOther(
   return kvs.map((kv) => Buffer.from(kv.key));
 }
 
-/** Cuts a key after the first slash behind the prefix. A slash at the start of a key cuts nothing. */
+/** Cuts a key after the first slash that follows the prefix. A leading slash is ignored. */
 function upToSlash(key: Buffer, prefixLength: number): Buffer {
   const slash = key.indexOf(SLASH, Math.max(prefixLength, 1));
   return slash < 0 ? key : key.subarray(0, slash + 1);

@@ -11,14 +11,14 @@ import { type RecordFormat, recordFields, recordText } from './key-records.js';
 const INDENT = '    ';
 
 export interface ChangeTextOptions {
-  /** Whether the key is named, because there are several. */
+  /** Whether to print the key, which is needed when changes of several keys are shown. */
   readonly showsKey: boolean;
   /** Whether the values are shown. */
   readonly showsValues: boolean;
   readonly showSecrets: boolean;
 }
 
-/** Describes a change of a key in one line, and its value in further ones. */
+/** Describes a change of a key in one line, followed by lines that show its value. */
 export function changeText(change: OriginalChange, options: ChangeTextOptions): string {
   const { isDelete, keyValue, previous, origin } = change;
   const { key, modRevision, version, lease, value } = keyValue;
@@ -38,7 +38,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   if (!options.showsValues) return heading;
   const after = isDelete ? undefined : keyValue;
   const lines = contentDiff(previous, after, options.showSecrets);
-  // The place of the only difference says nothing if it begins at the first line.
+  // Omit the hunk header if there is only one hunk and it begins at the first line.
   const isFirst = /^@@ -[01],\d+ \+[01],/.test(lines[0] ?? '');
   const hasOne = lines.findLastIndex((line) => line.startsWith('@@')) === 0;
   return [heading, ...(isFirst && hasOne ? lines.slice(1) : lines)].join(`\n${INDENT}`);

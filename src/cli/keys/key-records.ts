@@ -27,7 +27,7 @@ export type RecordFormat = (typeof RECORD_FORMATS)[number];
 const READABLE: FieldOptions = { ...DEFAULT_BYTE_OPTIONS, hasEscapes: true, decodesValues: false };
 const AS_BASE64: FieldOptions = { ...READABLE, keyEncoding: 'base64', valueEncoding: 'base64' };
 
-/** Returns the fields of a key in a record. {@link decodeRecord} reads those in JSON. */
+/** Returns the record fields for a key. {@link decodeRecord} reads them back from JSON. */
 export function recordFields(
   keyValue: KeyValue,
   format: RecordFormat,
@@ -54,7 +54,7 @@ export function recordText(record: PlainObject, format: RecordFormat): string {
     : `${plainJson(record)}\n`;
 }
 
-/** A line that is no record. The message says why. */
+/** A line is not a valid record. The message says why. */
 export class RecordError extends Error {
   override readonly name = 'RecordError';
 }

@@ -17,7 +17,10 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../offline-command.js';
 import { encodeRecord } from './key-records.js';
 
-/** How often the keys are saved at most. Somebody may change one of them before the deletion. */
+/**
+ * Maximum number of attempts to save and delete. An attempt fails if a key changes between the two
+ * steps.
+ */
 const MAX_ATTEMPTS = 5;
 
 export interface SavedDeletionOptions {
@@ -28,8 +31,9 @@ export interface SavedDeletionOptions {
 }
 
 /**
- * Saves the keys of a range to a file of JSON lines and then deletes them, unless one has been
- * changed meanwhile: then they are saved again. What is deleted is therefore always in the file.
+ * Saves the keys of a range to a file of JSON lines and then deletes them. If a key changes between
+ * the two steps, nothing is deleted and both steps are repeated. The file therefore always contains
+ * everything that was deleted.
  * @throws CommandFailure, RpcError
  */
 export async function deleteSaved(

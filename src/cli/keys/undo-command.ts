@@ -24,7 +24,7 @@ export interface DeletionCommand {
 
 /**
  * Returns the command that brings back what a deletion removed.
- * @param revision that of the deletion
+ * @param revision the revision of the deletion
  */
 export function undeleteCommand(deletion: DeletionCommand, revision: number): string {
   const { flags, positionals } = deletion;
@@ -48,7 +48,7 @@ function commandLine(
   return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
 }
 
-/** Returns the flags of a command line with which another command reaches the same cluster. */
+/** Returns the flags from a command line that another command needs to reach the same cluster. */
 export function connectionFlags({
   flags,
   given,

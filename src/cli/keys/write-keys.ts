@@ -16,7 +16,7 @@ export const WRITE_FLAGS = {
   'dry-run': boolFlag('only count the keys that would be written'),
 };
 
-/** Number of keys by what became of them. */
+/** Number of keys for each write result. */
 export type WriteCounts = Record<WriteResult, number>;
 
 /**
@@ -57,7 +57,10 @@ export async function writeKeys(
   }
 }
 
-/** Says in one line how many keys were written, and in further ones why others were not. */
+/**
+ * Returns one line with the number of written keys, followed by lines that say why other keys were
+ * not written.
+ */
 export function countsText(counts: WriteCounts, done: string): string {
   const { written, unchanged, newer } = counts;
   const lost = counts['no-lease'];
