@@ -13,11 +13,11 @@ interface Library {
 let loader: CodeLoader | undefined;
 
 /**
- * Loads the exports of the package, with the compiled functions that an earlier process has saved.
- * @param load loads them like any other module, for the cases in which this is not possible
+ * Loads the exports of the package, using the V8 code cache that an earlier process has saved.
+ * @param load fallback that loads the exports as an ordinary module if the cache cannot be used
  */
 export function loadLibrary(load: () => Library): Library {
-  // Jest runs each test file in a global scope of its own, which this code would leave.
+  // Jest runs each test file in its own global scope, but the cached code would run outside it.
   if (runInThisContext('Array') !== Array) return load();
   if (loader === undefined) {
     const created = new CodeLoader(join(import.meta.dirname, '../commonjs'), require, 'latin1');

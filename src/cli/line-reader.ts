@@ -3,7 +3,10 @@ import { argumentText } from './args/argument-bytes.js';
 
 const NEWLINE = 0x0a;
 
-/** Reads a stream line by line, or all the rest at once. Bytes that are not UTF-8 are preserved. */
+/**
+ * Reads a stream line by line, or reads the rest of it at once. Bytes that are not UTF-8 are
+ * preserved.
+ */
 export class LineReader {
   readonly #chunks: AsyncIterator<Buffer | string>;
   #buffered: Buffer = Buffer.alloc(0);

@@ -24,7 +24,10 @@ import { exitAfterFlush, processTerminal, type Terminal } from './terminal.js';
 const located = (path: string): URL => new URL(path, import.meta.url);
 const readAllCommands = (): ManifestCommands => readManifest(located('../../oclif.manifest.json'));
 
-/** The build defines this in the files that start fastest. The others read the ids from a file. */
+/**
+ * The build inlines the command ids into the bundles that are optimized for startup time. Where
+ * this constant is not defined, the ids are read from a file.
+ */
 declare const COMMAND_IDS: CommandIds | undefined;
 const commandIds = (): CommandIds | undefined =>
   typeof COMMAND_IDS === 'undefined' ? readCommandIds(located('command-ids.json')) : COMMAND_IDS;
@@ -58,7 +61,7 @@ export async function main(program: ProgramName, load: LoadCommand = loadFile): 
   exitAfterFlush(await runCommandLine(program, argv, processTerminal, load));
 }
 
-/** The commands of a program. They are read once, also if the process runs many command lines. */
+/** The commands of a program. They are read once, even if the process runs many command lines. */
 interface ProgramCommands {
   readonly program: ProgramName;
   /** Undefined if the code runs from src/, as in tests. */
@@ -90,7 +93,8 @@ function commandsOf(program: ProgramName): ProgramCommands {
 }
 
 /**
- * Finds the command of a command line, first among those that one of its words can mean.
+ * Finds the command that a command line selects. Searches a partial tree of the commands that match
+ * one of the arguments first, and builds the whole tree only if that finds no command.
  * @throws UnknownCommandError
  */
 function find(known: ProgramCommands, argv: readonly string[]): FoundCommand {
@@ -111,7 +115,7 @@ export async function runCommandLine(
   batch?: BatchContext,
 ): Promise<number> {
   const known = commandsOf(program);
-  // Alone, this word can also be the name of a directory that etcd-dump-logs reads.
+  // Require a second argument: a lone `__complete` can be a directory name for etcd-dump-logs.
   if (argv[0]?.startsWith('__complete') && argv.length > 1) {
     const { answerCompletion } = await import('./completion/answer.js');
     return answerCompletion(program, argv, known.commands, terminal);

@@ -11,8 +11,8 @@ import {
 import type { ProgramName, Section } from './programs.js';
 
 /**
- * The properties of a command that oclif.manifest.json has, so that they are known without loading
- * the command's code.
+ * The properties of a command that are stored in oclif.manifest.json, so that they are known
+ * without loading the command's code.
  */
 export interface ManifestCommand {
   readonly id: string;
@@ -43,7 +43,10 @@ export type ManifestCommands = Readonly<Record<string, ManifestCommand>>;
 /** The sorted ids of each program's commands. */
 export type CommandIds = Readonly<Record<ProgramName, readonly string[]>>;
 
-/** Reads the small part of the manifest that each command needs; undefined if there is no file. */
+/**
+ * Reads the command ids, the only part of the manifest that is needed on every run. Returns
+ * undefined if the file does not exist.
+ */
 export function readCommandIds(location: URL): CommandIds | undefined {
   try {
     return JSON.parse(readFileSync(location, 'latin1'));

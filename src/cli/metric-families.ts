@@ -14,7 +14,7 @@ interface MetricFamily {
 
 /**
  * Returns the documentation of a server's metrics, sorted by name: description, type and labels
- * (etcd: tools/etcd-dump-metrics). Ids of members and the codes of gRPC are replaced, because they
+ * (etcd: tools/etcd-dump-metrics). Member ids and gRPC status codes are replaced, because they
  * differ between servers.
  * @param text what the server returns for `/metrics`
  */

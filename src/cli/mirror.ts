@@ -8,7 +8,9 @@ import { type Event, Event_EventType, type KeyValue } from '../proto/gen/mvccpb/
 
 /** Maximum number of keys in one response while the existing keys are copied. */
 const MAX_PAGE_KEYS = 1000;
-/** Number of keys in the first response, because their size is not known yet. */
+/**
+ * Number of keys in the first response. It is small because the size of the keys is not known yet.
+ */
 const FIRST_PAGE_KEYS = 100;
 /** Size of a response to aim for. */
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -33,7 +35,7 @@ export interface MirrorOptions {
 
 /**
  * Copies keys to another cluster, then every later change in order. All changes of one revision are
- * written in one transaction, unless they are more than `maxTxnOps` (etcd: client/v3/mirror).
+ * written in one transaction, unless their number exceeds `maxTxnOps` (etcd: client/v3/mirror).
  */
 export class Mirror {
   readonly #options: MirrorOptions;

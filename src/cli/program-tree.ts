@@ -20,8 +20,8 @@ export function programTree(program: ProgramName, commands: ManifestCommands): C
 }
 
 /**
- * Builds the part of the tree that has all commands which one of the words can mean, completely or
- * as the start of a name. Building the whole tree takes longer than most commands.
+ * Builds a partial tree that contains every command whose name equals or starts with one of the
+ * words. Building the whole tree would take longer than running most commands.
  * @param ids the sorted ids of the program's commands
  */
 export function treeOfWords(

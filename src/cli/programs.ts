@@ -46,7 +46,7 @@ export interface ProgramDescription {
   readonly listsGlobalFlags?: boolean;
   /** Whether help pages omit the description. */
   readonly helpIsUsage?: boolean;
-  /** The etcdkit command or group that the program consists of; undefined if it has several. */
+  /** The etcdkit command or group that this program runs; undefined if the program has several. */
   readonly root?: string;
   /** Whether the command line follows the rules of Go's `flag` package, not those of cobra. */
   readonly hasGoFlags?: boolean;
@@ -61,7 +61,7 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
     summary: 'etcd, etcdctl and etcdutl in one program.',
     globalFlags: GLOBAL_FLAGS,
   },
-  // Only for the commands of etcd. A server parses its command line itself.
+  // This entry is used only for etcd's subcommands. The server parses its own command line.
   etcd: {
     summary: 'etcd server',
     globalFlags: {},
@@ -110,7 +110,10 @@ export const ENDPOINT_FLAGS = {
 const maintenance = 'Cluster maintenance commands';
 const authentication = 'Authentication commands';
 
-/** Commands that only group others, by name. A program has a group if it has one of its commands. */
+/**
+ * Commands that only group subcommands, by name. A program includes a group if it includes at least
+ * one of the group's subcommands.
+ */
 export const GROUPS: Readonly<Record<string, GroupCommand>> = {
   alarm: { summary: 'Alarm related commands', usage: 'alarm <subcommand>', section: maintenance },
   auth: {

@@ -3,7 +3,7 @@ import type { Clock } from '../platform/clock.js';
 import { WIPE_LINE } from './status-line.js';
 import type { Terminal } from './terminal.js';
 
-/** Milliseconds between two updates of the bar on a terminal, and between two lines elsewhere. */
+/** Milliseconds between updates of the bar on a terminal, and between progress lines otherwise. */
 const BAR_MILLIS = 100;
 const LINE_MILLIS = 10_000;
 const BAR_CHARACTERS = 30;
@@ -31,7 +31,7 @@ export class ProgressLine {
   /**
    * @param done bytes done
    * @param total all bytes
-   * @param facts what to show after the label instead of the share and speed of bytes
+   * @param facts text to show after the label instead of the percentage and the bytes per second
    */
   update(done: number, total: number, facts?: string): void {
     const now = this.#clock.monotonicMillis();

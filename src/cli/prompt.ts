@@ -44,8 +44,8 @@ interface CutInput {
 }
 
 /**
- * Reads until `cut` finds a line. Puts the bytes after it back into the stream, because they may be
- * the answer to the next prompt.
+ * Reads until `cut` finds a line. Puts the bytes after the line back into the stream, because they
+ * may be the answer to the next prompt.
  */
 async function readUntil(
   stdin: Readable,

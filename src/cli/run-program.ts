@@ -5,7 +5,7 @@ import { fileErrorText } from '../platform/file-error-text.js';
 import { argumentBytes } from './args/argument-bytes.js';
 import { ExitCode } from './exit.js';
 
-/** Exit code of etcdctl if a signal ended its program: Go reports -1, which becomes 255. */
+/** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */
 const EXIT_BY_SIGNAL = 255;
 
 /** Why a program did not succeed. */
@@ -43,12 +43,12 @@ export async function runProgram(
     stdout: 'inherit',
     stderr: 'inherit',
     reject: false,
-    // As with Go, the program outlives this process if that is killed.
+    // As in Go, the child keeps running if this process is killed.
     cleanup: false,
   });
   const terminate = (): void => void child.kill('SIGTERM');
   if (passesTermination) process.on('SIGTERM', terminate);
-  // execa 8 rejects if `spawn` itself throws, whatever `reject` says.
+  // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
   const result: Ending & { readonly failed: boolean } = await child.catch(
     (error: Ending & { readonly failed: boolean }) => error,
   );

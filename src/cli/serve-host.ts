@@ -49,14 +49,14 @@ export function processNotifier(): { readonly notifyServiceManager?: NotifyServi
 }
 
 /**
- * Ends the process. If a signal stopped the server, raises it again so that the parent process sees
- * what ended this one.
+ * Ends the process. If a signal stopped the server, raises that signal again so that the parent
+ * process sees it as the cause of the exit.
  */
 export async function exitAs(end: ServeEnd): Promise<never> {
   await flushed(process.stdout);
   await flushed(process.stderr);
   if (end.kind === 'exit') process.exit(end.code);
-  // A signal to itself does not end the first process of a container.
+  // In a container, PID 1 is not terminated by a signal that it sends to itself.
   if (process.pid === 1) process.exit(0);
   process.removeAllListeners(end.signal);
   process.kill(process.pid, end.signal);

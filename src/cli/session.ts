@@ -25,15 +25,15 @@ export interface SessionOptions {
   readonly ownVariables: readonly string[];
   /** Name of the client in log lines; undefined for a client that logs nothing. */
   readonly loggerName: string | undefined;
-  /** The clients of a batch; absent if the session has its own. */
+  /** The clients that the commands of a batch share; absent if the session creates its own. */
   readonly sharedClients?: SharedClients | undefined;
 }
 
 type SharedOptions = Omit<ClientOptions, 'endpoints'>;
 
 /**
- * Creates the clients of a command from its global flags and the environment. Evaluates them in the
- * same order as etcdctl: variables, discovery, TLS, password, output format, login.
+ * Creates the clients of a command from its global flags and the environment. Evaluates the
+ * settings in the same order as etcdctl: variables, discovery, TLS, password, output format, login.
  */
 export class Session {
   /** All flags of the command, including values from the environment. */

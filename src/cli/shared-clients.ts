@@ -7,8 +7,8 @@ export class SharedClients {
 
   /** Returns the client with these settings. */
   get(options: ClientOptions): Client {
-    // All commands of a batch have the same environment, and their loggers write to the command
-    // that is running.
+    // Leave the environment and the logger out of the key: all commands of a batch have the same
+    // environment, and every logger writes to whichever command is currently running.
     const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });
     const known = this.#clients.get(key);
     if (known !== undefined) return known;

@@ -17,7 +17,7 @@ import { type Progress, withProgress } from './reading.js';
 import { callFailure, type Session } from './session.js';
 
 /**
- * Base of the commands that read databases: files, data directories, or those of running servers.
+ * Base of the commands that read databases from files, data directories or running servers.
  */
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
   /** Runs `work` with a progress display, see {@link withProgress}. */
@@ -130,8 +130,8 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   }
 
   /**
-   * Runs `work` with the paths of databases. From a running server, a snapshot is fetched into a
-   * temporary directory: this shows its state at one moment without blocking it.
+   * Runs `work` with the paths of databases. For a running server, a snapshot is downloaded into a
+   * temporary directory. The snapshot is a consistent view and does not block the server.
    */
   protected withDatabases<T>(
     sources: readonly string[],

@@ -7,7 +7,7 @@ import { StatusLineWriter } from './status-line.js';
 export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: Readable;
-  /** Whether stderr is a terminal. Then commands print more than etcdctl does. */
+  /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
   readonly outIsTerminal?: boolean;

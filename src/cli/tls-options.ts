@@ -55,8 +55,8 @@ function readPair(certPath: string, keyPath: string): Pick<TlsOptions, 'cert' | 
 }
 
 /**
- * Reads trusted certificates. A file without any is accepted, as in etcdctl; then no server is
- * trusted.
+ * Reads trusted certificates. As in etcdctl, a file with no certificates is accepted, and no server
+ * is trusted in that case.
  */
 function readAuthorities(path: string): Buffer {
   const pem = readPem(path);

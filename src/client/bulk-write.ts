@@ -14,8 +14,8 @@ import type { KvClient } from './kv-client.js';
 import type { LeaseClient } from './lease-client.js';
 
 /**
- * Number of writes in one transaction. etcd allows 128 operations by default, of which the two
- * levels of nested transactions need three.
+ * Number of writes in one transaction. etcd allows 128 operations by default, and the two levels of
+ * nested transactions around each write count as three more operations.
  */
 const MAX_WRITES = 125;
 /** Maximum size of a request, with a margin below etcd's default of 1.5 MiB. */
@@ -29,8 +29,8 @@ export interface GuardedWrite {
   /** Undefined deletes the key. */
   readonly content: { readonly value: Buffer; readonly lease: bigint } | undefined;
   /**
-   * The key is written only if its mod_revision is not above this one. With 0 it must not exist;
-   * undefined: write in any case.
+   * The key is written only if its mod_revision is at most this value. 0 means that the key must
+   * not exist. If this is undefined, the key is written unconditionally.
    */
   readonly notAfter: number | undefined;
   /** Whether the key must have exactly this mod_revision, so that a deleted key stays deleted. */
@@ -38,8 +38,8 @@ export interface GuardedWrite {
 }
 
 /**
- * What became of a write: `unchanged` if the key was already as wanted, `newer` if the guard
- * refused the write, `no-lease` if its lease does not exist any more.
+ * The outcome of a write: `unchanged` if the key was already in the desired state, `newer` if the
+ * guard refused the write, `no-lease` if its lease no longer exists.
  */
 export type WriteResult = 'written' | 'unchanged' | 'newer' | 'no-lease';
 
@@ -51,7 +51,7 @@ export interface WriteOutcome<Write extends GuardedWrite = GuardedWrite> {
 export interface BulkWriteOptions {
   readonly kv: Pick<KvClient, 'txn'>;
   readonly lease: Pick<LeaseClient, 'timeToLive'>;
-  /** Whether keys whose lease is gone are written without one. Default: they are not written. */
+  /** Whether a key whose lease is gone is written without a lease. By default it is skipped. */
   readonly dropsLostLeases?: boolean | undefined;
   /** Whether to write nothing, and only find out the results. Default: false. */
   readonly isDryRun?: boolean | undefined;
@@ -61,9 +61,9 @@ export interface BulkWriteOptions {
 
 /**
  * Writes any number of keys in transactions that fit the limits of the server. Every write has its
- * own guard, so a key that was changed meanwhile holds up no other. Repeating all writes, for
- * example after a lost connection, has no further effect, except for values above 0.7 MiB without a
- * guard, which are written again.
+ * own guard, so a key that was changed concurrently does not block the other writes. Repeating all
+ * writes, for example after a lost connection, has no further effect. The exception is an unguarded
+ * value above 0.7 MiB, which is written again.
  * @param writes in batches of any size
  * @yields the outcomes in the order of the writes, after each transaction
  * @throws EtcdError, CallError
@@ -145,7 +145,10 @@ class BulkWriter {
     yield outcomes;
   }
 
-  /** Compares a large value, for which its transaction had no room. */
+  /**
+   * Returns whether the key already has this content. Used for a value that is too large to be both
+   * compared and written in the same transaction.
+   */
   async #isSame({ key, content }: GuardedWrite): Promise<boolean> {
     const { kv, callOptions } = this.#options;
     if (content === undefined) return false;
@@ -161,7 +164,7 @@ class BulkWriter {
   }
 
   /**
-   * Asks the server which leases of a batch exist. Returns whether one of them does not.
+   * Asks the server which leases of a batch exist. Returns true if any lease is missing.
    * @param again whether to ask again for leases that existed before
    */
   async #askForLeases(batch: readonly GuardedWrite[], again: boolean): Promise<boolean> {
@@ -183,13 +186,13 @@ class BulkWriter {
 }
 
 function sizeOf({ key, content }: GuardedWrite): number {
-  // Most values are sent twice, because they are compared too.
+  // Most values are sent twice: once in the comparison and once in the put.
   return WRITE_BYTES + 4 * key.length + 2 * (content?.value.length ?? 0);
 }
 
 /**
- * Returns a nested transaction: if the key has the wanted content, it does nothing; otherwise a
- * further one checks the guard and writes.
+ * Returns a nested transaction that does nothing if the key already has the desired content.
+ * Otherwise it runs a second nested transaction, which checks the guard and writes.
  */
 function operationOf(write: GuardedWrite, isDryRun: boolean): RequestOp {
   const { key, content } = write;
@@ -221,7 +224,7 @@ function isUnchanged(write: GuardedWrite): Compare[] {
   if (content === undefined) {
     return [compare(key, CompareTarget.VERSION, { $case: 'version', value: 0 })];
   }
-  // No version is below 0, so this never holds.
+  // A large value cannot be compared here, so use a condition that is always false: version < 0.
   if (isLarge(write)) {
     return [compare(key, CompareTarget.VERSION, { $case: 'version', value: 0 }, 'LESS')];
   }

@@ -120,8 +120,8 @@ export class CallContext {
 }
 
 /**
- * Longest delay of a Node timer, about 25 days. A later deadline ends the call already after this
- * time.
+ * Longest delay of a Node timer, about 25 days. A call with a later deadline times out after this
+ * delay, before its deadline.
  */
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 

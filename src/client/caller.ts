@@ -23,7 +23,7 @@ const STREAM_QUEUE_BOUND = 16;
 export interface CallOptions extends CallBounds {
   /** Whether to fail with `etcdserver: no leader` if the member has no leader. */
   readonly requireLeader?: boolean;
-  /** Reason of an error that the caller handles itself, or `any`. It is not logged. */
+  /** The reason of an error that the caller handles itself, or `any`. That error is not logged. */
   readonly expected?: EtcdError['reason'] | 'any';
 }
 
@@ -56,7 +56,7 @@ export interface CallerOptions {
   readonly credentials: Credentials;
   /** Time limit of a login, in milliseconds. */
   readonly dialTimeoutMillis: number;
-  /** Time limit of unary calls without one of their own. */
+  /** Time limit of unary calls that do not set their own. */
   readonly callTimeoutMillis?: number | undefined;
   /** Name of the client in log lines. */
   readonly target: string;
@@ -334,7 +334,7 @@ export class RpcCaller {
 
   /**
    * Replaces a token that the server rejected, unless another call has already done so.
-   * @throws EtcdError `error` itself, if the repeated call would have no token either
+   * @throws EtcdError `error` itself, if a retry would also be sent without a token
    */
   async #renewToken(
     path: string,
@@ -428,7 +428,7 @@ function decodeInto<Request, Response>(
 
 /**
  * Adds a diagnosis if the deadline passed while a server was processing the request. The server
- * knows the deadline too and may report it first.
+ * also knows the deadline, so the error may come from the server before the client's timer fires.
  */
 function explain(error: RpcError, peer: string, { deadlineMillis }: CallContext): RpcError {
   const silent =

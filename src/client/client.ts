@@ -27,9 +27,9 @@ import { WatchClient } from './watch-client.js';
 /** Options of a client. Times are in milliseconds, sizes in bytes. */
 export interface ClientOptions extends CredentialOptions {
   /**
-   * Each one is `host:port` or a URL with the scheme `http`, `https`, `unix` or `unixs`. The first
-   * one decides whether all use TLS. They may also be one text with commas, as in
-   * `ETCDCTL_ENDPOINTS`.
+   * Each endpoint is `host:port` or a URL with the scheme `http`, `https`, `unix` or `unixs`. The
+   * first endpoint decides whether all of them use TLS. A comma-separated string, as in
+   * `ETCDCTL_ENDPOINTS`, is accepted too.
    */
   readonly endpoints: readonly string[] | string;
   /** TLS settings. If present, endpoints without a scheme use TLS too. */
@@ -44,8 +44,8 @@ export interface ClientOptions extends CredentialOptions {
   /** Interval of keepalive pings while calls are open, at least 10000. Default: no pings. */
   readonly keepaliveMillis?: number;
   /**
-   * Whether to send pings also while no calls are open. Servers must be configured to allow it. With
-   * `keepaliveMillis`, the process then runs until the client is closed.
+   * Whether to send pings even while no calls are open. Servers must be configured to allow this.
+   * If `keepaliveMillis` is also set, the pings keep the process alive until the client is closed.
    */
   readonly pingsWhenIdle?: boolean;
   /** How long to wait for the answer to a ping. Default: 20000. */
@@ -98,7 +98,7 @@ const DEFAULT_MAX_RECEIVE_BYTES = 2 ** 31 - 1;
  */
 export class Client {
   readonly kv: KvClient;
-  /** Makes calls of any method, also streams. */
+  /** Calls any method, including streaming methods. */
   readonly caller: RpcCaller;
   // These are created when they are first used, because most programs use few of them.
   #lease: LeaseClient | undefined;
@@ -192,7 +192,7 @@ export class Client {
     return (await this.kv.range(prefixRange(prefix), options)).kvs;
   }
 
-  /** Writes a key. With a `lease`, the key disappears with it. */
+  /** Writes a key. With `lease`, the key is deleted when that lease expires or is revoked. */
   put(key: BytesInput, value: BytesInput, options: PutOptions = {}): Promise<PutResponse> {
     const { lease = 0n, ...bounds } = options;
     return this.kv.put({ key: bytesOf(key), value: bytesOf(value), lease }, bounds);
@@ -203,7 +203,7 @@ export class Client {
     return (await this.kv.deleteRange({ key: bytesOf(key) }, options)).deleted > 0;
   }
 
-  /** Replaces the endpoints. Open calls on a removed one can finish. */
+  /** Replaces the endpoints. Open calls to a removed endpoint can still finish. */
   setEndpoints(endpoints: readonly string[] | string): void {
     this.#transport.setEndpoints(this.#parse(endpoints));
   }
@@ -255,8 +255,8 @@ export class Client {
   }
 
   /**
-   * Returns the connection diagnoses of a failed call. If a server did not answer in time, asks the
-   * members for up to a second whether they have a leader.
+   * Returns the connection diagnoses of a failed call. If a server did not answer in time, this
+   * also asks the members whether they have a leader, which takes up to a second.
    */
   async explain(error: unknown): Promise<readonly ConnectionDiagnosis[]> {
     const diagnoses = diagnosesOf(error);
@@ -308,7 +308,7 @@ export class Client {
 }
 
 function checkOptions(options: ClientOptions): void {
-  // Callers without type checks may have left them out.
+  // JavaScript callers may have omitted `endpoints`.
   if (!options.endpoints?.length) throw new ClientConfigError('etcdclient: no available endpoints');
   const send = options.maxSendBytes ?? 0;
   const receive = options.maxReceiveBytes ?? 0;

@@ -76,9 +76,9 @@ export class Credentials {
   }
 
   /**
-   * Returns true if the server may have refused the user of our certificate instead of the one that
-   * we log in as. This happens when authentication is enabled after our login: the call then has no
-   * token, and the certificate names another user or none.
+   * Returns true if the server may have rejected the user named in our client certificate, rather
+   * than the user that we log in as. This happens when authentication is enabled after our login:
+   * the call then has no token, and the certificate names another user or no user.
    * @param token the token that the call was sent with
    */
   concernsCertificate(error: unknown, token: string | undefined): boolean {

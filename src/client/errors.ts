@@ -40,8 +40,8 @@ export class CallError extends RpcError {
 }
 
 /**
- * A watch has missed events, because they were compacted. Read the keys again, and watch from the
- * revision after that of the response.
+ * A watch has missed events, because they were compacted. Read the keys again, then watch from the
+ * revision of that read plus one.
  */
 export class CompactedError extends EtcdError {
   /** The first revision whose events are still there. */
@@ -76,7 +76,7 @@ export class ClientConfigError extends Error {
   }
 }
 
-/** Returns the error itself if it is an RpcError; otherwise one with its text and code Internal. */
+/** Returns an RpcError unchanged, and wraps any other error in an RpcError with code Internal. */
 export function toRpcError(error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   return new CallError(GrpcCode.Internal, errorMessage(error));

@@ -120,7 +120,7 @@ const BY_ALERT: Readonly<Record<string, Finding>> = {
 const ALERT_CODE = /^ERR_SSL_(?:SSLV3|TLSV1|TLSV13|SSL\/TLS)_ALERT_(.+)$/;
 
 /**
- * Go's servers send the same alert for a missing certificate and for one that they do not accept.
+ * Go servers send the same alert whether the client's certificate is missing or rejected.
  */
 const NOT_ACCEPTED: Finding = {
   layer: 'tls',
@@ -186,7 +186,9 @@ export function diagnoseFailure(
   return cause === undefined ? diagnosis : { ...diagnosis, cause };
 }
 
-/** Returns the message of etcd's own client, which has one only for TLS connections. */
+/**
+ * Returns the message that etcd's own client logs. It has such a message only for TLS connections.
+ */
 function causeText(
   stage: ConnectionStage,
   error: NodeJS.ErrnoException | undefined,

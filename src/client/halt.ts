@@ -1,6 +1,6 @@
 import { GrpcCode, type RpcError } from '../proto/errors.js';
 
-/** Returns true if an error ends a watch or a keepalive. After other errors they reconnect. */
+/** Returns true if an error ends a watch or a keepalive. Any other error causes a reconnect. */
 export function isHaltError(error: RpcError): boolean {
   return error.code !== GrpcCode.Unavailable && error.code !== GrpcCode.Internal;
 }

@@ -9,7 +9,7 @@ import type { ClientTlsOptions } from './transport/connection-options.js';
 import { dial, tunnelTo, whenConnected } from './transport/dial.js';
 import { verifyServer } from './transport/verify-server.js';
 
-/** A server that answers HTTP requests on the port for clients. */
+/** A server that answers HTTP requests on its client port. */
 export interface HttpServer {
   /** `host:port` or a URL, as for a client. */
   readonly endpoint: string;

@@ -45,7 +45,7 @@ function parseProxy(text: string): HttpProxy | undefined {
   };
 }
 
-/** Decodes `%40` and the like. Returns the text unchanged if another `%` occurs in it. */
+/** Decodes escapes such as `%40`. Returns the text unchanged if it contains an invalid escape. */
 function unescaped(text: string): string {
   try {
     return decodeURIComponent(text);
@@ -57,8 +57,8 @@ function unescaped(text: string): string {
 type Matcher = (host: string, port: number) => boolean;
 
 /**
- * Returns a function that decides which servers are reached without a proxy: those in a list like
- * `NO_PROXY`, and this machine.
+ * Returns a function that tells whether a server is reached without a proxy. This applies to the
+ * local machine and to the servers in `list`, which has the format of `NO_PROXY`.
  */
 function exclusions(list: string): Matcher {
   const matchers = list

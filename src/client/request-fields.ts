@@ -4,7 +4,7 @@ import { prefixRange as rangeOfPrefix } from '../base/key-range.js';
 /** Bytes as a user may give them. Text is encoded as UTF-8. */
 export type BytesInput = string | Uint8Array;
 
-/** The fields of a request. Those with bytes may also be text. */
+/** The fields of a request. A bytes field also accepts a string. */
 export type TextFields<Message> = Partial<{
   [Field in keyof Message]: Message[Field] extends Buffer ? BytesInput : Message[Field];
 }>;

@@ -63,8 +63,8 @@ export function isContextCode(error: RpcError): boolean {
 }
 
 /**
- * Returns the milliseconds to wait before an attempt; the first is number 0. There is a pause only
- * after every N attempts, where N is a quorum of the endpoints.
+ * Returns the milliseconds to wait before an attempt. Attempts are numbered from 0. There is a
+ * pause only after every N attempts, where N is a quorum of the endpoints.
  */
 export function backoffMillis(attempt: number, endpointCount: number, random: Random): number {
   const quorum = Math.floor(endpointCount / 2) + 1;

@@ -15,7 +15,7 @@ export async function readMetrics(source: MetricsSource, timeoutMillis: number):
 }
 
 /**
- * Like {@link readMetrics}, with the time of the server.
+ * Like {@link readMetrics}, but also returns the time on the server's clock.
  * @throws Error if they cannot be read within `timeoutMillis`
  */
 export async function readMetricsPage(

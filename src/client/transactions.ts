@@ -54,7 +54,7 @@ export function compare<Property extends keyof ComparedProperties>(
     key: bytesOf(key),
     target: TARGETS[property],
     result: RESULTS[operator],
-    // The parameters have the types that belong together.
+    // The cast is safe: the signature ties the type of `value` to `property`.
     targetUnion: {
       $case: property,
       value: isBytes ? bytesOf(value) : value,

@@ -65,8 +65,8 @@ class WatchStream {
   readonly #requireLeader: boolean;
   readonly #active = new Map<bigint, Watcher>();
   /**
-   * Watches that the server has not created yet. If the stream is open, the request for the first
-   * one has been sent.
+   * Watches that the server has not created yet. If the stream is open, the create request for the
+   * first watch in this list has already been sent.
    */
   #pending: Watcher[] = [];
   #createUnderWay = false;
@@ -203,8 +203,8 @@ class WatchStream {
     if (response.canceled) {
       this.#active.delete(response.watchId);
       if (response.compactRevision !== 0) {
-        // The server keeps the id registered until the client cancels it too. Until then it reports
-        // no progress on the stream.
+        // The server keeps the watch id registered until the client also cancels the watch. Until
+        // then, the server reports no progress on this stream.
         this.#cancelOnServer(response.watchId);
       }
       this.#releaseIfIdle();
@@ -243,7 +243,7 @@ class WatchStream {
 
   /**
    * Returns whether to reopen the stream after an error. A stream keeps the token that it was
-   * opened with, even when that expires; a new stream logs in again.
+   * opened with, even after the token expires, whereas a new stream logs in again.
    */
   #mayPassAgain(error: RpcError): boolean {
     const passesAgain = this.#caller.mayPassAgain(error, this.#call?.token);

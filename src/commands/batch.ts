@@ -61,7 +61,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
       await this.#print(outcome, flags.results);
       if (outcome.exitCode !== ExitCode.Success) failed.push(outcome);
     };
-    // Outputs are printed in the order of the lines, also while the next line is awaited.
+    // Outputs are printed in line order, even while the loop is waiting for the next input line.
     const waiting: Promise<void>[] = [];
     let last = Promise.resolve();
     try {
@@ -71,7 +71,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
         const outcome = run(text, ++line);
         if (outcome === undefined) continue;
         last = last.then(() => finish(outcome));
-        // It is awaited below, which reports the error.
+        // Avoid an unhandled rejection. The promise is awaited below, which reports the error.
         last.catch(() => {});
         waiting.push(last);
         if (waiting.length >= jobs) await waiting.shift();
@@ -105,7 +105,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
         const { node } = findCommand(tree, argv);
         return node.id === undefined ? undefined : unsuitability(node.id, argv);
       } catch (error) {
-        // The command line is run, which reports the error.
+        // Do not refuse an unknown command here. Running the line reports the error.
         if (error instanceof UnknownCommandError) return undefined;
         throw error;
       }
@@ -150,7 +150,7 @@ async function withPassword(
   return { ...input, flags: { ...flags, password }, given: new Set([...given, 'password']) };
 }
 
-/** Returns the words of a line. The name of the program, as in a shell script, is omitted. */
+/** Splits a line into words. A leading program name, as written in a shell script, is dropped. */
 function wordsOf(text: string): string[] | LineError {
   try {
     const words = splitLine(text);

@@ -21,9 +21,9 @@ const FLAGS = {
 const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /**
- * `defrag` of running members, one after another, or of a data directory that no server uses. Of
- * etcd's tools, etcdutl supports only the data directory, and etcdctl supported both before 3.6
- * (etcd: etcdctl/ctlv3/command/defrag_command.go, etcdutl/etcdutl/defrag_command.go).
+ * `defrag`: defragments running members one after another, or a data directory that no server uses.
+ * etcdutl supports only the data directory, and etcdctl supported both modes before 3.6 (etcd:
+ * etcdctl/ctlv3/command/defrag_command.go, etcdutl/etcdutl/defrag_command.go).
  */
 export default class Defrag extends ClientCommand<typeof FLAGS> {
   static override summary = 'Defragments the storage of the etcd members with given endpoints';

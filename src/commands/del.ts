@@ -54,7 +54,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     return deleteSaved(request, { client, path, callOptions: () => session.deadline() });
   }
 
-  /** After the deletion of a range, names the command that brings the keys back. */
+  /** After a range is deleted, prints the command that restores the keys. */
   async #tellHowToUndo(
     input: ParsedArguments<typeof FLAGS>,
     { rangeEnd }: DeleteRangeRequest,

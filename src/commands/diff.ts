@@ -34,7 +34,7 @@ const AT_REVISION = /^(?:(.*)@)?(\d+)$/s;
 interface Side {
   /** Undefined for the cluster of `--endpoints`. */
   readonly name: string | undefined;
-  /** Undefined for the current one. */
+  /** Undefined for the current revision. */
   readonly revision: number | undefined;
 }
 

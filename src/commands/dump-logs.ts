@@ -139,7 +139,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   }
 }
 
-/** How a format prints the entries, and what stands before and after them. */
+/** How a format prints the entries, and what it prints before and after them. */
 interface EntryParts {
   readonly asJson: boolean;
   readonly entryText: EntryText;
@@ -147,7 +147,7 @@ interface EntryParts {
   readonly jsonText: ((json: string) => string) | undefined;
 }
 
-/** @throws CommandFailure if the output of a decoder has no place in the format */
+/** @throws CommandFailure if the format cannot include the output of a decoder */
 async function entryParts(
   format: OutputFormat,
   flags: Pick<Input['flags'], 'show-secrets' | 'stream-decoder'>,

@@ -22,13 +22,13 @@ const FLAGS = {
   ),
 };
 
-/** Exit codes of shells: a program that does not exist, and the base for those ended by a signal. */
+/** Exit codes as in a shell: 127 for a missing program, 128 + N if signal N killed it. */
 const EXIT_MISSING = 127;
 const EXIT_SIGNAL = 128;
-/** Length of the beginning of a seed file that tells its format. */
+/** Number of bytes read from the start of a seed file to detect its format. */
 const SNIFFED_BYTES = 64;
 
-/** `exec`, which only etcdkit has: runs a program beside an etcd of its own. */
+/** `exec`, which only etcdkit has: runs a program with its own temporary etcd. */
 export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Runs a program, such as a test suite, with an etcd of its own';
   static override description =
@@ -123,7 +123,7 @@ function endpointsOf({ members }: TestCluster): readonly string[] {
 async function hasJsonLines(path: string): Promise<boolean> {
   try {
     const found = await nodeFs.stat(path);
-    // A pipe has no size, and can be read only once.
+    // A pipe reports size 0. Do not read it to detect the format, because it can be read only once.
     if (found?.size === 0 || path === '-') return true;
     if (found?.isDirectory) return false;
     const file = await nodeFs.open(path, { read: true });

@@ -28,7 +28,7 @@ const FLAGS = {
 };
 
 /**
- * `export`, which only etcdkit has: turns a data directory of etcdkit into one that etcd can serve.
+ * `export`, which only etcdkit has: converts an etcdkit data directory so that etcd can serve it.
  */
 export default class Export extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Converts a data directory of etcdkit into one for etcd';

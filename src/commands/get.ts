@@ -46,7 +46,7 @@ const WITH_COUNT: readonly OutputFormat[] = ['fields', 'csv', 'jsonl', 'yaml'];
 /** Formats that print only values. */
 const ONLY_VALUES: readonly OutputFormat[] = ['k8s', 'raw'];
 
-/** @throws CommandFailure if the format prints only values and the flags ask for none */
+/** @throws CommandFailure if the format prints only values but the flags exclude values */
 function checkValues(flags: GetFlags, format: OutputFormat): void {
   const flag = (['keys-only', 'count-only'] as const).find((name) => flags[name]);
   if (flag === undefined || !ONLY_VALUES.includes(format)) return;

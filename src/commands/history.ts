@@ -56,8 +56,8 @@ export default class History extends SourceCommand<typeof FLAGS> {
       if (source === undefined) return;
       const revisions = await source.revisions();
       const found = this.#changes(source, revisions, range, flags);
-      // The log is matched with the changes of one key from the latest one back, so none may be
-      // missing at the end.
+      // Log entries are matched to the changes of a single key, working backwards from the latest
+      // change. This works only if the list is not cut off by `--to`.
       const isWhole = !flags.prefix && flags.to === 0n;
       const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
       const count = await this.#show(changes, flags, recordFormat);

@@ -31,7 +31,8 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
         'lock takes a lock name argument and an optional command to execute',
       );
     }
-    // Load this before the lock is held, so that nobody waits for it.
+    // Import the module before acquiring the lock, so that other clients do not wait for the
+    // import.
     if (words.length > 0) await import('../cli/run-program.js');
     await this.withClient('none', async (context) => {
       const { client, session } = context;

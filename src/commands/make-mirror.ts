@@ -70,7 +70,7 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       input.positionals,
       'make-mirror takes one destination argument',
     );
-    // etcdctl asks for this password before that of the source.
+    // etcdctl prompts for the destination's password before the source's password.
     const login = await userOptions(
       { user: flags['dest-user'], password: flags['dest-password'] },
       this.terminal,
@@ -104,8 +104,8 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
 }
 
 /**
- * Returns the prefix in the destination: by default that of the source. With `--rev`, etcdctl 3.7
- * removes the prefix by default, and so writes other keys than a mirror without `--rev`.
+ * Returns the prefix in the destination, which defaults to the source prefix. etcdctl 3.7 differs:
+ * with `--rev` it removes the prefix by default, so it writes different keys than without `--rev`.
  * @throws CommandFailure
  */
 function destinationPrefix(flags: Values): string {

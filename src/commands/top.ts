@@ -35,10 +35,10 @@ type Values = FlagValues<typeof FLAGS>;
 
 /** Shortest `--interval`, which keeps the cost for the cluster small. */
 const MIN_INTERVAL_MILLIS = 500;
-/** Time between two pictures while a file is being read. */
+/** Time between two redraws of the screen while a file is being read. */
 const PROGRESS_MILLIS = 250;
 
-/** `top`, which only etcdkit has: shows a cluster and its keys on the whole terminal. */
+/** `top`, which only etcdkit has: shows a cluster and its keys in a full-screen terminal view. */
 export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
@@ -54,8 +54,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   #quietTerminal: Terminal | undefined;
 
   /**
-   * Messages would destroy the picture, so none are written while the screen is in use. Neither are
-   * those about calls that the end of the program interrupts.
+   * Suppresses stderr while the full-screen view is active, because messages would corrupt the
+   * display. This also hides the errors of calls that are interrupted when the program exits.
    */
   protected override get terminal(): Terminal {
     const { terminal } = this.invocation;
@@ -116,7 +116,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       const endpoints = name === undefined ? session.endpoints : [name];
       const client = await session.client(endpoints);
-      // Without any answer the command ends here and says why.
+      // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());
       const callOptions = () => session.deadline();
       const source = new ClusterSource({
@@ -161,7 +161,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     return this.parsedArguments.flags['write-out'] === 'json';
   }
 
-  /** Returns undefined if the state must be printed once, because there is no full screen. */
+  /** Returns undefined if a full-screen view is not possible. The state is then printed once. */
   #newApp(flags: Values): App | undefined {
     const { outIsTerminal, environment } = this.terminal;
     if (outIsTerminal !== true || this.#isJson) return undefined;

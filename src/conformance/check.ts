@@ -3,13 +3,13 @@ import type { Trial } from './trial.js';
 /** What a check changes outside of its own keys. Such a check only runs if the user allows it. */
 export type SideEffect = 'compaction' | 'auth';
 
-/** Checks one promise of etcd's API. The name states the promise. */
+/** Checks one guarantee of etcd's API. The check's name states the guarantee. */
 export interface Check {
   readonly name: string;
-  /** The release of etcd that brought the feature, such as `3.7`; undefined for 3.4 or older. */
+  /** The etcd release that introduced the feature, such as `3.7`; undefined for 3.4 or older. */
   readonly since?: string | undefined;
   readonly changes?: SideEffect | undefined;
-  /** Resolves if the server keeps the promise. */
+  /** Resolves if the server meets the guarantee. */
   run(trial: Trial): Promise<void>;
 }
 
@@ -35,7 +35,7 @@ export interface Area {
   readonly checks: readonly Check[];
 }
 
-/** A check that cannot be made on this server, which is no fault of the server. */
+/** Thrown if a check cannot run on this server. It does not count against the server. */
 export class NotCheckable extends Error {
   override readonly name = 'NotCheckable';
 }

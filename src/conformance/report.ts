@@ -8,9 +8,9 @@ export interface CheckResult {
   readonly area: string;
   readonly name: string;
   readonly state: CheckState;
-  /** What happened instead, or why it was not checked; empty if all is well. */
+  /** What the server did wrong, or why the check did not run; empty if the check passed. */
   readonly detail: string;
-  /** The release that brought the feature, if that is newer than 3.4. */
+  /** The release that introduced the feature, if it is newer than 3.4. */
   readonly since: string | undefined;
   readonly seconds: number;
 }

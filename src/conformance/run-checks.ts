@@ -9,13 +9,13 @@ import { type Subject, Trial } from './trial.js';
 
 /** Number of checks that run at the same time. */
 const CONCURRENCY = 32;
-/** Number of keys that are deleted at the same time, if the server deletes no ranges. */
+/** Number of concurrent single-key deletes, if the server does not support range deletes. */
 const DELETIONS = 64;
 
 export interface CheckOptions {
   readonly subject: Omit<Subject, 'version' | 'refusesPuts'>;
   readonly endpoint: string;
-  /** Below it each run has a prefix of its own, so that runs do not disturb each other. */
+  /** Each run creates its own prefix under this prefix, so that runs do not disturb each other. */
   readonly prefix: string;
   /** Time limit of each check. */
   readonly limitMillis: number;
@@ -23,7 +23,7 @@ export interface CheckOptions {
   readonly allowed: ReadonlySet<SideEffect>;
   /** What to check. */
   readonly areas: readonly AreaName[];
-  /** Ends the run early. Its keys are deleted nevertheless. */
+  /** Ends the run early. The run's keys are still deleted. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -31,7 +31,7 @@ interface PlannedCheck extends Check {
   readonly area: string;
 }
 
-/** Errors that another user might not get. */
+/** Errors that may be caused by the user's credentials or permissions rather than by the server. */
 const NEEDS_PERMISSION: ReadonlySet<EtcdErrorName> = new Set([
   'PermissionDenied',
   'UserEmpty',
@@ -39,7 +39,7 @@ const NEEDS_PERMISSION: ReadonlySet<EtcdErrorName> = new Set([
 ]);
 
 /**
- * Finds out which promises of etcd's API a server keeps.
+ * Finds out which guarantees of etcd's API a server meets.
  * @throws RpcError if the server does not answer at all, or requires a login
  * @throws NotUndone
  */
@@ -71,8 +71,8 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
       for (const check of harmless) await run(check);
     };
     await Promise.all(Array.from({ length: CONCURRENCY }, worker));
-    // A compaction would remove the history that other checks read, and authentication would refuse
-    // them.
+    // Run the checks with side effects last, one at a time. A compaction would remove the history
+    // that other checks read, and enabling authentication would make their calls fail.
     for (const check of planned) if (check.changes !== undefined) await run(check);
   } finally {
     isClean = await deleteKeys(subject, prefix, options.limitMillis);
@@ -133,7 +133,7 @@ function failureOf(error: unknown, { expiry }: Trial): Pick<CheckResult, 'state'
   if (error instanceof EtcdError && NEEDS_PERMISSION.has(error.reason)) {
     return { state: 'not checked', detail: error.message };
   }
-  // After the deadline, all calls of the trial fail because they are cancelled.
+  // After the deadline, calls fail only because they are cancelled, so report the timeout instead.
   return { state: 'missing', detail: expiry ?? safeText(errorMessage(error)) };
 }
 
@@ -146,14 +146,14 @@ function isNewerThan(since: string | undefined, version: string | undefined): bo
 }
 
 /**
- * Deletes the keys of a run, one by one if the server deletes no ranges. Returns whether all are
- * gone.
+ * Deletes the keys of a run, one by one if the server does not support range deletes. Returns
+ * whether all keys are gone.
  */
 async function deleteKeys(subject: Subject, prefix: string, limitMillis: number): Promise<boolean> {
   const trial = new Trial(subject, prefix);
   trial.allow(limitMillis);
   try {
-    // The check of this feature reports why it failed.
+    // Ignore an error here. The check for range deletes reports it.
     await trial.delete(trial.all).catch(() => undefined);
     const { kvs } = await trial.range();
     while (kvs.length > 0) {

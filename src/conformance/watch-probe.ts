@@ -15,8 +15,8 @@ import type { Trial } from './trial.js';
 const QUEUE_BOUND = 1024;
 
 /**
- * A Watch stream that shows the responses as the server sent them. The watches of a client hide
- * much of them: they join fragments and open broken streams again.
+ * A Watch stream that shows the responses as the server sent them. The client's own watches hide
+ * many details, because they join fragments and reopen broken streams.
  */
 export class WatchProbe {
   /** The token that the stream was opened with. */
@@ -53,7 +53,7 @@ export class WatchProbe {
     return new WatchProbe(trial, call, responses);
   }
 
-  /** Watches all keys of the trial, unless `fields` has others. Returns the confirmation. */
+  /** Watches all keys of the trial, or the range in `fields`. Returns the `created` response. */
   async watch(fields: Partial<WatchCreateRequest> = {}): Promise<WatchResponse> {
     const value = WatchCreateRequest.create({ ...this.#trial.all, ...fields });
     this.#call.send({ requestUnion: { $case: 'createRequest', value } });

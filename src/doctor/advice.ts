@@ -8,12 +8,15 @@ export function nameOf({ name, id }: Pick<MemberFacts, 'name' | 'id'>): string {
   return name === '' ? id : name;
 }
 
-/** Whether a server that does not answer may run: its port is open, or packets to it are dropped. */
+/**
+ * Whether a server that does not answer may still be running: its port is open, or packets to it
+ * are dropped.
+ */
 export function isSilent({ failure }: ServerFacts): boolean {
   return failure?.layer === 'deadline' || failure?.problem === SILENCE;
 }
 
-/** Returns how a server is called in evidence: by the member's name, or else by its endpoint. */
+/** Returns a server's name for the evidence of a verdict: its member name, or else its endpoint. */
 export function serverName(facts: Facts, { endpoint, memberId }: ServerFacts): string {
   const member = facts.members.find(({ id }) => id === memberId);
   return member === undefined || facts.members.length === 1 ? endpoint : nameOf(member);
@@ -29,7 +32,7 @@ export function answering(facts: Facts): readonly ServerFacts[] {
 
 /**
  * Returns a command line of etcdkit for the cluster.
- * @param servers those to connect to; default: all that answer
+ * @param servers the servers to connect to; default: all servers that answer
  */
 export function clusterCommand(
   facts: Facts,
@@ -81,7 +84,7 @@ export function startCommand(
 /** Added to a start command, because a data directory does not contain the flags of its server. */
 export const OTHER_FLAGS = 'with the other flags that it had, such as those for TLS';
 
-/** Returns the member that has joined the cluster in place of another one, at the same peer URL. */
+/** Returns the member that has replaced the given member at the same peer URL, if there is one. */
 export function successorOf(
   { members }: Facts,
   { id, peerUrls }: MemberFacts,
@@ -92,8 +95,8 @@ export function successorOf(
 }
 
 /**
- * Returns the steps that let a member start again with an empty data directory, into which it
- * copies the data of the others.
+ * Returns the steps that restart a member with an empty data directory, so that it copies the data
+ * from the other members.
  * @param directory its data directory, if it is known
  * @param replaced ids of all members that are to be replaced; none of them gets the leadership
  */
@@ -119,7 +122,7 @@ export function rejoinSteps(
   const isMember = current.some(({ id }) => id === member.id);
   const leads = helpers.some(({ status }) => status?.leaderId === member.id);
   return [
-    // After the removal of a leader, requests fail until there is another one.
+    // Move the leadership first. If the leader were removed, requests would fail until an election.
     ...(leads ? moveLeaderSteps(facts, replaced) : []),
     ...(isMember
       ? [{ text: `Remove ${name} from the cluster`, command: commandLine(remove) }]
@@ -143,7 +146,7 @@ export function rejoinSteps(
 }
 
 /**
- * Returns the step that makes another member lead; none if no other member can.
+ * Returns the step that transfers the leadership, or no step if no other member can take it.
  * @param except ids of the members that must not lead, among them the leader
  */
 export function moveLeaderSteps(facts: Facts, except: readonly string[]): readonly Step[] {

@@ -26,7 +26,7 @@ export interface ServerStatus {
   readonly appliedIndex: number;
   readonly databaseBytes: number;
   readonly usedBytes: number;
-  /** 0 if the server does not tell, as before etcd 3.6. */
+  /** 0 if the server does not report its quota, as before etcd 3.6. */
   readonly quotaBytes?: number | undefined;
   readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
 }
@@ -39,7 +39,7 @@ export interface ServerFailure {
   readonly hint: string | undefined;
 }
 
-/** Limits of the difference between a server's clock and that of this machine, in milliseconds. */
+/** Bounds of the offset between a server's clock and this machine's clock, in milliseconds. */
 export interface ClockOffset {
   readonly min: number;
   readonly max: number;
@@ -49,7 +49,7 @@ export interface ClockOffset {
 export interface ClientTraffic {
   /** Address of the client. */
   readonly address: string;
-  /** Set if the client runs on this machine and this user may see it. */
+  /** Set if the client runs on this machine and the current user may see its process. */
   readonly process: { readonly name: string; readonly id: number } | undefined;
   readonly sentBytes: number;
   readonly receivedBytes: number;
@@ -95,7 +95,7 @@ export interface RangeFacts {
   readonly bytes: number;
 }
 
-/** The data directory of a member that does not run. */
+/** The data directory of a stopped member. */
 export interface DirectoryFacts {
   readonly path: string;
   /** The server that used the directory last. */
@@ -105,7 +105,10 @@ export interface DirectoryFacts {
   /** Empty if the log cannot be read. */
   readonly memberId: string;
   readonly clusterId: string;
-  /** The member itself, as it was before a removal; undefined if its log does not say. */
+  /**
+   * The member that owns the directory, as it was before any removal; undefined if its log does not
+   * contain it.
+   */
   readonly self: MemberFacts | undefined;
   /** The members of the cluster when this one stopped. */
   readonly members: readonly MemberFacts[];
@@ -113,24 +116,28 @@ export interface DirectoryFacts {
   readonly alarms: readonly AlarmKind[];
   /** Damage that prevents a start: in the log or in the database. */
   readonly damage: readonly string[];
-  /** Free space on its disk; undefined if the system does not tell. */
+  /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }
 
-/** Everything that the rules decide on. It can be written as JSON. */
+/** All the input of the rules. It can be written as JSON. */
 export interface Facts {
   /** When the facts were collected, in milliseconds since the Unix epoch. */
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
   readonly servers: readonly ServerFacts[];
-  /** As a server lists them, or else as a data directory does. Empty if there is neither. */
+  /** The member list from a server, or else from a data directory. Empty if neither has one. */
   readonly members: readonly MemberFacts[];
-  /** Those whose certificates could be read; undefined if nobody tried. */
+  /**
+   * The peer URLs whose certificates could be read; undefined if reading them was not attempted.
+   */
   readonly peers?: readonly PeerFacts[] | undefined;
   /** Undefined if the hashes were not compared. */
   readonly hashes: readonly HashFacts[] | undefined;
-  /** The largest first. Undefined if there was no reason to look for them. */
+  /**
+   * The largest key ranges, in descending order. Undefined if there was no reason to look for them.
+   */
   readonly ranges: readonly RangeFacts[] | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */

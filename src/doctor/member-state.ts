@@ -3,8 +3,8 @@ import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
 import { total } from './metrics.js';
 
 /**
- * Whether a member does not answer and the others have no connection to it. A member whose client
- * URL cannot be reached from here may run.
+ * Whether a member does not answer and the other members have no connection to it. Both are
+ * required, because a running member's client URL may just be unreachable from this machine.
  */
 export function isDown(facts: Facts, { id }: MemberFacts): boolean {
   const servers = answering(facts);
@@ -15,7 +15,7 @@ export function isDown(facts: Facts, { id }: MemberFacts): boolean {
   return !connections.some((count) => count !== undefined && count > 0);
 }
 
-/** Whether the member of a directory was removed, and runs again with a new directory. */
+/** Whether the member that owned a directory was removed and now runs with a new directory. */
 export function isReplaced(facts: Facts, { self }: DirectoryFacts): boolean {
   const successor = self && successorOf(facts, self);
   return successor !== undefined && !isDown(facts, successor);

@@ -137,7 +137,10 @@ abstract class GrpcJsCall implements IdentifiedCall {
     this.username = username;
   }
 
-  /** Created on first use: few handlers need it, and a controller costs more than an empty call. */
+  /**
+   * Created on first use: few handlers need it, and an AbortController costs more than a no-op
+   * call.
+   */
   get signal(): AbortSignal {
     if (this.#abort === undefined) {
       this.#abort = new AbortController();

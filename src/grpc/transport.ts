@@ -95,7 +95,7 @@ export class LargeMessage {
     release?.();
   }
 
-  /** Returns a message with other pieces, which takes over the memory of this one. */
+  /** Returns a new message with the given pieces, which takes over the reserved memory. */
   withPieces(pieces: readonly Buffer[], length: number): LargeMessage {
     const release = this.#release;
     this.#release = undefined;
@@ -185,8 +185,8 @@ export interface RpcTransport {
   /** Takes over a connection whose first bytes are the HTTP/2 client preface. */
   accept(socket: import('node:net').Socket): void;
   /**
-   * Takes over a connection before its TLS handshake. Returns false if the caller has to make the
-   * handshake; absent: always.
+   * Takes over a connection before its TLS handshake. Returns false if the caller has to perform
+   * the handshake. If this method is absent, the caller always performs it.
    */
   acceptTls?(socket: import('node:net').Socket): boolean;
   /** Refuses new calls, waits up to `graceMillis` for open ones, then ends them. */

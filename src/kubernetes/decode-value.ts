@@ -44,7 +44,7 @@ export interface DecodedValue {
  * Decodes a value that a Kubernetes API server stored: a built-in type, a custom resource or an
  * encrypted value. Damaged values are decoded as far as possible. Returns undefined for all other
  * values.
- * @param key the key of the value, which shows that it is a Secret if its kind cannot be read
+ * @param key the value's key, used to recognize a Secret whose kind cannot be read
  */
 export function decodeValue(
   key: Uint8Array,
@@ -98,8 +98,8 @@ function bytesOf(fields: WireFields, number: number): Buffer {
 }
 
 /**
- * JSON is an object of Kubernetes if it has an API version and a kind. A damaged Secret counts
- * without them, so that its contents stay hidden.
+ * Decodes JSON as a Kubernetes object if it has `apiVersion` and `kind`. A damaged Secret is
+ * accepted without these fields, so that its contents stay hidden.
  */
 function decodeJson(value: Buffer, hasSecretKey = false): DecodedValue | undefined {
   const text = value.toString();

@@ -6,9 +6,11 @@ import {
 } from '../base/plain-value.js';
 
 const DATA_FIELDS = new Set(['data', 'stringData']);
-/** Fields that are shown. All others are hidden, because Kubernetes may add some with contents. */
+/**
+ * Fields that are shown. All others are hidden, because Kubernetes may add fields with secret data.
+ */
 const OPEN_FIELDS = new Set(['apiVersion', 'kind', 'metadata', 'type', 'immutable']);
-/** A copy of the whole object, which tools such as kubectl keep in an annotation. */
+/** Matches an annotation that holds a JSON copy of the whole object, as kubectl writes it. */
 const COPY = /^\s*\{/;
 
 /** Returns a Secret with its contents replaced by their sizes. */

@@ -13,8 +13,8 @@ const MAX_DEPTH = 200;
 const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 
 /**
- * Shows a message as Kubernetes encodes its type in JSON. Fields that the type does not have follow
- * with their numbers as names.
+ * Converts a message to the JSON form that Kubernetes uses for its type. Unknown fields are
+ * appended, with their field numbers as names.
  */
 export function typedMessage(type: string, message: Buffer, damage: Damage): PlainObject {
   return plainObject(members(type, message, damage, MAX_DEPTH));
@@ -60,7 +60,7 @@ function isOmitted({ omitsEmpty, omitsZero, shape }: Field, value: PlainValue): 
   return value === null || value === '' || value === 0 || value === false;
 }
 
-/** Returns the value of a field. One that is not present has the zero value of its type. */
+/** Returns the value of a field. An absent field has the zero value of its type. */
 function fieldValue(
   shape: string,
   values: readonly WireValue[],

@@ -23,7 +23,7 @@ function byNumber(fields: WireFields, depth: number): PlainObject {
   );
 }
 
-/** Bytes may be a text, a message or anything else; the first that fits is shown. */
+/** Bytes are shown as text if possible, otherwise as a nested message, otherwise in base64. */
 function untypedValue(value: WireValue, depth: number): PlainValue {
   if (typeof value === 'bigint') return safeNumber(BigInt.asIntN(64, value));
   if (value.length === 0) return '';

@@ -14,11 +14,13 @@ import {
 } from './members.js';
 import type { Step } from './plan.js';
 
-/** Pause between two looks at the members. */
+/** Pause between two polls of the members. */
 const POLL_MILLIS = 200;
 /** How long the members may make no progress before the work stops. */
 const PATIENCE_MILLIS = 30_000;
-/** A compaction has ended when it has freed less than this part of a database in a second. */
+/**
+ * A compaction counts as finished once it frees less than this fraction of a database per second.
+ */
 const COMPACTION_IS_OVER = 0.002;
 const COMPACTION_LOOK_MILLIS = 1_000;
 
@@ -47,7 +49,8 @@ export interface CarryOutOptions {
  * Carries out the steps of a plan, one after another. After each one it waits until all members
  * have caught up.
  * @yields the result of each step
- * @throws UnhealthyClusterError at the first surprise, and the errors of the calls
+ * @throws UnhealthyClusterError as soon as the cluster is in an unexpected state; also the errors
+ *   of the calls
  */
 export async function* carryOut(
   steps: readonly Step[],
@@ -101,7 +104,7 @@ class Worker {
     await kv.compact({ revision, physical: true }).catch((error: unknown) => {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });
-    // Only the member that answers has finished by now.
+    // Only the member that answered has finished compacting, so wait for the other members.
     for (let before = await this.#usedBytes(); ; ) {
       await this.#pause(COMPACTION_LOOK_MILLIS);
       const now = await this.#usedBytes();
@@ -211,7 +214,7 @@ class Worker {
   }
 }
 
-/** Another member than expected leads. Waiting does not help. */
+/** An unexpected member has become the leader. Waiting does not help. */
 class LeaderChangedError extends UnhealthyClusterError {}
 
 /** Describes why the work stopped. */

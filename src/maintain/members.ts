@@ -31,7 +31,7 @@ export interface MemberState {
   readonly bytes: number;
   /** Size of the part in use, which is about the size after a defragmentation. */
   readonly usedBytes: number;
-  /** 0 if the member does not tell, as before etcd 3.6. */
+  /** 0 if the member does not report its quota, as before etcd 3.6. */
   readonly quotaBytes: number;
 }
 
@@ -54,19 +54,20 @@ export interface ConnectOptions {
 }
 
 /**
- * Connects to every member of a cluster: at a URL that it advertises, or else at an endpoint that the
- * user named, because the URLs may be out of reach. A named endpoint can be that of a load balancer,
- * which leads to another member after each interruption.
+ * Connects to every member of a cluster. A member's advertised URL is preferred, because an
+ * endpoint that the user named may be a load balancer, which can pick another member after each
+ * reconnect. The named endpoints are the fallback, because the advertised URLs may be unreachable.
  * @throws UnhealthyClusterError if a member cannot be reached
  */
 export async function connectMembers(options: ConnectOptions): Promise<ConnectedMember[]> {
   const { client, endpoints, connect, callOptions } = options;
   const { members, header } = await client.cluster.memberList(true, callOptions());
-  // An only member is certainly the one that answered, while its URL may be `localhost`.
+  // In a single-member cluster, use the named endpoint: it must lead to that member, whereas the
+  // advertised URL may be `localhost`.
   const isOnly = members.length === 1;
   const urls = isOnly ? [] : members.flatMap(({ clientURLs }) => clientURLs);
   const preferred = new Set((isOnly ? endpoints : urls).map(addressOf));
-  // A named endpoint replaces the same address with a scheme.
+  // If a named endpoint and an advertised URL have the same address, the named endpoint wins.
   const targets = new Map([...urls, ...endpoints].map((text) => [addressOf(text), text]));
   const own = new Map<bigint, Client>();
   const spare = new Map<bigint, Client>();
@@ -150,7 +151,7 @@ export async function fullMembers(
   members: readonly ConnectedMember[],
   callOptions: () => CallOptions,
 ): Promise<string[]> {
-  // Learners refuse the question.
+  // Ask a voter, because learners refuse this request.
   const voter = members.find(({ isLearner }) => !isLearner);
   const { alarms = [] } = (await voter?.client.maintenance.alarmList(callOptions())) ?? {};
   const named = alarms.map(({ memberID, alarm }) => {
@@ -166,7 +167,7 @@ export async function fullMembers(
   return named.filter(({ alarm }) => alarm === AlarmType.NOSPACE).map(({ name }) => name);
 }
 
-/** Returns the name of a member, or its id if the name is missing, taken twice or not printable. */
+/** Returns the name of a member, or its id if the name is missing, not unique or not printable. */
 function nameOf({ name, ID }: Member, members: readonly Member[]): string {
   const isUnique = members.filter((member) => member.name === name).length === 1;
   const isPrintable = /^[^\p{C}\p{Z}]+( [^\p{C}\p{Z}]+)*$/u.test(name);

@@ -18,13 +18,13 @@ export type Step =
   /** Ends the alarm NOSPACE of all members. */
   | { readonly action: 'disarm'; readonly members: readonly string[] };
 
-/** Databases with a smaller free part than this are not defragmented. */
+/** A database is not defragmented if less than this fraction of it is free. */
 const MIN_FREE_TO_RECOVER = 0.01;
 
 /**
- * Returns the steps that defragment the members with a free part of at least `minFree` (0 to 1):
- * the one with the most free space first and the leader last, after another member has taken over.
- * Learners are left out, because they refuse the request.
+ * Returns the steps that defragment the members whose databases have a free fraction of at least
+ * `minFree` (0 to 1). The member with the most free space comes first. The leader comes last, after
+ * its leadership has been transferred. Learners are left out, because they refuse the request.
  * @param kept the part of the used space that remains after a preceding compaction (0 to 1)
  */
 export function defragmentationSteps(
@@ -55,7 +55,7 @@ export interface Recovery {
 
 /**
  * Returns the steps that give back the space of old revisions and end the alarm NOSPACE.
- * @param usage sizes of the part in use of a database now and after a compaction
+ * @param usage a database's used bytes, now and after a compaction
  */
 export function recoverySteps(
   state: ClusterState,
@@ -67,7 +67,8 @@ export function recoverySteps(
 ): Recovery {
   const { members, full } = state;
   const revision = Math.max(...members.map((member) => member.revision));
-  // The sizes in a snapshot of etcdkit differ from those of its own database.
+  // Use a ratio, because the sizes in an etcdkit snapshot differ from the sizes in its live
+  // database.
   const kept = Math.min(1, usage.compactedBytes / Math.max(1, usage.usedBytes));
   const used = Math.max(...members.map(({ usedBytes }) => usedBytes));
   const frees = Math.round((1 - kept) * used);

@@ -8,14 +8,16 @@ import { kubernetesDocument } from '../printers/value-printers.js';
 import type { EntryText } from './entry-dump.js';
 import { entryJson } from './entry-rows.js';
 
-/** Fields with ids that commands take in hexadecimal. The ids of requests stay decimal. */
+/**
+ * Fields whose ids are printed in hexadecimal, as commands accept them. Request ids stay decimal.
+ */
 const ID_FIELDS = new Set(['ID', 'lease', 'member_ID']);
-/** The fields with a put: as a request of its own, and as an operation of a transaction. */
+/** Fields that hold a put, either as a standalone request or as an operation of a transaction. */
 const PUT_FIELDS = new Set(['put', 'request_put']);
 
 /**
- * Returns a function that formats an entry as a YAML document with everything that `-w json` has.
- * Values of Kubernetes are decoded.
+ * Returns a function that formats an entry as a YAML document with the same fields as `-w json`.
+ * Kubernetes values are decoded.
  */
 export function yamlEntryText(showSecrets: boolean): EntryText {
   return (entry, content) => jsonDocument(entryJson(entry, content).toString(), showSecrets);

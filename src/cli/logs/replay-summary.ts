@@ -1,10 +1,10 @@
 import type { ReplayCounts } from '../../sources/replay/log-replay.js';
 import { shellWord } from '../args/shell-word.js';
 
-/** The summary mentions delays from this one on, ms. */
+/** The summary reports that the cluster fell behind if the delay reached this many milliseconds. */
 const LATE_MILLIS = 1_000;
 
-/** Sums up a replay: what was sent, and what the other cluster did differently. */
+/** Summarizes a replay: what was sent, and where the target cluster behaved differently. */
 export function summaryText(
   { sent, refused, otherBranch, unknownLeases, leftOut, lateMillis }: ReplayCounts,
   seconds: number,

@@ -3,7 +3,7 @@ import { temporaryDirectory } from '../../platform/temporary-directory.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
-  /** Undefined for the first revision that is left. */
+  /** Undefined means the oldest revision that has not been compacted. */
   readonly from: number | undefined;
   readonly to: number;
 }
@@ -22,7 +22,7 @@ export function revisionRange(text: string): RevisionRange {
 }
 
 /**
- * Returns the revisions that the entries of a log made, by the index of the entry.
+ * Returns a map from the index of a log entry to the revision that the entry created.
  * @param path a data directory or WAL directory
  * @throws CommandFailure if the revisions are compacted, do not exist yet, or are too many
  */

@@ -29,7 +29,7 @@ export function searchOf(flags: Values): EntrySearch {
 }
 
 /**
- * Returns the kind with this name, or all whose names begin with it: `delete`, `lease`.
+ * Returns the kind with this name, or all kinds whose names start with it, such as `lease`.
  * @throws CommandFailure
  */
 function kindsOf(name: string): string[] {

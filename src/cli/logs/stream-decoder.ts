@@ -3,10 +3,10 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { LineReader } from '../line-reader.js';
 import type { Terminal } from '../terminal.js';
 
-/** Number of characters of the decoder's stderr after which no more are kept. */
+/** The decoder's stderr is collected until it has this many characters; the rest is dropped. */
 const MAX_STDERR = 1 << 16;
 
-/** The answer of a decoder. Bytes that are not UTF-8 are represented as by `argumentText`. */
+/** The answer of a decoder. Non-UTF-8 bytes are represented the same way as in `argumentText`. */
 export interface DecoderAnswer {
   readonly status: string;
   readonly data: string;

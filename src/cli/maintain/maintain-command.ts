@@ -96,7 +96,9 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     await this.write(`Done: the databases are ${humanizeBytes(Math.max(0, freed))} smaller.\n`);
   }
 
-  /** Asks on a terminal; elsewhere nobody could answer. */
+  /**
+   * Asks for confirmation on a terminal. Without a terminal nobody can answer, so returns false.
+   */
   async #agrees(): Promise<boolean> {
     if (!this.terminal.errorIsTerminal) return false;
     this.terminal.error('Carry out this plan? [y/N] ');

@@ -1,25 +1,28 @@
 import { isPlainList, type PlainValue, plainJson } from '../../base/plain-value.js';
 
-/** Texts that a spreadsheet would take for a formula, or that begin like a protected text. */
+/**
+ * Matches text that a spreadsheet would treat as a formula, and text that starts with an
+ * apostrophe, which would otherwise look as if it were already escaped.
+ */
 const FORMULA = /^['=+\-@\t\r]/;
 /**
- * Texts that a spreadsheet would take for a number, date or truth value, and so perhaps show
- * differently.
+ * Matches text that a spreadsheet would convert to a number, date or boolean, and might then
+ * display differently.
  */
 const CONVERTED =
   /^[\d.,$%(]|^(?:true|false)$|^(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\s./-]*\d+$/i;
 /**
- * Characters that a terminal could interpret. Keys and values with them are encoded before, so this
- * concerns only other texts, such as the names of members.
+ * Matches characters that a terminal could interpret. Keys and values that contain them have
+ * already been encoded, so this affects only other text, such as member names.
  */
 const CONTROL = /(?![\n\t])[\p{Cc}\p{Cf}\u2028\u2029]/gu;
 /** Numbers that a spreadsheet shows as they are. */
 const KEPT_NUMBER = /^(?:0|[1-9]\d{0,14})$/;
 
 /**
- * Returns a line of a CSV file that is safe to open in a spreadsheet: a text that the program would
- * execute or change has an apostrophe before it. To get the original text, remove one leading
- * apostrophe.
+ * Returns a line of a CSV file that is safe to open in a spreadsheet. Text that the spreadsheet
+ * would execute or convert is prefixed with an apostrophe. To get the original text, remove one
+ * leading apostrophe.
  */
 export function csvLine(cells: readonly (PlainValue | undefined)[]): string {
   return `${cells.map(cell).join(',')}\n`;

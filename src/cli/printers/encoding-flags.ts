@@ -3,8 +3,9 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import type { OutputFormat } from './output-format.js';
 
 /**
- * The values of `--key-encoding` and `--value-encoding`. `auto` prints text as it is and other bytes
- * in base64; `text` prints other bytes as escapes in quotes.
+ * The values of `--key-encoding` and `--value-encoding`. Both `auto` and `text` print text
+ * unchanged. `auto` prints binary data in base64, and `text` prints it as a quoted string with
+ * escapes.
  */
 export const BYTE_ENCODINGS = ['auto', 'text', 'base64', 'hex'] as const;
 
@@ -41,9 +42,9 @@ export const DEFAULT_BYTE_OPTIONS: ByteOptions = {
 };
 
 /**
- * Reads {@link ENCODING_FLAGS}, which a command need not have. `--hex` counts where no encoding was
- * chosen.
- * @throws CommandFailure if an encoding is unknown or the format has none
+ * Reads {@link ENCODING_FLAGS}, if the command has them. If one of the two encoding flags is not
+ * given, `--hex` makes it default to `hex`.
+ * @throws CommandFailure if an encoding is unknown or the format does not support encodings
  */
 export function byteOptions(
   values: Readonly<Record<string, unknown>>,

@@ -37,7 +37,7 @@ export class FieldsPrinter extends Printer {
   override readonly format = 'fields';
   readonly #hex: boolean;
 
-  /** @param hex print ids in hexadecimal, except that of the leader in `endpoint status` */
+  /** @param hex print ids in hexadecimal, except the leader's id in `endpoint status` */
   constructor(hex: boolean) {
     super();
     this.#hex = hex;

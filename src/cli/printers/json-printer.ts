@@ -331,7 +331,7 @@ export class JsonPrinter extends Printer {
   }
 }
 
-/** An empty list is a nil slice in etcdctl, which Go encodes as `null`. */
+/** Encodes an empty list as `null`, as Go does for the nil slice in etcdctl. */
 function arrayOrNull(items: readonly string[]): string {
   return items.length === 0 ? 'null' : jsonArray(items);
 }

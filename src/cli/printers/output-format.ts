@@ -26,9 +26,9 @@ export function outputFormat(value: unknown): OutputFormat {
 }
 
 /**
- * Checks that the command supports the value of `--write-out`. Commands that have only `json` print
- * one object a line, so this is also their `jsonl`.
- * @throws CommandFailure that names the formats of the command
+ * Checks that the command supports the value of `--write-out`. A command that supports `json` but
+ * not `jsonl` already prints one object per line, so `jsonl` is treated as `json` for it.
+ * @throws CommandFailure with a hint that lists the formats that the command supports
  */
 export function supportedFormat(value: unknown, supported: readonly OutputFormat[]): OutputFormat {
   const format = outputFormat(value);

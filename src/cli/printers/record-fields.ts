@@ -17,14 +17,15 @@ export type Members = readonly (readonly [string, PlainValue])[];
 /** How a format writes keys and values. */
 export interface FieldOptions extends ByteOptions {
   /**
-   * Whether the format can write any text. If not, text with control characters counts as bytes.
+   * Whether the format can escape any character. If not, text with control characters is treated as
+   * binary data.
    */
   readonly hasEscapes: boolean;
-  /** Whether values of Kubernetes are decoded. */
+  /** Whether Kubernetes values are decoded. */
   readonly decodesValues: boolean;
 }
 
-/** Returns the fields of a stored key, with the names that etcd's JSON has. */
+/** Returns the fields of a stored key, named as in etcd's JSON. */
 export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix = ''): Members {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
   // The event of a deletion has only the key and its revision.
@@ -80,8 +81,8 @@ const BYTES_FIELDS = new Set(['key', 'range_end', 'value']);
 const TEXT_FIELDS = new Set(['key_text', 'range_end_text']);
 
 /**
- * Changes a result in etcd's JSON into one with readable keys and values, and with ids in the
- * hexadecimal form that the commands take.
+ * Converts a result from etcd's JSON form to a readable form: keys and values are decoded, and ids
+ * are hexadecimal, as the commands accept them.
  * @param ids the names of the fields with ids
  */
 export function readableResult(

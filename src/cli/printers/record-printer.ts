@@ -29,8 +29,8 @@ import { hashKvRecord, healthRecord, memberRecord, statusRecord } from './record
 import { shownKey } from './shown-value.js';
 
 /**
- * Prints results as records: one for each key, event, lease, member, endpoint or alarm of a list,
- * and one for any other result, which has the structure of etcd's JSON.
+ * Prints results as records. A list of keys, events, leases, members, endpoints or alarms becomes
+ * one record per item. Any other result becomes a single record with the structure of etcd's JSON.
  */
 abstract class RecordPrinter extends JsonPrinter {
   readonly #options: FieldOptions;
@@ -127,7 +127,7 @@ export class JsonLinesPrinter extends RecordPrinter {
   }
 }
 
-/** Prints one YAML document for each record. Values of Kubernetes are decoded. */
+/** Prints one YAML document for each record. Kubernetes values are decoded. */
 export class YamlPrinter extends RecordPrinter {
   override readonly format: OutputFormat = 'yaml';
   #isFirst = true;

@@ -4,8 +4,8 @@ import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus } from './printer.js';
 
 /*
- * The items of lists as records, for the formats csv, jsonl and yaml. All records of a list have
- * the same fields, and ids are hexadecimal, as the commands take them.
+ * Converts list items to records for the formats csv, jsonl and yaml. All records of a list have
+ * the same fields, and ids are hexadecimal, as the commands accept them.
  */
 
 export function memberRecord({ ID, name, peerURLs, clientURLs, isLearner }: Member): PlainObject {

@@ -5,14 +5,14 @@ import type { ByteEncoding } from './encoding-flags.js';
 
 /**
  * Returns a key as one line without control characters. With `auto` and `text`, a key of printable
- * characters is returned as it is; one that is empty, begins with a quotation mark or has other
- * characters is returned in quotes with escapes (`"a\x00b"`).
+ * characters is returned unchanged. A key that is empty, begins with a quotation mark or contains
+ * unprintable characters is quoted and escaped (`"a\x00b"`).
  */
 export function shownKey(key: Uint8Array, encoding: ByteEncoding = 'auto'): string {
   const bytes = asBuffer(key);
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   const text = plainText(bytes);
-  // A text that starts with a quotation mark could be taken for a quoted one.
+  // A key that starts with a quotation mark could be mistaken for a quoted key, so quote it too.
   return text === undefined || text === '' || /[\n\t]|^"/.test(text) ? quoteGo(bytes) : text;
 }
 

@@ -8,9 +8,9 @@ import { plainText, shownKey } from './shown-key.js';
 export { plainText, shownKey };
 
 /**
- * Returns a value as text of one or more lines, without a line break at the end, that a terminal
- * cannot interpret. With `auto`, an object of Kubernetes is returned as YAML, without the contents
- * of Secrets unless `options` ask for them, and bytes that are no text as base64.
+ * Returns a value as text that is safe to print on a terminal. The text may have several lines and
+ * gets no final line break. With `auto`, a Kubernetes object is returned as YAML and binary data as
+ * base64. The contents of Secrets are hidden unless `options` ask for them.
  */
 export function shownValue(
   key: Uint8Array,

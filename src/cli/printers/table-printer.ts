@@ -56,7 +56,7 @@ export class TablePrinter extends Printer {
   }
 }
 
-/** Returns the lines of a row, whose cells may have several. */
+/** Splits a row whose cells may contain line breaks into rows of single-line cells. */
 function linesOf(cells: readonly string[]): string[][] {
   const parts = cells.map((cell) => cell.split('\n'));
   const height = Math.max(...parts.map(({ length }) => length));
@@ -64,9 +64,9 @@ function linesOf(cells: readonly string[]): string[][] {
 }
 
 /**
- * Draws a table. All rows are put into the multi-line cells of a single row: cli-table3 draws a
- * line between rows, which etcd does not, and takes a time that grows with the square of the number
- * of rows.
+ * Draws a table. All rows are put into the multi-line cells of a single row, for two reasons:
+ * cli-table3 draws a line between rows, which etcd does not, and its running time is quadratic in
+ * the number of rows.
  */
 export function table(
   columns: readonly string[],

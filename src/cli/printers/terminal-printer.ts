@@ -4,8 +4,8 @@ import { plainText, shownKey } from './shown-key.js';
 import { SimplePrinter } from './simple-printer.js';
 
 /**
- * Prints the format `simple` on a terminal: text as it is, and bytes that the terminal could
- * interpret as escapes in quotes.
+ * Prints the format `simple` on a terminal. Text is printed unchanged. Data with bytes that the
+ * terminal could interpret is printed as a quoted string with escapes.
  */
 export class TerminalPrinter extends SimplePrinter {
   constructor() {

@@ -5,9 +5,9 @@ const CONTEXT_LINES = 3;
 const MAX_CHANGED_LINES = 2_000;
 
 /**
- * Returns the lines of a unified diff without the names of files: `@@ -1,2 +1,3 @@`, then removed
- * lines with `-`, added ones with `+` and others with a space. A last line break is ignored.
- * `undefined` stands for a value that does not exist.
+ * Returns the lines of a unified diff without the file headers: `@@ -1,2 +1,3 @@`, then removed
+ * lines with `-`, added lines with `+` and context lines with a space. A trailing line break is
+ * ignored. `undefined` stands for a value that does not exist.
  */
 export function valueDiff(before: string | undefined, after: string | undefined): string[] {
   const [old, current] = [ended(before), ended(after)];
@@ -24,7 +24,7 @@ export function valueDiff(before: string | undefined, after: string | undefined)
   ]);
 }
 
-/** An empty part is named by the line before it. */
+/** Formats a range of a hunk header. An empty range has the number of the line before it. */
 function placeOf(start: number, lines: number): string {
   return `${lines === 0 ? start - 1 : start},${lines}`;
 }

@@ -50,7 +50,7 @@ export class RawPrinter extends Printer {
   }
 }
 
-/** Refuses all responses: only reports of checks can be written as JUnit XML. */
+/** Rejects all responses, because only check reports can be written as JUnit XML. */
 export class JunitPrinter extends Printer {
   override readonly format: OutputFormat = 'junit';
 }

@@ -11,7 +11,10 @@ const NAME = 'default';
 /** Never used: the server has no peers. */
 const PEER_URLS = ['http://127.0.0.1:2380'];
 
-/** Flags that would name other data than those to show, or replace their cluster. */
+/**
+ * Flags that are refused because they would point the server at other data than the data to be
+ * shown, or would replace the cluster recorded in that data.
+ */
 const REFUSED_FLAGS = ['config-file', 'data-dir', 'wal-dir', 'force-new-cluster'];
 
 /** A command line with `--read-only`. */
@@ -24,7 +27,7 @@ export interface ReadOnlyCommand {
 }
 
 /**
- * Separates the flags that only a read-only server has from those of any server.
+ * Separates the flags that are specific to `--read-only` from the ordinary server flags.
  * @throws CommandFailure
  */
 export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
@@ -115,7 +118,7 @@ export async function serveReadOnly(
     ];
     return await runServe(argv, {
       ...host,
-      // Variables such as ETCD_WAL_DIR name the data of another server.
+      // Ignore the environment: variables such as ETCD_WAL_DIR point to another server's data.
       environment: {},
       readOnlyReason: `this server is read-only: it shows ${shown}`,
       onServing: (addresses) =>

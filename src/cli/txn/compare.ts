@@ -50,8 +50,8 @@ function leaseId(text: string): bigint {
 
 /**
  * Parses a condition of a txn: `<target>("<key>") <op> "<value>"`. etcdctl 3.7 panics for an
- * unknown operator and for every `lease` condition; here the first is an error and the second
- * works.
+ * unknown operator and for every `lease` condition. Here an unknown operator is an ordinary error,
+ * and `lease` conditions work.
  * @throws CommandFailure
  */
 export function parseCompare(line: string): Compare {

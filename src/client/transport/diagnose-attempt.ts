@@ -29,8 +29,8 @@ export interface FailedAttempt {
 }
 
 /**
- * Determines why an attempt failed. Connects again if that is needed to find out. If the proxy then
- * fails, returns what the attempt itself has shown.
+ * Determines why an attempt failed, and opens a probe connection if necessary. If the proxy fails
+ * for the probe, returns the diagnosis of the original attempt.
  */
 export async function diagnoseAttempt(
   attempt: FailedAttempt,
@@ -54,7 +54,8 @@ function isTunnelError(error: unknown): error is Error {
 }
 
 /**
- * Connects again if that can show more than the failed attempt. Returns undefined if it does not.
+ * Opens probe connections if they can reveal more than the failed attempt did. Returns undefined if
+ * no probe applies or the probes find nothing.
  * @throws TunnelError
  */
 async function diagnoseByProbes(

@@ -30,7 +30,7 @@ export async function tunnelTo(
 /**
  * Connects, with TLS if the endpoint uses it. The server's certificate is not checked yet.
  * @param tunnel an existing connection to the endpoint
- * @param protocols those to negotiate over TLS
+ * @param protocols the ALPN protocols to offer in the TLS handshake
  */
 export function dial(
   endpoint: Endpoint,

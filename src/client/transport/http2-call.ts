@@ -121,7 +121,8 @@ export class Http2Call implements TransportCall {
   }
 
   #onStreamClose(): void {
-    // With status OK, the call has finished at the end of the data, unless some of it was lost.
+    // A call with status OK normally finishes in `#onEnd`. If it gets here unfinished, some of its
+    // data was lost, so the status is not reported.
     if (this.#status !== undefined && this.#status !== 'ok') {
       this.#finish(this.#status);
       return;

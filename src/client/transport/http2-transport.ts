@@ -55,7 +55,7 @@ export class Http2Transport implements ClientTransport {
     this.#slots = endpoints.map((endpoint) => this.#newSlot(endpoint));
   }
 
-  /** Replaces the endpoints. Open calls on a removed one can finish. */
+  /** Replaces the endpoints. Open calls to a removed endpoint can still finish. */
   setEndpoints(endpoints: readonly Endpoint[]): void {
     const slots = endpoints.map(
       (endpoint) => this.#slots.find((slot) => slot.serves(endpoint)) ?? this.#newSlot(endpoint),
@@ -95,7 +95,7 @@ export class Http2Transport implements ClientTransport {
   async open(start: CallStart, listener: CallListener): Promise<TransportCall> {
     for (;;) {
       const connection = await this.#usable(start.context);
-      // It may have been closed before this function continued.
+      // The connection may have been closed during the `await`.
       if (connection.isUsable) return connection.openCall(start, listener);
     }
   }
@@ -204,7 +204,7 @@ class EndpointSlot {
   #attemptedAt = Number.NaN;
   /** When the next attempt may begin. */
   #nextAttemptAt = Number.NEGATIVE_INFINITY;
-  /** Whether there is no connection, no attempt, and none planned. */
+  /** Whether the slot has no connection and no connection attempt, either running or scheduled. */
   #isResting = true;
   #timer: Timer | undefined;
 
@@ -226,7 +226,7 @@ class EndpointSlot {
     };
   }
 
-  /** Whether this is the slot of an endpoint. */
+  /** Whether this slot belongs to `endpoint`. */
   serves(endpoint: Endpoint): boolean {
     return endpoint.text === this.#endpoint.text && endpoint.secure === this.#endpoint.secure;
   }

@@ -12,7 +12,8 @@ export class MessageDecoder {
   #chunks: Buffer[] = [];
   #buffered = 0;
   /**
-   * Number of bytes needed for the next step: those of a prefix, or of a prefix and its message.
+   * Number of bytes needed for the next step: the size of a prefix, or of a prefix plus its
+   * message.
    */
   #needed = MESSAGE_PREFIX_BYTES;
 

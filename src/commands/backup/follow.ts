@@ -40,7 +40,9 @@ interface Plan {
   readonly metricsFile: string;
 }
 
-/** `backup follow`, which only etcdkit has: stores all changes, to restore any state. */
+/**
+ * `backup follow`, which only etcdkit has: stores all changes so that any state can be restored.
+ */
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
@@ -86,14 +88,14 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
           signal: abortedBySignals(),
         }).run();
       } catch (error) {
-        // The command ends with such an error only if the cluster did not answer at the start.
+        // An RpcError gets here only if the cluster did not answer when the command started.
         if (error instanceof RpcError) throw callFailure(error, ExitCode.BadConnection);
         throw backupFailure(error);
       }
     });
   }
 
-  /** Makes a full backup, and removes those that no rule keeps. */
+  /** Makes a full backup, and removes the backups that no retention rule keeps. */
   async #backUp(
     { session, store, keys, rules, metricsFile }: Plan,
     signal: AbortSignal,
@@ -121,7 +123,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         }
         await recordOutcome(metricsFile, 'backup', backupOutcome(manifest));
       } catch (error) {
-        // The backup is complete. If this counted as a failure, another backup would be made.
+        // Only report the error. The backup itself is complete, and failing here would cause
+        // another backup to be made.
         this.#tell({ kind: 'problem', problem: errorMessage(error) }, store);
       }
       return manifest;

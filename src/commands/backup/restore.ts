@@ -54,7 +54,7 @@ export default class BackupRestore extends RestoreCommand {
     }
   }
 
-  /** Creates one data directory, or those of all members. */
+  /** Creates one data directory, or a data directory for each member. */
   async #restore(
     snapshot: RecoveredSnapshot,
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
@@ -75,7 +75,8 @@ export default class BackupRestore extends RestoreCommand {
           restored.push({ name: member.name, directory });
         }
       } catch (error) {
-        // Members from different backups, or some of them only, are worse than none.
+        // Remove the members restored so far. An incomplete set, which might later be completed
+        // from a different backup, is worse than no members.
         for (const { directory } of restored) await nodeFs.removeTree(directory);
         throw error;
       }
@@ -134,7 +135,7 @@ export default class BackupRestore extends RestoreCommand {
   }
 }
 
-/** Returns the flags, with a safe `--bump-revision` if `--for` is set without one. */
+/** Returns the flags, adding a safe `--bump-revision` if only `--for` is set. */
 async function bumped(
   { revision, knownRevision, knownMillis, manifest }: RecoveredSnapshot,
   flags: BackupRestoreFlags,

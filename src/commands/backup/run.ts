@@ -115,7 +115,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       clock: nodeClock,
       signal,
       work: async (due) => {
-        // Read the credentials for a bucket again, because a file with them may have changed.
+        // Reopen the store to reload the bucket's credentials, because their file may have changed.
         const store = await openStore(plan.to);
         // Each backup has its own connections.
         await this.#store({ ...plan, store }, signal, due).finally(() => plan.session.close());
@@ -134,8 +134,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   /**
-   * Makes a backup, and removes those that no rule keeps.
-   * @param due if the cluster has a backup since then, nothing happens
+   * Makes a backup, and removes the backups that no retention rule keeps.
+   * @param due the scheduled time; the backup is skipped if this cluster has been backed up since
    */
   async #store(
     { session, store, keys, rules, metricsFile }: Plan,

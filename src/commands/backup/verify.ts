@@ -170,7 +170,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   }
 }
 
-/** Returns whether a backup with a manifest no longer has any file. */
+/** Returns whether all files of a backup have been removed since its manifest was read. */
 async function isRemoved({ store, name, manifest }: BackupTarget): Promise<boolean> {
   if (manifest === undefined) return false;
   const { backupOf } = await import('../../backup/manifest.js');

@@ -11,7 +11,10 @@ const FLAGS = {
   'no-sync': boolFlag(''),
 };
 
-/** `bbolt compact`. The last two flags have no effect: the copy is written in one pass. */
+/**
+ * `bbolt compact`. `--tx-max-size` and `--no-sync` have no effect, because the copy is written in
+ * one pass.
+ */
 export default class BboltCompact extends BboltCommand<typeof FLAGS> {
   static override summary =
     'creates a compacted copy of the database from source path to the destination path, preserving the original.';

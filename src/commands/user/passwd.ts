@@ -6,7 +6,7 @@ import { ClientCommand } from '../../cli/client-command.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  // etcd's text, which says the opposite: the password is read from stdin if this is false.
+  // This is etcd's help text, and it is inverted: the password is read from stdin if this is false.
   interactive: boolFlag('If true, read password from stdin instead of interactive terminal', {
     defaultOn: true,
   }),

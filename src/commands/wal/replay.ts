@@ -88,7 +88,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  /** Sends all committed entries. Returns the failure that ended it early. */
+  /** Sends all committed entries. If a failure stops the replay early, returns that failure. */
   async #send(
     files: KeptSegments,
     { directory, outline }: Log,

@@ -19,7 +19,7 @@ const FLAGS = {
 
 const COLUMNS = ['PREFIX', 'PUTS', 'DELETES', 'BYTES'];
 
-/** `wal stat`, which only etcdkit has: says what was written most. */
+/** `wal stat`, which only etcdkit has: shows which keys were written most. */
 export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows which keys were written most, from a write-ahead log';
   static override description =

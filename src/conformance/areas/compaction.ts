@@ -10,7 +10,7 @@ async function writeAndCompact(trial: Trial): Promise<readonly [number, number]>
   return [old, current];
 }
 
-/** These checks remove the history of all keys, not only of their own. */
+/** These checks remove the history of all keys, not only the keys that they wrote. */
 export const COMPACTION: Area = {
   name: 'compaction',
   checks: [

@@ -55,7 +55,7 @@ function jsonObject(line: string): PlainObject | undefined {
   }
 }
 
-/** Returns the member of nested objects and lists: `at(message, 'kvs', 0, 'value')`. */
+/** Returns the value at a path in nested objects and lists: `at(message, 'kvs', 0, 'value')`. */
 function at(value: unknown, ...path: readonly (string | number)[]): string | undefined {
   let found = value;
   for (const name of path) {

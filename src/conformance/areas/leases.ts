@@ -3,7 +3,7 @@ import { expectEqual, expectRefusal, expectThat } from '../expect.js';
 import type { Trial } from '../trial.js';
 import { WatchProbe } from '../watch-probe.js';
 
-/** etcd raises it to its minimum, which depends on the election timeout. */
+/** etcd raises this TTL to its minimum TTL, which depends on the election timeout. */
 const SHORT_TTL = 1;
 /** Time after the TTL in which the server must delete the keys of a lease. */
 const EXPIRY_MILLIS = 5_000;
@@ -95,7 +95,7 @@ export const LEASES: Area = {
     {
       name: 'a client can choose the id of a lease',
       async run(trial) {
-        // A random one: servers number their own leases, so the next number may be taken.
+        // Use a random id. Servers assign ids themselves, so the next id may be taken.
         const chosen = BigInt(trial.subject.random.integer(Number.MAX_SAFE_INTEGER)) + 1n;
         const { ID } = await trial.grantLease({ ID: chosen, TTL: 60 });
         expectEqual('the id', ID, chosen);

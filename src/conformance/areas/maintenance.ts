@@ -5,7 +5,7 @@ import { SERVICES } from '../../proto/services.js';
 import { type Area, NotCheckable } from '../check.js';
 import { expectEqual, expectThat } from '../expect.js';
 
-/** A number in each meta page of etcd's database file, so also in the first page of the file. */
+/** The magic number in each meta page of etcd's database file. The first page is a meta page. */
 const BBOLT_MAGIC = 0xed0cdaed;
 const BBOLT_MAGIC_OFFSET = 16;
 

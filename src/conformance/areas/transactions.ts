@@ -7,12 +7,14 @@ import type { Trial } from '../trial.js';
 /** etcd's default limit. */
 const MAX_OPERATIONS = 128;
 
-/** For each property of a key, a value below, the real one, and one above. */
+/** For each property of a key: a smaller value, the actual value and a greater value. */
 type Neighbours = {
   readonly [Property in keyof ComparedProperties]: readonly ComparedProperties[Property][];
 };
 
-/** Conditions with the position of their value in {@link Neighbours}, and whether they are true. */
+/**
+ * Each condition has a name, an operator, an index into {@link Neighbours} and the expected result.
+ */
 const CONDITIONS: readonly (readonly [string, CompareOperator, 0 | 1 | 2, boolean])[] = [
   ['greater than a smaller value', '>', 0, true],
   ['equal to itself', '=', 1, true],

@@ -12,7 +12,7 @@ const ROOT = 'root';
 /** Time for each call that removes what a check has added. */
 const CLEAN_UP_MILLIS = 5_000;
 
-/** Steps that undo changes, run in reverse order. Each gets options of its own. */
+/** Steps that undo changes, run in reverse order. Each step gets its own call options. */
 type UndoSteps = ((options: CallOptions) => Promise<unknown>)[];
 
 /** Runs `work`, then the steps that it has pushed to `undo`, even if the deadline has passed. */
@@ -54,7 +54,7 @@ async function logIn(trial: Trial, name: string, password: string, options: Call
 
 async function isAuthenticationOn({ client, options }: Trial): Promise<boolean> {
   try {
-    // Older releases cannot be asked for the state, but all refuse a login while it is off.
+    // Older releases have no AuthStatus call, but all refuse a login while authentication is off.
     await client.call(SERVICES.auth.authenticate, { name: ROOT }, options);
   } catch (error) {
     if (isEtcdError(error, 'AuthNotEnabled')) return false;

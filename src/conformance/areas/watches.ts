@@ -6,7 +6,7 @@ import { expectEqual, expectThat } from '../expect.js';
 import type { Trial } from '../trial.js';
 import { WatchProbe } from '../watch-probe.js';
 
-/** Three of these values are larger than a response may be without fragments (1.5 MiB). */
+/** Three values of this size exceed the limit of an unfragmented response (1.5 MiB). */
 const FRAGMENT_VALUE_BYTES = 900 * 1024;
 
 /** Returns an event as text: `put a=1`, `delete a`. */

@@ -21,8 +21,8 @@ export function localPort(endpoint: string): string | undefined {
 }
 
 /**
- * Returns the bytes of all connections to ports of this machine, from the program `ss` of Linux.
- * Empty if `ss` is missing.
+ * Returns the byte counters of all connections to the given local ports, as reported by the Linux
+ * program `ss`. The result is empty if `ss` is not installed.
  */
 export async function connectionsTo(ports: readonly string[]): Promise<Connections> {
   if (ports.length === 0) return new Map();
@@ -36,11 +36,11 @@ export async function connectionsTo(ports: readonly string[]): Promise<Connectio
   return parseConnections(text, ports);
 }
 
-/** A line with addresses and perhaps the process, then one with counters. */
+/** Matches two lines of `ss`: the addresses with an optional process, and then the counters. */
 const CONNECTION =
   /^\d+ +\d+ +(\S+):(\d+) +(\S+:\d+)(?: +users:\(\("(.*?)",pid=(\d+))?.*\n\s+(.*)$/gm;
 
-/** Parses the output of `ss`. It lists a connection within this machine from both ends. */
+/** Parses the output of `ss`, which lists a local connection twice, once for each end. */
 export function parseConnections(text: string, ports: readonly string[]): Connections {
   // A server that listens on IPv4 and IPv6 sees 10.0.0.1 as [::ffff:10.0.0.1].
   const plain = text.replace(/\[::ffff:([\d.]+)\]/g, '$1');
@@ -59,14 +59,17 @@ export function parseConnections(text: string, ports: readonly string[]): Connec
   for (const { port, peer, sentBytes, receivedBytes } of rows) {
     if (!ports.includes(port)) continue;
     const client = processes.get(peer);
-    // The counters are those of the server.
+    // The counters are from the server's point of view, so swap them.
     const traffic = { sentBytes: receivedBytes, receivedBytes: sentBytes };
     connections.set(`${port} ${peer}`, { address: peer, process: client, ...traffic });
   }
   return connections;
 }
 
-/** Returns the busiest clients of the server at a port between two lists, without this process. */
+/**
+ * Returns the clients of the server at `port` with the most traffic between the samples `before`
+ * and `after`. This process is excluded.
+ */
 export function busiestClients(
   port: string,
   before: Connections,

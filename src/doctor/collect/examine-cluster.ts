@@ -13,15 +13,16 @@ import { membersIn } from './status-from-metrics.js';
 
 /** Time between the two samples of the metrics. */
 const WINDOW_MILLIS = 1000;
-/** Time before each further sample, if the first two do not tell whether something is wrong. */
+/** Time before each further sample, if the first two samples are inconclusive. */
 const LONG_WINDOW_MILLIS = 3000;
 const MAX_LOOKS = 2;
 
 type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'peers' | 'hashes' | 'omissions'>;
 
 /**
- * Asks the servers at some endpoints, and the other members of their cluster.
- * @param formerMembers those that data directories name, used if no server tells its cluster
+ * Examines the servers at the given endpoints and the other members of their cluster.
+ * @param formerMembers the members listed in data directories; used if no server returns a member
+ *   list
  */
 export async function examineCluster(
   endpoints: readonly string[],
@@ -34,14 +35,14 @@ export async function examineCluster(
   );
   const listed = await listMembers(named, access, omissions);
   const known = listed ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
-  // The only member of a cluster is certainly the one that answered.
+  // In a single-member cluster, the server that answered must be that member, so skip its URLs.
   const unnamed = known.filter(({ clientUrls }) => {
     return known.length > 1 && !named.some((server) => server.isAt(clientUrls));
   });
   const others = (await Promise.all(unnamed.map((member) => askMember(member, access)))).flat();
   const members = listed ?? (await listMembers(others, access, omissions)) ?? known;
-  // An address that no member advertises may be that of a load balancer, which leads to each member
-  // in turn.
+  // Prefer a member's advertised URL. An address that no member advertises may belong to a load
+  // balancer, which forwards to a different member each time.
   const better = others.flatMap(({ status }) => status?.memberId ?? []);
   const examined = [
     ...named.filter(({ status }) => !better.includes(status?.memberId ?? '')),
@@ -51,8 +52,8 @@ export async function examineCluster(
     members.find(({ clientUrls }) => server.isAt(clientUrls))?.id;
   if (examined.every(({ status }) => status === undefined)) {
     const servers = examined.map((server) => server.facts(idAt(server), undefined));
-    // A member that refuses this machine does run, and one that only a directory names may run. So
-    // do not report the members as stopped.
+    // A member that rejects our connection or call is running, and a member known only from a data
+    // directory may be running. In both cases, do not report the members as stopped.
     const isUnclear =
       named.length === 0 ||
       servers.some(({ failure }) => ['tls', 'http2', 'call'].includes(failure?.layer ?? ''));
@@ -99,13 +100,13 @@ export async function examineCluster(
   };
 }
 
-/** Samples the metrics again, at most twice, if they do not tell whether something is wrong. */
+/** Samples the metrics again, at most twice, if the samples so far are inconclusive. */
 async function lookAgain(answering: readonly ExaminedServer[]): Promise<void> {
   const isUnclear = (facts: ServerFacts) =>
     isLeaderless(facts) || mayReadMore(facts) || formerlySlowSeconds(facts) !== undefined;
   for (let look = 0; look < MAX_LOOKS; look++) {
     const known = answering.map(factsSoFar);
-    // After a restart, clients open all their watches at once.
+    // After a restart, clients open all their watches at once, so a burst may be temporary.
     const isRushed = known.some(hasTooManyWatches);
     if (!isRushed && (look > 0 || !known.some(isUnclear))) return;
     if (isRushed) for (const server of answering) server.restartWindow();
@@ -115,7 +116,7 @@ async function lookAgain(answering: readonly ExaminedServer[]): Promise<void> {
 }
 
 /**
- * Reads the certificates with which the members reach each other, as far as they can be reached.
+ * Reads the peer certificates of the members whose peer URLs are reachable from this machine.
  */
 async function peerCertificates(
   members: readonly MemberFacts[],
@@ -157,15 +158,18 @@ async function askMember(
   return asked.slice(0, 1);
 }
 
-/** Returns the members that metrics name. Without a leader, they are all that can be read. */
+/**
+ * Returns the members named in a server's metrics. Without a leader, the metrics may be the only
+ * source that can be read.
+ */
 function membersOf(servers: readonly ExaminedServer[]): readonly MemberFacts[] {
   const answering = servers.find(({ status }) => status !== undefined);
   return answering === undefined ? [] : membersIn(answering.newestSamples);
 }
 
 /**
- * Returns the members that the first server with an answer knows. Learners refuse to tell them.
- * Undefined if there is no answer.
+ * Returns the member list from the first server that provides it, or undefined if no server does.
+ * Learners refuse this request.
  */
 async function listMembers(
   servers: readonly ExaminedServer[],
@@ -191,7 +195,7 @@ async function listMembers(
 }
 
 /**
- * Compares the keys of the members. A difference must show twice, because a compaction that runs
+ * Compares the keys of the members. A difference must be seen twice, because a running compaction
  * can make the hashes of healthy members differ for a moment.
  */
 async function compare(

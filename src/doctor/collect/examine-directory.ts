@@ -15,7 +15,7 @@ import { knownMembers } from './known-members.js';
 
 type Progress = (done: number, total: number) => void;
 
-/** Reads the data directory of a member that does not run. Changes nothing. */
+/** Reads the data directory of a stopped member. Changes nothing. */
 export async function examineDirectory(
   fs: Fs,
   path: string,

@@ -14,7 +14,7 @@ export interface ExamineOptions {
   readonly access: ClusterAccess;
 }
 
-/** Verdicts that the largest ranges help to understand. */
+/** Verdicts for which the largest key ranges are collected, to help explain them. */
 const ABOUT_RANGES: ReadonlySet<string> = new Set(['quota-full', 'quota-near', 'large-reads']);
 
 /** Collects the facts about a cluster, and adds those about directories. */

@@ -98,7 +98,7 @@ export class ExaminedServer {
     const { tls, connectMillis } = this.#access;
     const speaksTls = tls !== undefined && !this.endpoint.startsWith('http://');
     if (!speaksTls && !this.endpoint.startsWith('https://')) return;
-    // If there is no answer, the failure of the other connection says why.
+    // Ignore a failure here. If the server does not answer, the client's connection reports why.
     const found = await serverCertificates(this.endpoint, tls ?? {}, connectMillis).catch(
       () => undefined,
     );
@@ -134,7 +134,10 @@ export class ExaminedServer {
     }
   }
 
-  /** Each answer narrows the limits of the offset, unless the clock was set meanwhile. */
+  /**
+   * Updates the bounds of the server's clock offset. Each response narrows them. If the new bounds
+   * contradict the old ones, a clock was set in the meantime, and the old bounds are dropped.
+   */
   #compareClocks(dateMillis: number, askedMillis: number): void {
     if (Number.isNaN(dateMillis)) return;
     const min = dateMillis - nodeClock.wallMillis();

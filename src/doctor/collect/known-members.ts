@@ -18,8 +18,8 @@ import { decodeLogEntry, RecordType } from '../../storage/wal/record-types.js';
 import { listSegments } from '../../storage/wal/segments.js';
 
 /**
- * Returns all members that the log of a stopped member names, as they were last, by their id. This
- * includes removed members, whose data the database no longer has.
+ * Returns the last known state of every member that appears in the log of a stopped member, by id.
+ * This includes removed members, whose details are no longer in the database.
  * @throws WalError, SnapError, ErrnoException
  */
 export async function knownMembers(

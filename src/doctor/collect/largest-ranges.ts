@@ -10,7 +10,7 @@ import type { RangeFacts } from '../facts.js';
 const MAX_PREFIXES = 100;
 const MAX_MILLIS = 1000;
 const MAX_SAMPLED_BYTES = 16 * 1024 * 1024;
-/** Number of keys whose size stands for the others with the same prefix. */
+/** Number of keys per prefix that are read to estimate the size of all keys with that prefix. */
 const SAMPLED_KEYS = 2;
 /** Number of key parts that form a prefix, as in `data du`. */
 const DEPTH = 2;

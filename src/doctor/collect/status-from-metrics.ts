@@ -2,9 +2,9 @@ import type { MemberFacts, ServerStatus } from '../facts.js';
 import { labelOf, memberIdOf, type Samples, total } from '../metrics.js';
 
 /**
- * Returns what the metrics of a member without a leader say about its status; undefined if it has a
- * leader, or if the metrics do not tell. Without a leader nobody can log in, so a cluster with
- * users does not tell its status.
+ * Derives the status of a leaderless member from its metrics. Returns undefined if the member has a
+ * leader or the metrics lack this information. This is needed with authentication: nobody can log
+ * in without a leader, so the Status call is refused.
  */
 export function leaderlessStatus(samples: Samples): ServerStatus | undefined {
   const memberId = memberIdOf(samples);
@@ -24,7 +24,7 @@ export function leaderlessStatus(samples: Samples): ServerStatus | undefined {
   };
 }
 
-/** Returns the members that a server knows, from its metrics. They only have ids. */
+/** Returns the members that a server knows, from its metrics. Only their ids are filled in. */
 export function membersIn(samples: Samples): readonly MemberFacts[] {
   const own = memberIdOf(samples);
   const peers = Object.keys(samples).flatMap((name) => {

@@ -2,7 +2,7 @@ import type { CertificateFacts } from '../../platform/certificate-facts.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 
-/** How long before its end a certificate is reported, as in the server's own warning. */
+/** How many days before its expiry a certificate is reported, as in the server's own warning. */
 const WARNING_DAYS = 30;
 
 export function hasExpired({ certificate }: Pick<ServerFacts, 'certificate'>): boolean {
@@ -24,11 +24,14 @@ export const expiringCertificates: Rule = (facts) =>
 interface UsedCertificate {
   readonly certificate: CertificateFacts;
   readonly endpoints: readonly string[];
-  /** Whether only other members see it. */
+  /** Whether the certificate is used only for peer connections. */
   readonly isForPeers: boolean;
 }
 
-/** Several servers can have the same certificate, and one server can have it for clients and peers. */
+/**
+ * Returns each certificate once, with its endpoints. Several servers can share a certificate, and
+ * one server can use the same certificate for clients and peers.
+ */
 function usedCertificates({ servers, peers = [] }: Facts): readonly UsedCertificate[] {
   const used = new Map<string, UsedCertificate>();
   const add = (isForPeers: boolean) => (server: Pick<ServerFacts, 'endpoint' | 'certificate'>) => {

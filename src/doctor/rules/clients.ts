@@ -34,15 +34,18 @@ export const largeReads: Rule = (facts) =>
   });
 
 /**
- * Whether a server has sent large responses since its start, but no response between the samples.
- * As a large read takes seconds, another one may be under way.
+ * Whether a server has sent large responses since it started, but no response between the samples.
+ * A large read takes seconds, so another large read may still be in progress.
  */
 export function mayReadMore({ metrics }: ServerFacts): boolean {
   if (metrics === undefined || reads(metrics).responses > 0) return false;
   return reads({ ...metrics, first: {} }).size > LARGE_RESPONSE_BYTES;
 }
 
-/** Returns the responses to reads. While a backup is sent, their size is unknown and counts as 0. */
+/**
+ * Returns the number and size of the read responses. While a backup is being sent, their size is
+ * unknown and counts as 0.
+ */
 function reads(metrics: MetricsWindow): {
   readonly bytes: number;
   readonly responses: number;
@@ -62,20 +65,23 @@ function messagesSent(metrics: MetricsWindow, method: string): number {
 }
 
 /**
- * Requests per second above which a client certainly opens watches by mistake. An API server of
- * Kubernetes has a few hundred watches and seldom opens one.
+ * Above this many requests per second, a client is certainly opening watches by mistake. A
+ * Kubernetes API server has a few hundred watches and seldom opens a new one.
  */
 const NEW_WATCHES_PER_SECOND = 500;
-/** The limit for watches that do not stay open. It is higher, as it includes progress requests. */
+/**
+ * Limit of requests per second if most watches are closed again. It is higher than the limit above,
+ * because the count includes progress requests.
+ */
 const WATCH_REQUESTS_PER_SECOND = 5000;
 /**
- * From this number of open watches on, a smaller rate of new ones is reported: each takes memory,
- * and each change is compared with all of them.
+ * With at least this many open watches, even a low rate of new watches is reported: each watch
+ * takes memory, and each change is compared with every watch.
  */
 const MANY_WATCHES = 100_000;
 const MORE_WATCHES_PER_SECOND = 10;
 
-/** A client that opens watch after watch. */
+/** A client that keeps opening new watches. */
 export const runawayWatcher: Rule = (facts) =>
   answering(facts).flatMap((server) => {
     if (server.metrics === undefined || !hasTooManyWatches(server)) return [];
@@ -104,7 +110,7 @@ export function hasTooManyWatches({ metrics }: ServerFacts): boolean {
 
 function watches(metrics: MetricsWindow): {
   readonly open: number;
-  /** Requests, most of which open a watch. */
+  /** Requests per second on Watch streams. Most of these requests open a watch. */
   readonly perSecond: number;
   /** Whether most of these watches stay open. */
   readonly isGrowing: boolean;

@@ -3,12 +3,12 @@ import type { ClockOffset, Facts } from '../facts.js';
 import type { Rule } from '../verdict.js';
 
 /**
- * Tolerated difference, in milliseconds. etcd's members warn from one second on; the times are known
- * to the second.
+ * Tolerated clock difference, in milliseconds. etcd warns at one second, but the servers' times are
+ * known here only with a resolution of one second.
  */
 const TOLERANCE_MILLIS = 2000;
 
-/** A clock that differs from most others: that of a member, or that of this machine. */
+/** Reports a clock that differs from the majority. It can be a member's clock or this machine's. */
 export const clocks: Rule = (facts) => {
   const known = clocksOf(facts);
   const agreeing = (offset: ClockOffset) =>
@@ -38,7 +38,7 @@ export const clocks: Rule = (facts) => {
   });
 };
 
-/** This machine is the first, so that it counts as right if there is one other clock. */
+/** Lists the clocks. This machine comes first, so it wins a tie against a single other clock. */
 function clocksOf(facts: Facts): { readonly name: string; readonly offset: ClockOffset }[] {
   const servers = answering(facts).flatMap((server) => {
     return server.clock === undefined

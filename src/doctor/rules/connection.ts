@@ -19,7 +19,7 @@ export const connection: Rule = (facts) =>
     .filter((server) => !hasExpired(server) && !mayBeDown(facts, server))
     .map((server) => (facts.members.length > 0 ? foreign : unreachable)(facts, server));
 
-/** Whether an endpoint may be another address of a member that is known not to run. */
+/** Whether an endpoint may be another address of a member that is known to be down. */
 function mayBeDown(facts: Facts, { endpoint }: ServerFacts): boolean {
   const port = portOf(endpoint);
   return facts.members.some((member) => {
@@ -33,7 +33,7 @@ function portOf(endpoint: string): string | undefined {
   return /:(\d+)\/?$/.exec(endpoint)?.[1];
 }
 
-/** Matches the refusals of a cluster with authentication if the doctor's user may not ask. */
+/** Matches the errors that a cluster with authentication returns if the user lacks permission. */
 const NEEDS_LOGIN = /user name is empty|permission denied/;
 
 function unreachable(facts: Facts, server: ServerFacts): Verdict {
@@ -81,7 +81,10 @@ function stepsTo(facts: Facts, server: ServerFacts): readonly Step[] {
   ];
 }
 
-/** A removed member stops running, and the others no longer know its address. */
+/**
+ * Returns the verdict for an endpoint that belongs to no member. It may be a removed member: such a
+ * member stops running, and the cluster forgets its address.
+ */
 function foreign(facts: Facts, { endpoint, failure }: ServerFacts): Verdict {
   const host = /^(.*):\d+/.exec(addressOf(endpoint))?.[1] ?? 'HOST';
   const urls = facts.members.flatMap(({ clientUrls }) => clientUrls);

@@ -70,7 +70,10 @@ export const damagedDirectories: Rule = (facts) =>
     return found;
   });
 
-/** The other members have the same data. Without them, only a backup has it. */
+/**
+ * Returns the steps that replace a damaged directory. The data is copied from the other members or,
+ * if there are none, restored from a backup.
+ */
 function replacement(facts: Facts, directory: DirectoryFacts): readonly Step[] {
   const { memberId, self, members, path } = directory;
   const own = facts.members.find(({ id }) => id === memberId) ?? self;
@@ -94,7 +97,7 @@ function replacement(facts: Facts, directory: DirectoryFacts): readonly Step[] {
   ];
 }
 
-/** A stopped member remembers that its database was full. */
+/** Reports a stopped member whose directory records that the database was full. */
 export const fullDirectories: Rule = (facts) =>
   facts.directories
     .filter(({ alarms }) => answering(facts).length === 0 && alarms.includes('NOSPACE'))

@@ -4,11 +4,11 @@ import { observations } from '../metrics.js';
 import type { Rule, Verdict } from '../verdict.js';
 
 /**
- * A disk is slow if half of the syncs take longer. At this duration a member confirms 20 writes a
- * second, one after the other. Solid-state disks need 1 ms, others 10 to 20 ms.
+ * A disk is slow if half of the syncs take longer than this. At this duration a member can confirm
+ * 20 sequential writes per second. SSDs need 1 ms per sync, other disks 10 to 20 ms.
  */
 const SLOW_SYNC_SECONDS = 0.05;
-/** Syncs needed for a judgement: between the samples, and since the start of a server. */
+/** Minimum number of syncs needed to judge a disk: between the samples, and since server start. */
 const MIN_RECENT_SYNCS = 5;
 const MIN_SYNCS = 20;
 const SYNC_METRIC = 'etcd_disk_wal_fsync_duration_seconds';
@@ -43,8 +43,8 @@ function syncSeconds({ metrics }: ServerFacts): number | undefined {
 }
 
 /**
- * Returns the median duration of all syncs since the start of a server, if its disk was slow and
- * there were too few syncs between the samples to see whether it still is.
+ * Returns the median duration of all syncs since a server started, if that median is slow and there
+ * were too few syncs between the samples to see whether the disk is still slow.
  */
 export function formerlySlowSeconds(server: ServerFacts): number | undefined {
   if (server.metrics === undefined || syncSeconds(server) !== undefined) return undefined;

@@ -2,7 +2,7 @@ import { answering, clusterCommand, nameOf, rejoinSteps } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
 import type { Rule, Verdict } from '../verdict.js';
 
-/** Members whose keys differ from those of the others. */
+/** Members whose keys differ from the other members' keys. */
 export const differentKeys: Rule = (facts) => {
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');
@@ -47,8 +47,8 @@ function steps(facts: Facts, deviating: readonly string[], hasAlarm: boolean): V
 }
 
 /**
- * Returns the members that do not have the hash of the largest group. Of two equally large ones, that
- * of the leader counts as right.
+ * Groups the members by hash and returns the members outside the largest group. If two groups are
+ * equally large, the group with the leader counts as correct.
  */
 function deviatingMembers(facts: Facts): readonly string[] {
   const compactRevision = facts.hashes?.[0]?.compactRevision;

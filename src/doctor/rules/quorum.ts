@@ -18,7 +18,7 @@ import { isRemoved } from './directories.js';
 export const lostQuorum: Rule = (facts) => {
   if (facts.members.length === 0) return [];
   const { running, needed } = voting(facts);
-  // Without metrics, only a known leader shows that unreachable members run.
+  // If a server has no metrics, the only sign that a majority is running is that it has a leader.
   const isServing = answering(facts).some(
     ({ metrics, status }) => metrics === undefined && status?.leaderId !== '',
   );
@@ -26,7 +26,7 @@ export const lostQuorum: Rule = (facts) => {
   return answering(facts).every(isLeaderless) ? [noLeader(facts, answering(facts))] : [];
 };
 
-/** Members that do not run or are cut off, while the majority continues. */
+/** Members that are down or cut off while the majority keeps working. */
 export const missingMembers: Rule = (facts) => {
   const { running, needed } = voting(facts);
   const lonely = answering(facts).filter(isLeaderless);
@@ -38,7 +38,7 @@ export const missingMembers: Rule = (facts) => {
   return lonely.length === 0 ? down : [noLeader(facts, lonely), ...down];
 };
 
-/** Whether the rules for directories say what to do with a member. */
+/** Whether the rules for data directories already give advice for this member. */
 function explains(facts: Facts, directory: DirectoryFacts, id: string): boolean {
   const { memberId, self, damage } = directory;
   const hasOldData = self !== undefined && successorOf(facts, self)?.id === id;
@@ -56,7 +56,7 @@ function voting(facts: Facts): {
   };
 }
 
-/** Whether a server had no leader, neither at first nor when its metrics were last read. */
+/** Whether a server had no leader both in its initial status and in its latest metrics. */
 export function isLeaderless({ status, metrics }: ServerFacts): boolean {
   const hasFoundOne = total(metrics?.last ?? {}, 'etcd_server_has_leader') === 1;
   return status?.leaderId === '' && !hasFoundOne;
@@ -106,7 +106,10 @@ function memberDown(facts: Facts, member: MemberFacts, spare: number): Verdict {
   };
 }
 
-/** Whether a member was added but has never started. Without a login, only ids are known. */
+/**
+ * Whether a member was added but has never started. Requires peer URLs, because a member that is
+ * known only by its id (when the login failed) has no URLs at all.
+ */
 function isUnstarted({ clientUrls, peerUrls }: MemberFacts): boolean {
   return clientUrls.length === 0 && peerUrls.length > 0;
 }
@@ -138,12 +141,12 @@ function startSteps(facts: Facts, member: MemberFacts): readonly Step[] {
       },
     ];
   }
-  // The rule for directories says what is wrong with it.
+  // The rule for damaged directories gives the advice in this case.
   if (directory.damage.length > 0) return [];
   return [{ text: `Start ${name} ${OTHER_FLAGS}`, command: startCommand(directory, known) }];
 }
 
-/** @param servers those without a leader */
+/** @param servers the servers that have no leader */
 function noLeader(facts: Facts, servers: readonly ServerFacts[]): Verdict {
   const links = servers.flatMap(({ endpoint, metrics }) => {
     const peers = total(metrics?.last ?? {}, 'etcd_network_active_peers');

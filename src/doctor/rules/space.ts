@@ -4,14 +4,14 @@ import type { Facts, ServerFacts } from '../facts.js';
 import { total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 
-/** Stands for no quota, or for one that the server does not tell. */
+/** Used if a server has no quota or does not report it. */
 const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
 /**
- * Space that a compaction or a defragmentation would free is reported from this share of the quota
- * on. Below it, the database has enough room.
+ * Space that a compaction or a defragmentation would free is reported once it reaches this fraction
+ * of the quota. Below that, the database has enough room.
  */
 const WASTED_SHARE = 0.25;
-/** From this share on, the quota is reported as nearly used up. */
+/** The quota is reported as nearly used up once this fraction of it is in use. */
 const FULL_SHARE = 0.85;
 
 const REGULAR_COMPACTION: Step = {
@@ -82,7 +82,7 @@ export const fullDatabase: Rule = (facts) => {
   ];
 };
 
-/** Nobody compacts the history. */
+/** Reports that the history is not being compacted. */
 export const missingCompaction: Rule = (facts) => {
   const old = spaces(facts).filter(isNotCompacted);
   if (old.length === 0 || fullDatabase(facts).length > 0) return [];
@@ -99,7 +99,7 @@ export const missingCompaction: Rule = (facts) => {
   ];
 };
 
-/** Nobody returns the space that a compaction has freed. */
+/** Reports space that a compaction has freed but no defragmentation has reclaimed. */
 export const fragmentation: Rule = (facts) => {
   const free = spaces(facts).filter(isFragmented);
   const isCovered = fullDatabase(facts).length > 0 || missingCompaction(facts).length > 0;

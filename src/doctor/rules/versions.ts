@@ -1,12 +1,12 @@
 import { answering, serverName } from '../advice.js';
 import type { Rule, Verdict } from '../verdict.js';
 
-/** Releases that can make the data of members differ, as etcd's maintainers have announced. */
+/** Releases with a data inconsistency bug, as announced by etcd's maintainers. */
 const INCONSISTENT = /^3\.5\.[0-2]$/;
 /** Members may differ by one minor version, during an upgrade. */
 const MAX_MINOR_DIFFERENCE = 1;
 
-/** Versions that must not run, or not together. */
+/** Reports versions that must not be used, and versions that must not be mixed in a cluster. */
 export const versions: Rule = (facts) => {
   const servers = answering(facts).map((server) => {
     return { name: serverName(facts, server), version: server.status?.version ?? '' };

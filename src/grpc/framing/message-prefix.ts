@@ -3,7 +3,7 @@ import { GrpcCode, RpcError } from '../../proto/errors.js';
 /** Length of the prefix of each message: a compression flag and the message length. */
 export const MESSAGE_PREFIX_BYTES = 5;
 
-/** The only compression that the server knows, as `grpc-encoding`. */
+/** The only compression that the server supports, as a value of `grpc-encoding`. */
 export const GZIP = 'gzip';
 
 /** Limits and encoding of the messages of a call. */

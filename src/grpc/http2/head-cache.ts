@@ -39,7 +39,9 @@ export class HeadCache {
   }
 }
 
-/** The received chunk that was compared last, and a view of it. A chunk may have many blocks. */
+/**
+ * The most recently compared chunk and its DataView, cached because a chunk may have many blocks.
+ */
 let chunk: Buffer | undefined;
 let chunkView: DataView;
 

@@ -10,7 +10,7 @@ import { Http2Stream } from './http2-stream.js';
 import { MAX_HELD_BYTES } from './limits.js';
 import type { RequestHead } from './request-head.js';
 
-/** Number of unread body bytes from which on the client's flow-control window is not refilled. */
+/** Once this many body bytes are unread, the client's flow-control window is not refilled. */
 const BODY_BUFFER_BYTES = 64 * 1024;
 
 /** Connection-specific headers of HTTP/1, which HTTP/2 forbids (RFC 9113, section 8.2.2). */

@@ -146,7 +146,10 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     this.username = username;
   }
 
-  /** Created on first use: few handlers need it, and a controller costs more than an empty call. */
+  /**
+   * Created on first use: few handlers need it, and an AbortController costs more than a no-op
+   * call.
+   */
   get signal(): AbortSignal {
     if (this.#abort === undefined) {
       this.#abort = new AbortController();

@@ -377,7 +377,8 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#control.reset(stream.id, code);
     this.#streams.delete(stream.id);
     stream.close();
-    // A reset that the client provokes costs as much work as one that it sends.
+    // Count this reset too: a reset that the client provokes costs as much as a reset that it
+    // sends.
     this.#guard.reset(true);
   }
 

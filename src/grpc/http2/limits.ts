@@ -51,9 +51,9 @@ export const MAX_IDLE_FRAMES = 10_000;
  */
 export const MAX_HASTY_RESETS = 20_000;
 /**
- * Maximum number of streams that the client resets later than that. A client whose deadlines are
- * too short for a busy server resets all its requests; the limit is above the rate at which a
- * member can start requests.
+ * Maximum number of streams that the client resets after a response could have reached it. A client
+ * whose deadlines are too short for a busy server resets all its requests, so the limit is above
+ * the rate at which a member can start requests.
  */
 export const MAX_RESETS = 200_000;
 

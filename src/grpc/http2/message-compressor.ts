@@ -88,7 +88,9 @@ function compressAtOnce(pieces: readonly Uint8Array[], length: number): EncodedM
   return { pieces: [compressed], length: compressed.length, isCompressed: true };
 }
 
-/** Compresses on another thread, in short steps, so that work for the disk need not wait. */
+/**
+ * Compresses on another thread, in short steps, so that disk I/O does not wait for the thread pool.
+ */
 async function compress(pieces: readonly Uint8Array[], length: number): Promise<EncodedMessage> {
   const compressed: Buffer[] = [];
   try {
@@ -97,7 +99,7 @@ async function compress(pieces: readonly Uint8Array[], length: number): Promise<
     gzip.end();
     for await (const chunk of gzip) compressed.push(chunk as Buffer);
   } catch {
-    // There is too little memory for zlib. The client reads uncompressed messages, too.
+    // zlib ran out of memory. Send the message uncompressed, which the client also accepts.
     return { pieces: pieces.map(asBuffer), length, isCompressed: false };
   }
   return { pieces: compressed, length: lengthOf(compressed), isCompressed: true };

@@ -3,9 +3,9 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import { SOCKET_FULL_BYTES } from './limits.js';
 
 /**
- * Frames are composed in buffers that are passed to the socket without copying. A connection that
- * fills one in a single turn of the event loop gets larger ones. It keeps only a small one between
- * the turns, because there may be thousands of idle connections.
+ * Frames are composed in slabs, buffers that are passed to the socket without copying. A connection
+ * that fills a slab in a single turn of the event loop gets larger slabs. Between turns it keeps
+ * only a small slab, because there may be thousands of idle connections.
  */
 const MIN_SLAB_BYTES = 8 * 1024;
 const MAX_SLAB_BYTES = 64 * 1024;
@@ -66,7 +66,8 @@ export class Outgoing {
   }
 
   /**
-   * Reserves `bytes` bytes in {@link slab}, which it may replace first, and returns their position.
+   * Reserves `bytes` bytes in {@link slab} and returns their position. This call may replace the
+   * slab.
    */
   reserve(bytes: number): number {
     if (this.#slab.length - this.#end < bytes) this.#renewSlab(bytes);

@@ -21,13 +21,19 @@ export interface ReplyBlocks {
   readonly trailers: Buffer;
 }
 
-/** Like {@link RESPONSE_HEADERS} and {@link OK_TRAILERS}, and adds both to the client's table. */
+/**
+ * Like {@link RESPONSE_HEADERS} and {@link OK_TRAILERS}, but also adds `content-type` and
+ * `grpc-status` to the client's dynamic table.
+ */
 export const INDEXING_REPLY: ReplyBlocks = {
   headers: Buffer.concat([STATUS_200, encodeTableEntry('content-type', CONTENT_TYPE)]),
   trailers: encodeTableEntry('grpc-status', '0'),
 };
 
-/** The same fields after {@link INDEXING_REPLY}. The client need not decode any text. */
+/**
+ * The same fields as references to the table entries that {@link INDEXING_REPLY} added, so the
+ * client need not decode any text.
+ */
 export const INDEXED_REPLY: ReplyBlocks = {
   headers: Buffer.concat([STATUS_200, encodeTableReference(1)]),
   trailers: encodeTableReference(0),

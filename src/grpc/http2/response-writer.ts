@@ -93,8 +93,8 @@ export class ResponseWriter {
   }
 
   /**
-   * Bytes in all queues and of messages that wait to be compressed, except responses whose memory
-   * the service counts.
+   * Bytes in all queues and in messages that wait to be compressed. Responses whose memory the
+   * service already counts are excluded.
    */
   get heldBytes(): number {
     return this.#heldBytes;
@@ -103,7 +103,8 @@ export class ResponseWriter {
   /** Adds to {@link heldBytes} when a message waits to be compressed, and subtracts afterwards. */
   holdUncompressed(bytes: number): void {
     this.#heldBytes += bytes;
-    // Requests may have waited for this memory, so end the turn.
+    // Requests may be waiting for this memory. Schedule the end-of-turn callback, which starts
+    // them.
     if (bytes < 0) this.#outgoing.reserve(0);
   }
 

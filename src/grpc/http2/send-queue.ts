@@ -39,8 +39,8 @@ export class SendQueue {
       this.#first++;
     }
     this.#bytes -= count;
-    // Remove the sent pieces only when they make up half of the list, because removing them moves
-    // all others.
+    // Remove the sent pieces only when they make up half of the list, because removing them shifts
+    // all remaining pieces.
     if (this.#first * 2 < this.#pieces.length) return;
     this.#pieces.splice(0, this.#first);
     this.#first = 0;

@@ -1,16 +1,16 @@
 import type { Http2Stream } from './http2-stream.js';
 
 const FIRST_SLOTS = 16;
-/** Maximum number of slots. Streams that find no free one are in a Map. */
+/** Maximum number of array slots. A stream whose slot is taken is stored in a Map. */
 const MAX_SLOTS = 4096;
 
 /**
- * The open streams of a connection by id. Ids ascend, so that most streams have a slot of their own
- * in an array.
+ * The open streams of a connection by id. Because ids ascend, most streams get their own slot in an
+ * array.
  *
- * A Map alone would not do: when V8 enlarges or cleans a Map, the discarded table refers to the new
- * one. If a discarded table gets into the old part of the heap, all later tables and their streams
- * follow it there, and garbage collection takes ten times as long.
+ * A Map alone is too slow: when V8 grows or rehashes a Map, the discarded hash table keeps a
+ * reference to the new table. Once a discarded table is promoted to the old generation, all later
+ * tables and their streams are promoted too, and garbage collection takes ten times as long.
  */
 export class StreamTable {
   #slots: (Http2Stream | undefined)[] = new Array(FIRST_SLOTS).fill(undefined);

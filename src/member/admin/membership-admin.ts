@@ -18,7 +18,7 @@ import type { PeerCalls } from '../ports/peer-calls.js';
 import type { PeerTransport } from '../ports/peer-transport.js';
 
 /**
- * Maximum time, in ms, that the leader waits before a promotion until all committed entries are
+ * Before a promotion, the leader waits at most this many ms for all committed entries to be
  * applied.
  */
 const APPLY_TIMEOUT_MILLIS = 1000;

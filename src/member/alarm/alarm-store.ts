@@ -32,7 +32,7 @@ export class AlarmStore {
   }
 
   has(type: AlarmType): boolean {
-    // Each write asks, and there is rarely an alarm.
+    // Fast path: every write calls this, and there is rarely an alarm.
     if (this.#alarms.size === 0) return false;
     for (const { alarm } of this.#alarms.values()) if (alarm === type) return true;
     return false;

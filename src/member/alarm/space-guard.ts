@@ -14,7 +14,7 @@ export interface SpaceGuardOptions {
   readonly alarms: AlarmStore;
   readonly localMemberId: bigint;
   readonly logger: Logger;
-  /** Puts an alarm request through the log. */
+  /** Proposes an alarm request to the Raft log. */
   readonly propose: (request: AlarmRequest) => Promise<unknown>;
 }
 

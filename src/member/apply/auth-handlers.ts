@@ -100,7 +100,7 @@ export function authHandlers(options: AuthHandlersOptions): AuthHandlers {
     authRoleGrantPermission(request) {
       auth.grantPermission(request);
       const { name, perm } = request;
-      // etcd calls the role a user in this line.
+      // etcd's log message says "user" although the permission is granted to a role.
       return changed('granted/updated a permission to a user', {
         'user-name': name,
         'permission-name': perm && PERMISSION_NAMES.get(perm.permType),

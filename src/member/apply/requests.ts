@@ -56,7 +56,9 @@ export interface PendingRequest {
 export interface KnownRequest {
   readonly kind: AppliedKind;
   readonly caller: Caller;
-  /** Returns what the client gets for a result. Undefined: the result itself. */
+  /**
+   * Converts a result into the client's response. If undefined, the client gets the result itself.
+   */
   readonly respond?: ((result: unknown) => unknown) | undefined;
 }
 
@@ -135,7 +137,7 @@ export interface AppliedRequests extends AuthRequests {
 
 export type AppliedKind = keyof AppliedRequests;
 export type AuthKind = keyof AuthRequests;
-/** Requests that may change many keys. {@link needsSteps} tells whether one may. */
+/** Kinds of requests that may change many keys. {@link needsSteps} decides for a given request. */
 export type SteppedKind = 'deleteRange' | 'txn' | 'leaseRevoke';
 export type SmallKind = Exclude<AppliedKind, 'leaseRevoke'>;
 export type RequestOf<Kind extends AppliedKind> = AppliedRequests[Kind]['request'];
@@ -174,9 +176,9 @@ const DECODERS: { readonly [Kind in AppliedKind]: (bytes: Buffer) => RequestOf<K
 };
 
 /**
- * Requests that are skipped if no client of this member waits for the result. They change nothing.
- * Neither do `authUserList` and `authRoleList`, but every member applies those, as in etcd, where
- * they count in `etcd_server_apply_duration_seconds`.
+ * Requests that change nothing and are skipped if no client of this member waits for the result.
+ * `authUserList` and `authRoleList` change nothing either, but every member applies them, as in
+ * etcd, where they count in `etcd_server_apply_duration_seconds`.
  */
 export const ANSWERS_ONLY: ReadonlySet<AppliedKind> = new Set([
   'authStatus',

@@ -28,10 +28,10 @@ import { ResponseHeaders } from './response-headers.js';
 
 /** Number of unread bytes that a stream may buffer. */
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
-/** Number of bytes that the server may send before it learns that they have arrived. */
+/** Flow-control window of the connection: the bytes that the server may send unacknowledged. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const MAX_STREAM_ID = 2 ** 31 - 1;
-/** An HPACK instruction: the table of this side is empty from now on. */
+/** HPACK dynamic table size update that sets the table for request headers to size 0. */
 const EMPTY_TABLE = Buffer.of(0x20);
 const PING = Buffer.alloc(8);
 
@@ -44,7 +44,10 @@ interface SessionEvents {
   close: [];
 }
 
-/** The client's side of an HTTP/2 connection. Loading Node's own module takes longer than a call. */
+/**
+ * The client's side of an HTTP/2 connection. It replaces `node:http2`, because loading that module
+ * takes longer than making a call.
+ */
 export class ClientSession extends EventEmitter<SessionEvents> implements StreamOwner, FrameSink {
   /** Whether the connection accepts no more requests. */
   isClosing = false;
@@ -52,11 +55,11 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   readonly #socket: Socket;
   readonly #splitter: FrameSplitter;
   readonly #headers = new ResponseHeaders();
-  /** The last value of each request header, encoded. Most requests have the same ones. */
+  /** The last encoded value of each request header. Most requests repeat the same values. */
   readonly #encoded = new Map<string, { readonly value: string; readonly field: Buffer }>();
-  /** The streams that the server knows, by their ids. */
+  /** The streams whose headers have been sent to the server, by id. */
   readonly #streams = new Map<number, ClientStream>();
-  /** Streams with something to send, also new ones. */
+  /** Streams with something to send, including new streams whose headers are not sent yet. */
   readonly #sending = new Set<ClientStream>();
   readonly #pings: (() => void)[] = [];
   #output: Buffer[] = [];
@@ -88,7 +91,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     });
   }
 
-  /** Opens a stream. It waits if the server allows no more streams at the same time. */
+  /** Opens a stream. The stream waits while the server's limit of concurrent streams is reached. */
   request(headers: Headers): ClientStream {
     if (this.#isIdle) this.#socket.ref();
     const fields = Object.entries(headers).map(([name, value]) => this.#encode(name, value));
@@ -156,7 +159,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     this.#sending.delete(stream);
     this.#streams.delete(stream.id);
     if (this.#isIdle) this.#socket.unref();
-    // Another stream may have waited for this one.
+    // A new stream may be waiting for the slot that this stream has freed.
     if (this.#sending.size > 0) this.#planFlush();
     if (this.isClosing) this.close();
   }
@@ -177,7 +180,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   #planFlush(): void {
     if (this.#isFlushPlanned) return;
     this.#isFlushPlanned = true;
-    // Requests of the same turn of the event loop leave together.
+    // Requests made in the same turn of the event loop are sent in one write.
     process.nextTick(() => this.#flush());
   }
 
@@ -209,7 +212,8 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   /** Sends the headers of a new stream. Returns false if the stream must wait. */
   #open(stream: ClientStream): boolean {
     if (this.#nextId > MAX_STREAM_ID) {
-      // Another connection can take the request.
+      // The stream ids are exhausted. Refuse the request so that it is retried on another
+      // connection.
       stream.finish(Http2Code.RefusedStream);
       return false;
     }
@@ -322,7 +326,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
 
   /** @param frameBytes size of the frame with its padding, which counts for flow control */
   #data(stream: ClientStream | undefined, flags: number, data: Buffer, frameBytes: number): void {
-    // Unread data counts only for its own stream, so that it does not stop the others.
+    // Release the connection's window at once. Unread data then blocks only its own stream.
     this.#consumedHere(frameBytes);
     if (stream === undefined) return;
     if (frameBytes > data.length) this.consumed(stream, frameBytes - data.length);

@@ -22,9 +22,9 @@ interface StreamEvents {
 export interface StreamOwner {
   /** The stream has something to send. */
   wantsToSend(stream: ClientStream): void;
-  /** The receiver has taken data, so that the server may send as much again. */
+  /** The receiver has consumed `bytes` bytes, so the stream's receive window can be replenished. */
   consumed(stream: ClientStream, bytes: number): void;
-  /** This side ends the stream before it is complete. */
+  /** The client resets the stream before it is complete. */
   resets(stream: ClientStream, code: number): void;
   closed(stream: ClientStream): void;
 }
@@ -33,7 +33,7 @@ export interface StreamOwner {
 export class ClientStream extends EventEmitter<StreamEvents> {
   /** 0 until the request headers are sent. */
   id = 0;
-  /** Number of bytes that the server accepts. */
+  /** Flow-control window: the number of bytes that may still be sent to the server. */
   sendWindow: number;
   /** Bytes taken by the receiver for which no WINDOW_UPDATE has been sent yet. */
   unreported = 0;
@@ -106,7 +106,7 @@ export class ClientStream extends EventEmitter<StreamEvents> {
     this.#endIfComplete();
   }
 
-  /** Delivers data of the server, later if the stream is paused. */
+  /** Delivers data from the server, or buffers it while the stream is paused. */
   receive(bytes: Buffer): void {
     if (this.closed) {
       this.#owner.consumed(this, bytes.length);

@@ -11,8 +11,9 @@ import {
 import type { BranchResult, OperationResult } from './txn.js';
 
 /**
- * Encodes a TxnResponse that begins with an encoded header. As in etcd, the headers of the single
- * operations hold only the revision, and the header of a nested transaction is present but empty.
+ * Encodes a TxnResponse that begins with an encoded header. As in etcd, the headers of the
+ * individual operations hold only the revision, and the header of a nested transaction is present
+ * but empty.
  */
 export function encodeTxnResult(header: Uint8Array | undefined, result: BranchResult): Buffer {
   const { succeeded, results } = result;

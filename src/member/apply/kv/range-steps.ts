@@ -21,8 +21,8 @@ const ROWS_PER_STEP = { visited: 2048, fetched: STEP_KEYS, bytes: 256 * 1024 };
 /** Comparisons of numbers between two calls of {@link ReadPace.pause}. */
 const STEP_COMPARES = 4096;
 /**
- * Approximate number of bytes that comparisons of values read between two calls of {@link
- * ReadPace.pause}.
+ * When sorting by value, the approximate number of bytes to compare between two calls of
+ * {@link ReadPace.pause}.
  */
 const STEP_COMPARED_BYTES = 4 * 1024 * 1024;
 /** Maximum number of keys that are counted without a pause. */

@@ -82,8 +82,8 @@ export function executeRangeWithin(
 
 /**
  * Returns how many keys, in key order, are read before they are sorted, or 0 for all. With sort
- * order NONE the limit applies before the sort. So a request with limit 1 that is sorted by
- * creation without an order reads only the first two keys by name.
+ * order NONE the limit applies before the sort. So a request with limit 1, sort target CREATE and
+ * order NONE reads only the first two keys by name; the second key determines `more`.
  */
 export function fetchLimitOf(request: RangeRequest): number {
   const { limit } = request;

@@ -229,7 +229,7 @@ export function checkTxnRange(reader: MvccReader, { revision }: RangeRequest): v
 /** Checks the operations of the selected branches against the state before the transaction. */
 class BranchCheck {
   readonly #store: MvccStore;
-  /** The lowest key from which on an operation checked so far deletes all keys. */
+  /** The lowest start key of the open-ended deletions among the operations checked so far. */
   #deletedFrom: KeyText | undefined;
   /** Number of puts that read the current KeyValue of their key. */
   fetched = 0;
