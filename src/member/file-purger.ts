@@ -54,8 +54,8 @@ export class FilePurger {
 
   async #purge(): Promise<void> {
     const { fs, logger, snapDirectory, walDirectory, maxSnapshots, maxWals } = this.#options;
-    // Keep databases of snapshots that are not installed yet. The log may already refer to them,
-    // and then the member could not start without them.
+    // Keep databases of snapshots that are not installed yet. The log may already refer to such a
+    // snapshot, and then the member could not restart without its database.
     const isHeld = (name: string): boolean =>
       (snapshotDatabaseIndex(name) ?? 0) > this.#options.appliedIndex();
     await purgeOldest(fs, snapDirectory, { suffix: '.snap.db', max: maxSnapshots, isHeld, logger });

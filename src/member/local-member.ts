@@ -132,8 +132,9 @@ export class LocalMember extends MemberState {
    * Proposes a request and returns its result once it is applied here.
    * @param payload the encoded request
    * @param caller the user whose permissions are checked when the request is applied
-   * @throws EtcdError the refusal of the request, RequestTooLarge, RequestTooManyRequests, Stopped,
-   *   or an error of `timeoutError` in `proposals.ts`; RaftError if Raft refuses the entry
+   * @throws EtcdError with the reason why the request was refused; RequestTooLarge,
+   *   RequestTooManyRequests, Stopped, or an error of `timeoutError` in `proposals.ts`; RaftError
+   *   if Raft refuses the entry
    */
   propose<Kind extends AppliedKind>(
     kind: Kind,
@@ -147,7 +148,7 @@ export class LocalMember extends MemberState {
 
   /**
    * Like {@link propose}, for kinds of requests that are frequent. Resolves to what `known.respond`
-   * returns. The result is usually a `Deferred`, which needs no promise.
+   * returns. The result is usually a `Deferred`, which avoids allocating a promise.
    */
   proposeKnown(request: unknown, payload: Uint8Array, known: KnownRequest): PromiseLike<unknown> {
     return this.#proposals.propose(request, payload, known);
@@ -167,7 +168,7 @@ export class LocalMember extends MemberState {
   /**
    * Proposes a membership change.
    * @returns the members after the change
-   * @throws EtcdError the refusal of the change, or as {@link propose}
+   * @throws EtcdError with the reason why the change was refused, and the errors of {@link propose}
    */
   changeMembership(change: Omit<ConfChange, 'id'>): Promise<readonly Member[]> {
     if (this.#stopError !== undefined) return Promise.reject(this.#stopError);

@@ -44,8 +44,8 @@ export class MemberLeases {
   /** Time at which the leadership was last confirmed, monotonic ms. */
   #provedMillis = Number.NEGATIVE_INFINITY;
   /**
-   * Whether {@link stop} was called, so that leases no longer expire. A read-only server calls it
-   * at its start.
+   * Whether {@link stop} was called, so that leases no longer expire. A read-only server calls
+   * `stop` at startup.
    */
   #isStopped = false;
 
@@ -91,8 +91,9 @@ export class MemberLeases {
   }
 
   /**
-   * Like {@link renew}, if that needs no waiting: this member certainly leads, and the lease
-   * exists, has not expired and has no checkpoint. Otherwise returns undefined and does nothing.
+   * A synchronous fast path for {@link renew}. Renews the lease if this member is certain to be the
+   * leader, and the lease exists, has not expired and has no checkpoint. Otherwise returns
+   * undefined and does nothing.
    */
   renewNow(id: bigint): number | undefined {
     const { parts, member, ticks } = this.#options;
@@ -172,8 +173,8 @@ export class MemberLeases {
   async #ensureLeadership(): Promise<void> {
     const { parts, member, ticks } = this.#options;
     const now = parts.clock.monotonicMillis();
-    // After a pause, the first timer tick runs before the messages of a new leader are read. The
-    // last tick alone therefore proves nothing.
+    // After a pause, the first timer tick runs before the messages of a new leader are read. A
+    // recent tick alone therefore does not prove that this member still leads.
     if (!ticks.wasSteady(this.#provedMillis, now)) {
       await member.linearizableRead();
       this.#provedMillis = now;

@@ -66,7 +66,7 @@ export interface SnapshotFiles {
   readonly encodeMembership: () => Buffer;
   /** Writes the file of a snapshot from the leader. It is durable when the promise resolves. */
   readonly save: (snapshot: Snapshot) => Promise<void>;
-  /** Writes the database of such a snapshot. It is durable when the promise resolves. */
+  /** Writes the database of a snapshot from the leader. It is durable when the promise resolves. */
   readonly saveDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
   /** Deletes the databases of snapshots before `index`, which are no longer needed. */
   readonly releaseDatabases: (index: number) => Promise<unknown>;

@@ -128,7 +128,7 @@ export class MemberPeers implements PeerReceiver {
     }
   }
 
-  /** Replaces all connections with those to the current members. */
+  /** Replaces all connections with connections to the current members. */
   reset(): void {
     const { cluster } = this.#options;
     this.transport.removeAllPeers();
@@ -171,7 +171,8 @@ export class MemberPeers implements PeerReceiver {
     const previous = this.#heartbeats.get(to);
     this.#heartbeats.set(to, now);
     if (previous === undefined || now - previous <= 2 * heartbeatMillis) return;
-    // The gap is longer than an election: this member probably did not lead in between.
+    // The gap exceeds the longest election timeout, so this member probably was not the leader in
+    // between.
     if (now - previous > 2 * heartbeatMillis * this.#options.electionTicks) return;
     (this.#options.lateHeartbeats ?? silentCounter).inc();
     logger.warn(

@@ -35,7 +35,7 @@ export interface MemberSnapshotsOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Creates snapshots on disk and installs those of the leader. */
+/** Creates snapshots on disk and installs snapshots from the leader. */
 export class MemberSnapshots {
   readonly #options: MemberSnapshotsOptions;
   readonly #disk: DiskSnapshots;
@@ -81,7 +81,7 @@ export class MemberSnapshots {
     this.#disk.onApplied(index);
   }
 
-  /** Replaces this member's state with that of a snapshot from the leader. */
+  /** Replaces this member's state with the state in a snapshot from the leader. */
   async install(snapshot: Snapshot): Promise<void> {
     const { parts, log, changes, storageVersion, onReplaced } = this.#options;
     const { logger, snapshotFiles, metrics } = parts;

@@ -51,8 +51,8 @@ export class MembershipChanges {
   /**
    * Proposes a membership change.
    * @returns the members after the change
-   * @throws EtcdError the reason of a refusal, RequestTooManyRequests, Stopped, or an error of
-   *   `timeoutError` in `proposals.ts`; RaftError if Raft refuses the change
+   * @throws EtcdError with the reason why the change was refused; RequestTooManyRequests, Stopped,
+   *   or an error of `timeoutError` in `proposals.ts`; RaftError if Raft refuses the change
    */
   propose(change: Omit<ConfChange, 'id'>): Promise<readonly Member[]> {
     const { pending, nextId, propose } = this.#options;
@@ -102,7 +102,8 @@ export class MembershipChanges {
 
   /**
    * Holds the result back until Raft's applied index has reached the change. Until then Raft
-   * refuses the next change, so after an earlier response the client's next change could fail.
+   * refuses the next change, so if the response were sent earlier, the client's next change could
+   * fail.
    */
   #answer(index: number, id: bigint, refusal: Error | undefined): void {
     const waiting = this.#options.pending.take(id);

@@ -24,7 +24,8 @@ export async function publish(
 ): Promise<void> {
   const { clock } = member;
   // Repeat the proposal until it succeeds. After a crash many entries may have to be applied first,
-  // and proposals are refused or time out meanwhile. If the start gave up, it would fail each time.
+  // and proposals are refused or time out meanwhile. If startup gave up here, every later startup
+  // would fail in the same way.
   await untilDone(
     () => publishAttributes(member, attributes, versions),
     clock,

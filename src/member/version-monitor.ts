@@ -19,7 +19,7 @@ const ROUND_MILLIS = 4000;
 const VERSION_TIMEOUT_MILLIS = 1000;
 /**
  * How long a member waits for the versions of the other members while the cluster has no version,
- * in ms. Entries written without knowing them might be unreadable for an older member.
+ * in ms. Entries written before the versions are known might be unreadable for an older member.
  */
 export const UNKNOWN_MEMBERS_MILLIS = 5000;
 /** Pause before peers that did not answer are asked again, in ms. */
@@ -37,7 +37,7 @@ export interface VersionMonitorOptions {
   readonly downgradeCheckMillis: number;
 }
 
-/** Keeps the cluster version at that of the oldest member, and ends a completed downgrade. */
+/** Sets the cluster version to the oldest member's version, and ends a completed downgrade. */
 export class VersionMonitor implements BackgroundJob {
   readonly #options: VersionMonitorOptions;
   #timers: Timer[] = [];
@@ -78,8 +78,8 @@ export class VersionMonitor implements BackgroundJob {
   }
 
   /**
-   * If this member leads, updates the cluster version to that of the oldest member, or to the
-   * target of a downgrade. Calls at the same time share one update.
+   * If this member leads, updates the cluster version to the oldest member's version, or to the
+   * target of a downgrade. Concurrent calls share one update.
    * @throws EtcdError of a proposal
    */
   update(): Promise<void> {
@@ -107,14 +107,15 @@ export class VersionMonitor implements BackgroundJob {
   /** Returns the form of entries that all members can read. */
   async entryForm(): Promise<EntryForm> {
     const { cluster } = this.#options.member;
-    // Ask the other members only if the cluster version does not decide.
+    // Ask the other members only if the cluster version does not determine the form.
     if (cluster.isAtLeast(3, 5)) return 'v3';
     return this.#formFor(await this.#releases());
   }
 
   /**
-   * Also considers the earlier answers of members that do not answer now. A stopped 3.4 member reads
-   * the entry when it starts again, and would panic at every start.
+   * Chooses the entry form from `releases` and from the earlier answers of members that do not
+   * answer now. A stopped 3.4 member reads the entry when it starts again. If the entry had the v3
+   * form, that member would panic at every start.
    */
   #formFor(releases: readonly (string | undefined)[]): EntryForm {
     const { version } = this.#options.member.cluster;

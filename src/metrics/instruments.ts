@@ -98,8 +98,8 @@ export function exponentialBounds(start: number, count: number): number[] {
 export const DISK_SECONDS = exponentialBounds(0.001, 14);
 
 /**
- * The histograms of one metric by kind and success. They are found without building label values,
- * because every request updates some of them.
+ * The histograms of one metric by kind and success. A lookup does not build label values, because
+ * it runs for every request and must be cheap.
  */
 export class OutcomeHistograms {
   readonly #create: (kind: string, success: string) => HistogramInstrument;

@@ -62,8 +62,8 @@ export class MetricRegistry {
   }
 
   /**
-   * Returns all metrics that have samples, sorted by name. As in Go's library, a labelled metric has
-   * none until a label value is used.
+   * Returns all metrics that have samples, sorted by name. As in Go's library, a labelled metric
+   * has no samples until a label value is used.
    */
   async families(): Promise<MetricFamily[]> {
     const own = this.#metrics.map((metric) => ({ ...metric, samples: metric.samples() }));

@@ -56,8 +56,8 @@ export interface DatabaseWalkOptions {
   /** Whether to iterate from the highest key to the lowest. Default: false. */
   readonly reverse?: boolean | undefined;
   /**
-   * Whether rows are used only until the next ones are requested. Their memory is then used again,
-   * which makes scans of large databases much faster. Default: false.
+   * Whether the caller is done with a batch of rows when it requests the next batch. The memory of
+   * the rows is then reused, which makes scans of large databases much faster. Default: false.
    */
   readonly reuses?: boolean | undefined;
 }
@@ -96,8 +96,8 @@ export interface Database {
 }
 
 /**
- * Places of a member's database. etcdkit's file (`db.lmdb`) comes before etcd's, because it is
- * usually the newer one if both exist.
+ * Paths at which a directory may contain a member's database. etcdkit's file (`db.lmdb`) comes
+ * before etcd's, because it is usually the newer one if both exist.
  */
 const PLACES = ['member/snap/db.lmdb', 'member/snap/db', 'db.lmdb', 'db'];
 /** Number of bytes that identify the type of a file. */
@@ -155,7 +155,7 @@ export async function readDatabase<T>(
   try {
     const result = await work(database);
     if (await database.isChanged()) throw new DatabaseChangedError(database.path);
-    // Checked last, because an error in the tree is more useful: it names the place.
+    // Check the hash last, because an error in the tree is more useful: it locates the damage.
     if (isHashed && !(await proof)) await verifyTrailingHash(fs, database.path);
     return result;
   } catch (error) {
@@ -203,8 +203,8 @@ async function isStillReadableAndChanged(database: Database): Promise<boolean> {
 }
 
 /**
- * Adds the place of a faulty row to its error. Decoding does not know the place, so the row is
- * searched for.
+ * Adds the location of a faulty row to its error. The decoder does not know the location, so this
+ * function searches the database for the row.
  */
 async function withPlace(database: Database, error: DatabaseRowError): Promise<DatabaseRowError> {
   if (error.place !== undefined) return error;
@@ -346,8 +346,8 @@ class LmdbDatabase implements Database {
   }
 
   /**
-   * Returns the key from which rows belong to an unfinished commit and must be ignored (see
-   * `written-ahead.ts`); undefined if there is none.
+   * Returns the first key of an unfinished commit, or undefined if there is none. Rows from that
+   * key on must be ignored (see `written-ahead.ts`).
    */
   async #aheadFrom(): Promise<Buffer | undefined> {
     for await (const { name, tree } of this.#file.tables()) {

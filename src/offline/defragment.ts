@@ -39,7 +39,8 @@ class DefragmentError extends Error {
 }
 
 /**
- * Finds the database of a data directory. If both etcd's and etcdkit's exist, returns etcdkit's.
+ * Finds the database of a data directory. If it has both an etcd and an etcdkit database, returns
+ * the etcdkit database.
  * @throws ErrnoException ENOENT with the name of etcd's file
  */
 export async function memberDatabase(dataDirectory: string): Promise<MemberDatabase> {

@@ -43,7 +43,7 @@ export function fileHashKv(
     if (bucket === undefined) return new KeyValueHasher(compactRevision, hashed, undefined).result;
     const readRows = () => bucket.rows({ visit: pageProgress(database, onProgress), reuses: true });
     // Rows up to the compacted revision count only if they are visible at the hashed revision. All
-    // other rows count, so without a compaction no classes are needed.
+    // other rows count, so the rows need to be classified only if there was a compaction.
     const classes =
       compactRevision > 0 ? await classifyRows(readRows, userKeyOf, hashed) : undefined;
     let ordinal = 0;

@@ -44,8 +44,8 @@ export function keyRowOf(key: KeyText, [rowKey, value]: Row): KeyRow {
 }
 
 /**
- * Returns the SHA-256 of a value in Latin-1. Node.js 20.12 and later have a function that takes a
- * third of the time.
+ * Returns the SHA-256 of a value as a Latin-1 string. On Node.js 20.12 and later it uses a function
+ * that takes a third of the time of `createHash`.
  */
 export function hashOf(value: Buffer): string {
   if (crypto.hash !== undefined) return crypto.hash('sha256', value, 'binary');

@@ -6,11 +6,11 @@ import type { PackedRows } from './packed-rows.js';
 
 const WRITE_BYTES = 256 * 1024;
 const READ_BYTES = 64 * 1024;
-/** Distance in bytes of the places in the file whose keys are kept in memory. */
+/** Distance in bytes between marks. A mark keeps a row's key and file position in memory. */
 const MARK_BYTES = 64 * 1024;
 
 /**
- * Merges sorted runs, without the keys below `from`. Rows of the same key come in the order of the
+ * Merges sorted runs, skipping the keys below `from`. Rows of the same key come in the order of the
  * runs.
  */
 async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyRow> {
@@ -122,15 +122,15 @@ export class KeyRowSorter {
   #file: FileHandle | undefined;
   readonly #sections: Section[] = [];
 
-  /** @param directory for a temporary file; nobody else uses it */
+  /** @param directory directory for the temporary file; nothing else may use it */
   constructor(fs: Fs, directory: string) {
     this.#fs = fs;
     this.#path = join(directory, 'runs');
   }
 
   /**
-   * Writes rows to the file. {@link from} yields them when this has ended.
-   * @param rows newer than the rows of the same key in earlier calls
+   * Writes rows to the file. {@link from} yields them once this call has resolved.
+   * @param rows must be newer than any rows with the same key from earlier calls
    */
   async add(rows: PackedRows): Promise<void> {
     const options = { read: true, write: true, create: true, truncate: true };
@@ -164,7 +164,7 @@ export class KeyRowSorter {
     const file = this.#file;
     if (file === undefined) return;
     const runs = this.#sections.flatMap(({ marks, end }) => {
-      // Rows of the same key may begin before the first mark that names it.
+      // Start one mark earlier, because rows with this key may precede the first mark with it.
       const mark = marks[Math.max(0, firstFrom(marks, key) - 1)];
       return mark === undefined ? [] : [new Run(file, mark.position, end)];
     });

@@ -65,7 +65,7 @@ export class LiveKeyCount {
     if (this.#share.bits > 0 && !isInShare(hash, this.#share)) return;
     this.#table.set(key, start, end, hash, state);
     const { bytes, keys } = this.#limits;
-    // A single key is always accepted, and after 32 bits a share cannot be split further.
+    // Split until the table fits. Stop at a single key, or when all 32 hash bits are used up.
     while (
       (this.#table.bytes > bytes || this.#table.used > keys) &&
       this.#table.used > 1 &&

@@ -37,7 +37,7 @@ export interface MigrateOptions {
   readonly lockTimeoutMillis: number;
 }
 
-/** The version cannot be changed. `message` is etcdutl's if it has one. */
+/** The version cannot be changed. `message` is etcdutl's text, if etcdutl has this error. */
 class MigrateError extends Error {
   override readonly name = 'MigrateError';
 }
@@ -130,8 +130,8 @@ function planProblem(current: string, target: TargetVersion, log: LogFacts): str
 }
 
 /**
- * Returns the versions between the current one and the target, and the target. The major version
- * must not change.
+ * Returns each minor version after the current one, up to and including the target. The major
+ * version must not change.
  */
 function stepsTo(current: string, target: TargetVersion): TargetVersion[] {
   const steps: TargetVersion[] = [];

@@ -2,12 +2,12 @@ import type { KeyText } from '../base/bytes.js';
 import { type KeyRow, recordBytes, writeRecord } from './key-row.js';
 
 const FIRST_BYTES = 256 * 1024;
-/** Estimated memory in bytes of a row without its record and the characters of its key. */
+/** Estimated memory overhead per row in bytes, excluding its record and its key's characters. */
 const ROW_BYTES = 50;
 
 /**
- * Rows in the form in which they are written to a temporary file. Apart from the keys there are no
- * objects, which the garbage collector would visit again and again.
+ * Rows in the form in which they are written to a temporary file. Only the keys are stored as
+ * objects, because the garbage collector would scan an object per row again and again.
  */
 export class PackedRows {
   readonly #keys: KeyText[] = [];

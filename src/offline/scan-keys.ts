@@ -85,7 +85,7 @@ async function* scanBbolt(file: FileHandle, head: Buffer): AsyncGenerator<Scanne
     } catch (error) {
       if (!(error instanceof BboltError)) throw error;
       yield { page, problem: error.reason };
-      // A damaged header may have claimed pages that belong to others.
+      // A damaged overflow count may cover unrelated pages, so do not skip those pages.
       next = page + 1;
     }
   }
@@ -111,8 +111,8 @@ async function* scanLmdb(file: FileHandle): AsyncGenerator<ScannedPage> {
 }
 
 /**
- * Returns the rows whose keys are revisions, which are those of the bucket `key`. Omits rows whose
- * value is outside the file.
+ * Returns the rows whose keys are revisions, that is, the rows of the bucket `key`. Omits rows
+ * whose value is outside the file.
  */
 async function leafRows(
   file: FileHandle,

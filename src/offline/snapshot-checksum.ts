@@ -6,8 +6,8 @@ import { fileChunks } from './file-chunks.js';
 /** Length of the hash at the end of a saved snapshot. */
 export const HASH_BYTES = 32;
 /**
- * The size of a page is a multiple of this, so the remainder shows whether a hash follows the
- * pages.
+ * Page sizes are multiples of this number, so the file size modulo this number shows whether a hash
+ * follows the pages.
  */
 const SECTOR_BYTES = 512;
 
@@ -56,7 +56,7 @@ export function mismatchText(stored: Buffer, computed: Buffer): string {
   return `expected sha256 [${[...stored].join(' ')}], got [${[...computed].join(' ')}]`;
 }
 
-/** A snapshot does not match its hash. `message` is etcd's, after the file name if one is given. */
+/** A snapshot does not match its hash. `message` is etcd's text, prefixed with `file` if given. */
 export class SnapshotChecksumError extends Error {
   override readonly name = 'SnapshotChecksumError';
   readonly reason: string;

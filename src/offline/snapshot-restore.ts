@@ -42,8 +42,8 @@ export type { RestoredCluster };
 export { RestoreError, SnapshotChecksumError };
 
 /**
- * `etcd` is for etcd and etcdkit, which imports the database when it first starts. `etcdkit` is
- * only for etcdkit and needs no import.
+ * The format of the restored database. Both etcd and etcdkit can use `etcd`; etcdkit imports it at
+ * its first start. Only etcdkit can use `etcdkit`, which needs no import.
  */
 export type RestoreFormat = 'etcdkit' | 'etcd';
 
@@ -77,7 +77,7 @@ export interface SnapshotRestoreOptions {
   /** Called from time to time with the bytes done and the total. */
   readonly onProgress?: (done: number, total: number) => void;
   /**
-   * Ends the restore when aborted. It then removes what it created and rejects with the signal's
+   * Aborts the restore. The restore then removes what it created and rejects with the signal's
    * reason.
    */
   readonly signal?: AbortSignal;
@@ -154,8 +154,8 @@ async function restoreFrom(
 }
 
 /**
- * Turns errors of the file system into a RestoreError with Go's message, and other errors of the
- * new log or database into one with their own message. Returns all others unchanged.
+ * Wraps a file system error in a RestoreError with Go's message. Wraps any other error from the new
+ * log or database in a RestoreError with the original message. Returns all other errors unchanged.
  * @param path the path to name if the error has none
  */
 function restoreError(error: unknown, path: string): unknown {
@@ -196,7 +196,7 @@ async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promis
   else await checkLmdbFile(fs, path, { leaves: true });
 }
 
-/** Copies the pages unchanged, appends the few that change, then checks all of them. */
+/** Copies the pages unchanged, appends the few modified pages, then checks all pages. */
 async function restoreBbolt(
   source: FileHandle,
   path: string,

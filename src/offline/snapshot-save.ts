@@ -115,7 +115,7 @@ export class SnapshotFile {
       const text = fileErrorText('write', this.partPath, error);
       throw new SnapshotSaveError(`could not write snapshot: ${text}`, error);
     });
-    // The next call of write or finish reports a failure.
+    // If the write fails, the next call of `write` or `finish` throws the error.
     this.#writing.catch(() => {});
     this.#written += bytes;
   }

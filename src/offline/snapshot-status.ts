@@ -42,7 +42,7 @@ export async function snapshotStatus(
   try {
     const proof = options.provesHash?.(path, file.bytes, ended.signal);
     const status = await sumUp(file, options);
-    // Checked last, because an error in the tree is more useful: it names the place.
+    // Check the hash last, because an error in the tree is more useful: it locates the damage.
     if (!(await proof)) await verifyTrailingHash(fs, path);
     return status;
   } finally {

@@ -7,7 +7,7 @@ import { isMemberFileError } from './member-file-error.js';
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
-/** A stopped member, and how much it would keep as the only one of a new cluster. */
+/** A stopped member, and how much data it would keep as the only member of a new cluster. */
 export interface Survivor {
   readonly path: string;
   /** Ids in hexadecimal; empty if the log cannot be read. */
@@ -58,7 +58,7 @@ export async function examineSurvivor(
   return {
     path: dataDirectory,
     memberId: member,
-    // A log without metadata does not say whose it is.
+    // A log without metadata does not identify its member or cluster.
     clusterId: clusterId === 0n ? '' : clusterId.toString(16),
     name: facts.name,
     committedIndex: Math.max(log.hardState.commit, facts.consistentIndex),
@@ -74,8 +74,8 @@ export async function examineSurvivor(
 }
 
 /**
- * Returns the member that keeps the most: the one with the highest committed entry, then with the
- * most recent log, as in a vote of Raft. Members that cannot start are left out.
+ * Returns the member that would keep the most data: the one with the highest committed index. Ties
+ * go to the most up-to-date log, as in a Raft election. Members that cannot start are left out.
  */
 export function bestSurvivor(survivors: readonly Survivor[]): Survivor | undefined {
   const [best] = survivors

@@ -139,7 +139,8 @@ export async function verifyMember(
 
 /**
  * Compares log and database. The commit index is written without a sync, so after a crash it may be
- * lower than the index in the database. A higher index is an error only beyond the last entry.
+ * lower than the index in the database. The index in the database is therefore an error only if it
+ * is also beyond the last entry of the log.
  */
 function contradictions(log: LogFacts, backend: BackendFacts): string[] {
   const { consistentIndex, term } = backend;

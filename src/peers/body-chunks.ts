@@ -2,10 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import type { PeerContext } from './peer-context.js';
 
 /**
- * Yields the chunks of a request body as they arrive. The request fails if nothing arrives for the
- * read timeout, as on etcd's peer listeners. Without this limit, the connection of a sender whose
- * machine disappeared would count towards the limit of concurrent snapshots for ever. The time that
- * the caller needs to process a chunk does not count.
+ * Yields the chunks of a request body as they arrive. The request fails if nothing arrives within
+ * the read timeout, as on etcd's peer listeners. Without this timeout, if a sender's machine
+ * disappeared, its connection would count towards the limit of concurrent snapshots forever. The
+ * time that the caller spends on a chunk does not count towards the timeout.
  * @throws Error if the body is cut off, or nothing arrives for the read timeout
  */
 export async function* bodyChunks(

@@ -102,8 +102,8 @@ function answerTo(request: http.ClientRequest, maxBytes: number): Promise<PeerRe
         chunks.length = 0;
         request.destroy(new Error(`the answer is longer than ${maxBytes} bytes`));
       });
-      // Report the error that destroyed the request: it is more informative than that of the
-      // cut-off response.
+      // Report the error that destroyed the request: it is more informative than the error of the
+      // truncated response.
       response.on('error', (error) => reject(request.errored ?? error));
       response.on('end', () => {
         resolve({

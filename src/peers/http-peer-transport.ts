@@ -18,8 +18,8 @@ import { RaftEndpoints } from './raft-endpoints.js';
 export type { HttpPeerTransportOptions } from './peer-context.js';
 
 /**
- * Maximum number of remotes: peers that are not in this member's list. Messages to further ones are
- * dropped.
+ * Maximum number of remotes: peers that are not in this member's list. Messages to further remotes
+ * are dropped.
  */
 const MAX_REMOTES = 128;
 

@@ -2,7 +2,7 @@ import { BlockList, isIP } from 'node:net';
 import type { Logger } from '../base/logger.js';
 import { type MemberUrl, splitHostPort } from '../net/address.js';
 
-/** Loopback and unspecified addresses. Other machines cannot reach this one at them. */
+/** Loopback and unspecified addresses, which other machines cannot use to reach this machine. */
 const UNREACHABLE = new BlockList();
 UNREACHABLE.addSubnet('127.0.0.0', 8);
 UNREACHABLE.addAddress('::1', 'ipv6');

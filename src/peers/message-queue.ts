@@ -2,7 +2,7 @@ import type { Message } from '../raft/types.js';
 
 /** Estimated memory of a message or entry in addition to its data, in bytes. */
 const MESSAGE_BYTES = 64;
-/** Number of removed messages after which their unused slots are cut off the array. */
+/** Number of removed messages after which their unused slots are trimmed from the array. */
 const MAX_HOLES = 1024;
 
 /** Queue of messages to send, bounded by number and size. */

@@ -12,8 +12,8 @@ import {
 
 /**
  * The codec "msgappv2" of the stream for MsgApp. Most messages continue the previous one in the
- * same term. Of these, only the entries and the commit index are sent. Both sides track the last
- * entry, starting from zero on each connection. etcd:
+ * same term. For such a message, only the entries and the commit index are sent. Both sides track
+ * the last entry, starting from zero on each connection. etcd:
  * server/etcdserver/api/rafthttp/msgappv2_codec.go
  */
 
@@ -170,7 +170,8 @@ export class MsgAppStreamDecoder {
     message.index = index;
     message.entries = entries;
     message.commit = commit;
-    // Add all entries of the frame, because the next frame is decoded relative to this position.
+    // Advance past all entries of the frame, because the next frame is decoded relative to this
+    // position.
     this.#last.index += entries.length;
     return message;
   }

@@ -16,8 +16,8 @@ export interface HttpPeerTransportOptions {
   readonly metrics: PeerMetrics;
   readonly agents: PeerAgents;
   /**
-   * Advertised peer URLs of this member. All requests except probes contain them, for peers that do
-   * not know this member yet.
+   * Advertised peer URLs of this member. All requests except probes contain these URLs, so that a
+   * peer that does not know this member yet can reach it.
    */
   readonly advertisedPeerUrls: readonly string[];
   /** etcd version of this member, for example `3.7.1`. */

@@ -14,8 +14,8 @@ const ASSUMED_VERSION = '2.0.0';
 const STREAMS_SINCE: MinorVersion = { major: 2, minor: 1 };
 
 /**
- * Parses a semantic version; returns undefined if it is invalid. A missing or empty one counts as
- * {@link ASSUMED_VERSION}.
+ * Parses a semantic version; returns undefined if it is invalid. A missing or empty version counts
+ * as {@link ASSUMED_VERSION}.
  */
 export function parseVersion(text: string | undefined): MinorVersion | undefined {
   const match = /^(\d+)\.(\d+)\.\d+(?:-[\w.-]*)?(?:\+[\w.-]*)?$/.exec(text || ASSUMED_VERSION);

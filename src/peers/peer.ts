@@ -104,8 +104,8 @@ export class Peer {
 }
 
 /**
- * A peer that is not in this member's list, because one of the two has joined recently. Messages to
- * it are sent as single POST requests.
+ * A peer that is not in this member's list, because either the peer or this member has joined
+ * recently. Messages to it are sent as single POST requests.
  */
 export class Remote {
   readonly #context: PeerContext;

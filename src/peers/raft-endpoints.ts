@@ -17,8 +17,8 @@ import { STREAM_KINDS } from './stream-codec.js';
 const ROOT = '/raft';
 const STREAM_PREFIX = '/raft/stream/';
 /**
- * Maximum size of a posted message, in bytes. Raft's messages are hardly larger than 1 MiB unless a
- * single entry is.
+ * Maximum size of a posted message, in bytes. Raft's messages stay at about 1 MiB or less, unless a
+ * single entry is larger.
  */
 const MAX_POSTED_BYTES = 512 * 1024 * 1024;
 
@@ -89,7 +89,7 @@ export class RaftEndpoints {
 
   #probing(response: ServerResponse): void {
     const now = new Date(this.#context.clock.wallMillis()).toISOString();
-    // Go detects the content as plain text.
+    // etcd sends this JSON as plain text, because that is the content type that Go detects.
     reply(response, 200, `{"OK":true,"Now":"${now}"}\n`, {
       'Content-Type': 'text/plain; charset=utf-8',
     });

@@ -32,7 +32,7 @@ interface Connection {
   readonly heartbeat: Timer;
   /** Number of writes that the socket has not finished. */
   openWrites: number;
-  /** Monotonic time at which a write last finished, or began while no other was open. */
+  /** Monotonic time at which a write last finished, or began while no other write was pending. */
   lastProgress: number;
 }
 

@@ -24,7 +24,7 @@ export class BatchClock {
     if (this.#holds) return this.#now;
     this.#now = this.#clock.monotonicMillis();
     this.#holds = true;
-    // This takes a third of the time of `queueMicrotask`.
+    // A promise callback takes a third of the time of `queueMicrotask`.
     void SETTLED.then(this.#forget);
     return this.#now;
   }

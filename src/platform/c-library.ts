@@ -1,4 +1,4 @@
-/** The functions of the C library, by their C declaration. */
+/** Looks up functions of the C library by their C declaration. */
 export interface CLibrary {
   func(definition: string): (...values: unknown[]) => number;
 }
@@ -21,7 +21,7 @@ export interface CCalls {
  */
 export async function loadCLibrary(): Promise<CCalls | undefined> {
   if (process.platform !== 'linux') return undefined;
-  // A variable name keeps TypeScript from requiring the types of the package.
+  // Importing by a variable keeps TypeScript from requiring the package's types.
   const optionalPackage = 'koffi';
   let koffi: Koffi;
   try {

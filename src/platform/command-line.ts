@@ -1,6 +1,6 @@
 /**
- * Returns the path of the script that this process runs, and its arguments. Passwords, such as that
- * of the discovery service, are replaced by `***`; etcd shows them.
+ * Returns the path of the script that this process runs, and its arguments. Unlike in etcd,
+ * passwords such as the discovery password are replaced by `***`.
  */
 export function commandLine(): string[] {
   return withoutPasswords(process.argv.slice(1));

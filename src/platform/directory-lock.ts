@@ -30,8 +30,8 @@ const BINDING_NAME = /^etcdkit-[0-9a-f]{16}\.bind$/;
  */
 const ANSWER_TIMEOUT_MILLIS = 2_000;
 /**
- * Maximum time to wait for competing processes whose sockets have higher names, and which therefore
- * must give up.
+ * Maximum time to wait for competing processes to give up. A process must give up if the name of
+ * its socket sorts after ours.
  */
 const CONTEST_TIMEOUT_MILLIS = 5_000;
 const CONTEST_POLL_MILLIS = 10;
@@ -50,9 +50,9 @@ const MAX_SOCKET_PATH_BYTES = 103;
  *
  * To get the lock, a process first creates its own socket and then connects to all others. If a
  * connection is refused, that socket's process is dead. Removing the dead socket is safe, because
- * names are never reused. Of two processes, the one that comes later always sees the socket of the
- * earlier one, so they cannot both succeed. If neither has the lock yet, the one with the lower
- * name has priority.
+ * names are never reused. If two processes compete, the later one always sees the socket of the
+ * earlier one, so they cannot both succeed. If neither has the lock yet, the process whose socket
+ * name sorts first has priority.
  */
 export async function acquireDirectoryLock(directory: string): Promise<DirectoryLock> {
   const path = resolve(directory);
@@ -142,7 +142,7 @@ async function liveRivals(
   return rivals.filter((rival) => rival.answer !== 'dead');
 }
 
-/** Removes the sockets of processes that died before they renamed them to their final name. */
+/** Removes sockets that still have a temporary name because their process died before renaming. */
 async function sweepBindings(sockets: SocketDirectory): Promise<void> {
   for (const name of await sockets.names(BINDING_NAME)) {
     if ((await call(sockets.socketPath(name))) === 'dead') await sockets.remove(name);

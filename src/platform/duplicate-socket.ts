@@ -14,9 +14,9 @@ const LOWEST_DESCRIPTOR = 3;
 export type DuplicateSocket = (socket: Socket) => number;
 
 /**
- * Returns a function that duplicates sockets, so that another thread can take over a connection. It
- * throws an Error if no descriptor is free or the socket is closed. Returns undefined if this is not
- * possible on this machine.
+ * Returns a function that duplicates sockets, so that another thread can take over a connection.
+ * That function throws an Error if no descriptor is free or the socket is closed. Returns undefined
+ * if sockets cannot be duplicated on this machine.
  */
 export async function openSocketDuplication(): Promise<DuplicateSocket | undefined> {
   const calls = await loadCLibrary();

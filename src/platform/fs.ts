@@ -73,13 +73,13 @@ export interface Fs {
   stat(path: string): Promise<FileStat | undefined>;
   /**
    * Returns when the file or its metadata last changed (ctime), in milliseconds since the Unix
-   * epoch, or undefined if the file does not exist. Unlike the modification time, programs cannot
-   * set this time. A file system without ctime does not have this method.
+   * epoch, or undefined if the file does not exist. Programs can set the modification time, but not
+   * the ctime. A file system without ctime does not have this method.
    */
   changedMillis?(path: string): Promise<number | undefined>;
   /**
    * Returns the free bytes on the disk that contains the path. Optional, because not every system
-   * tells.
+   * reports this.
    */
   availableBytes?(path: string): Promise<number>;
   /** Makes changes to the entries of a directory (creations, renames, removals) durable. */

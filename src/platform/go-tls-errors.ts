@@ -52,7 +52,7 @@ export function putInGoWords(error: NodeJS.ErrnoException): void {
   if (error.code?.startsWith('ERR_SSL_')) error.message = handshakeErrorText(error);
 }
 
-/** Returns Go's text for the error of a failed TLS handshake, or the error's own if Go has none. */
+/** Returns Go's text for a failed TLS handshake, or the error's own message if Go has no text. */
 export function handshakeErrorText(error: NodeJS.ErrnoException): string {
   const code = error.code ?? '';
   const alert = ALERT_CODE.exec(code)?.[1];

@@ -17,7 +17,7 @@ const PRIORITIES: Readonly<Record<LogLevel, number>> = {
 
 /** If more bytes than this wait for the journal, further lines go to the fallback. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
-/** How long to wait for the journal at the end without any progress, ms. */
+/** How long `close` waits for the journal if it makes no progress, in ms. */
 const CLOSE_MILLIS = 2000;
 
 export interface JournalOptions {
@@ -53,8 +53,8 @@ export class Journal {
     // From now on, an error only means that further lines go to the fallback.
     socket.on('error', () => socket.destroy());
     socket.unref();
-    // No unit, default priority, priorities in front of lines, and no forwarding to syslog, kernel
-    // log and console.
+    // The header sets the identifier, no unit, the default priority, a priority prefix on each
+    // line, and no forwarding to syslog, the kernel log or the console.
     socket.write(`${identifier}\n\n${PRIORITIES.info}\n1\n0\n0\n0\n`);
     return new Journal(socket, fallback);
   }

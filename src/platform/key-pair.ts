@@ -21,8 +21,8 @@ export function parseCertificates(bytes: Buffer): X509Certificate[] {
 }
 
 /**
- * A certificate with its chain, and its key, in PEM that OpenSSL accepts. OpenSSL rejects some
- * files that Go accepts.
+ * A certificate chain and its key, in a PEM form that OpenSSL accepts. OpenSSL rejects some files
+ * that Go accepts.
  */
 export interface UsableKeyPair {
   readonly certificate: string;

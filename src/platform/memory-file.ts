@@ -9,7 +9,7 @@ const SECTOR_SIZE = 512;
  * What happens to unsynced data in a power failure:
  * - `keep`: nothing is lost, as when only the process is killed.
  * - `lose`: everything is lost.
- * - `tear`: each sector is in its state before, between or after the unsynced changes to it.
+ * - `tear`: each sector keeps none, the first few, or all of its unsynced changes.
  * - `garble`: like `tear`, and some sectors contain random bytes.
  */
 export type CrashMode = 'keep' | 'lose' | 'tear' | 'garble';
@@ -31,8 +31,8 @@ export class MemoryFile {
   #size = 0;
   #syncedSize = 0;
   /**
-   * The contents at the last sync of all pages changed since then; undefined if the page did not
-   * exist.
+   * For each page changed since the last sync, its contents at that sync; undefined if the page did
+   * not exist then.
    */
   readonly #beforeImages = new Map<number, Buffer | undefined>();
   #changes: Change[] = [];

@@ -9,9 +9,9 @@ const MLOCK_ONFAULT = 1;
 export type LockMappedFile = (path: string) => void;
 
 /**
- * Returns a function that keeps the pages of a mapped file in memory once they have been read. It
- * throws an Error if the system refuses that.
- * @throws Error if this is not possible on this machine
+ * Returns a function that keeps the pages of a mapped file in memory once they have been read. That
+ * function throws an Error if the system refuses to lock the pages.
+ * @throws Error if memory cannot be locked on this machine
  */
 export async function openMemoryLock(): Promise<LockMappedFile> {
   const calls = await loadCLibrary();

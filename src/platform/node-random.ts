@@ -3,7 +3,7 @@ import type { Random } from './random.js';
 
 let crypto: typeof import('node:crypto') | undefined;
 
-/** Loads the module when random bytes are first needed. Clients use only the numbers. */
+/** Loads `node:crypto` when random bytes are first needed. Clients need only random numbers. */
 function nodeCrypto(): typeof import('node:crypto') {
   crypto ??= createRequire(import.meta.url)('node:crypto') as typeof import('node:crypto');
   return crypto;

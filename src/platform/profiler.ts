@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { Session } from 'node:inspector';
 import type { Clock } from './clock.js';
 
-/** A function in a call tree. The position is that of its parameters and counts from 0. */
+/** A function in a call tree. Line and column point to its parameter list and count from 0. */
 export interface ProfiledFunction {
   readonly functionName: string;
   readonly url: string;
@@ -97,7 +97,7 @@ export class Profiler {
     return profile.head;
   }
 
-  /** Ends the running CPU profile, which returns what it has recorded, and then all sampling. */
+  /** Ends the running CPU profile early, keeping its samples, and then stops all sampling. */
   async close(): Promise<void> {
     this.#end?.();
     await this.#running?.catch(() => {});

@@ -92,8 +92,8 @@ export class RefusalAlert {
   #record(alert: number): Buffer | undefined {
     const secret = this.#secret();
     if (secret === undefined || this.#socket.destroyed || this.#raw.destroyed) return undefined;
-    // The nonce contains the number of records sent before. For a server these are the session
-    // tickets.
+    // The nonce contains the number of records sent before. On a server, those records are the
+    // session tickets.
     const bytes = this.#side === 'client' ? 0 : this.#raw.bytesWritten - this.#writtenInHandshake;
     const sent = bytes / TICKET_RECORD_BYTES;
     const { standardName } = this.#socket.getCipher();

@@ -1,7 +1,7 @@
 import { nodeTls } from './node-tls.js';
 
 /**
- * Returns a list of cipher suites with which OpenSSL accepts RSA keys from 1024 bits on, as Go
+ * Returns a list of cipher suites with which OpenSSL accepts RSA keys of 1024 bits or more, as Go
  * does. Since Node.js 24 the default minimum is 2048 bits, even for our own certificate. A list
  * without suites of TLS 1.2 is returned unchanged.
  *

@@ -1,6 +1,6 @@
 let keepCompiled: (() => void) | undefined;
 
-/** Sets a function that saves the compiled code of this process for later ones. */
+/** Sets a function that saves the compiled code of this process for later processes to reuse. */
 export function onTypicalRun(keep: () => void): void {
   keepCompiled = keep;
 }

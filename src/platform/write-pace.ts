@@ -11,8 +11,8 @@ const STALL_MILLIS = 10;
 /** Factor by which one write changes the estimate. */
 const STEP = 1.25;
 /**
- * Limits of the estimate. From the lower one, seven slow writes in a row make the disk count as
- * slow. From the upper one, ten fast writes in a row make it count as fast.
+ * Bounds of the estimate. Starting from the lower bound, seven slow writes in a row make the disk
+ * count as slow. Starting from the upper bound, ten fast writes in a row make it count as fast.
  */
 const LEAST_MILLIS = FAST_MILLIS / 4;
 const MOST_MILLIS = FAST_MILLIS * 8;

@@ -44,8 +44,8 @@ export class Authorizer {
   }
 
   /**
-   * Requires the role root. Unlike the checks of keys, this one accepts a caller with an old auth
-   * revision.
+   * Requires the role root. Unlike the key permission checks, this check accepts a caller with an
+   * old auth revision.
    * @throws EtcdError UserEmpty, UserNotFound, PermissionDenied
    */
   requireAdmin(caller: Caller): void {

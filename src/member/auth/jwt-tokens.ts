@@ -7,8 +7,8 @@ import type { JwtKeys } from './jwt-keys.js';
 import type { TokenProvider } from './token-provider.js';
 
 /**
- * Maximum length of a token in characters. Longer ones are refused. The tokens of this server have
- * a few hundred.
+ * Maximum length of a token in characters. Longer tokens are refused. The tokens that this server
+ * issues have a few hundred characters.
  */
 const MAX_TOKEN_LENGTH = 16 * 1024;
 
@@ -22,8 +22,9 @@ export interface JwtTokensOptions {
 }
 
 /**
- * Signed tokens that contain the user's name and the auth revision of the login. Members do not
- * store them. Any change of the auth store makes them invalid (etcd: server/auth/jwt.go).
+ * Signed tokens that contain the user's name and the auth revision at the time of the login.
+ * Members do not store the tokens. Any change to the auth store invalidates them (etcd:
+ * server/auth/jwt.go).
  *
  * A token names its signature algorithm in `alg`, but only the configured one is accepted. This
  * prevents attacks with `none`, or with a public key used as an HMAC secret.

@@ -64,7 +64,7 @@ export class LoginLimiter {
     return (this.#find(source)?.failures ?? 0) >= FREE_FAILURES;
   }
 
-  /** Returns what is known of a source, after forgetting all whose last failure is too old. */
+  /** Drops all sources whose last failure is too old, then returns the record of `source`. */
   #find(source: string): Source | undefined {
     const now = this.#clock.monotonicMillis();
     for (const [oldest, { lastFailureMillis }] of this.#sources) {

@@ -15,7 +15,7 @@ export class PasswordWork {
   readonly #cost: number;
   readonly #waiting: (() => void)[] = [];
   #running = 0;
-  /** A hash that is checked instead if a user has none or does not exist. */
+  /** A dummy hash that the password is checked against if the user has no hash or is unknown. */
   #decoy: Promise<Buffer> | undefined;
 
   /** @param cost the bcrypt cost of new hashes, 4 to 31 */

@@ -4,8 +4,8 @@ import type { PasswordHasher } from '../../platform/password-hasher.js';
 const SALT_BYTES = 16;
 
 /**
- * Returns a function that hashes the plain-text passwords in logs of etcd 3.4 when their entries
- * are applied. The salt is derived from the user's name, so that every member stores the same row.
+ * Returns a function that hashes a plain-text password from an etcd 3.4 log entry when the entry is
+ * applied. The salt is derived from the user's name, so that every member stores the same row.
  */
 export function plainPasswordHasher(
   hasher: PasswordHasher,

@@ -7,8 +7,8 @@ import type { TokenProvider } from './token-provider.js';
 const PREFIX_LENGTH = 16;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 /**
- * Random bytes from this value on are skipped. They would make some letters more likely than
- * others.
+ * Random bytes with this value or a higher one are skipped, because they would make some letters
+ * more likely than others.
  */
 const FAIR_BYTES = 256 - (256 % LETTERS.length);
 /** Maximum number of tokens in memory. The least recently used one is dropped first. */

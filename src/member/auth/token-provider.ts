@@ -3,20 +3,20 @@ import type { Caller } from './caller.js';
 /** Creates tokens at login and finds the users of tokens. */
 export interface TokenProvider {
   /**
-   * Returns the random part of the next token, or an empty text if tokens have none. It is chosen
-   * before the login goes through the log.
+   * Returns the random part of the next token, or an empty string if tokens have no random part.
+   * The prefix is chosen before the login goes through the log.
    */
   newPrefix(): string;
   /**
    * Returns the token of an applied login.
    * @param prefix the result of {@link newPrefix} on the member that received the login
-   * @param index the index of the last non-empty log entry before that of the login
+   * @param index the index of the last non-empty log entry before the login's entry
    * @throws EtcdError AuthFailed, VerifyOnly
    */
   assign(username: string, authRevision: number, prefix: string, index: number): string;
   /**
-   * Returns the log index that this member must have applied to know the token: 0 if members need
-   * not know tokens, undefined if the text cannot be a token.
+   * Returns the log index that this member must have applied to recognize the token. Returns 0 if
+   * members do not store tokens, and undefined if the string cannot be a token.
    */
   neededIndex(token: string): number | undefined;
   /**

@@ -6,7 +6,7 @@ import type { HostResolver } from './host-resolver.js';
 import type { FirstMember } from './new-member.js';
 import type { ConnectDiscovery } from './v3-discovery.js';
 
-/** The options with which a member without a log determines its identity and its cluster. */
+/** Options that a member uses to determine its identity and cluster when it has no log yet. */
 export interface BootstrapOptions {
   readonly clock: Clock;
   readonly logger: Logger;

@@ -33,7 +33,7 @@ export class DataDirectoryError extends Error {
 }
 
 /**
- * Creates the directories of a member, except that of the log, and checks that they are writable.
+ * Creates the directories of a member, except the WAL directory, and checks that they are writable.
  * @throws DataDirectoryError naming the directory and the reason
  */
 export async function makeDirectories(fs: Fs, directories: MemberDirectories): Promise<void> {
@@ -51,7 +51,7 @@ export async function makeDirectories(fs: Fs, directories: MemberDirectories): P
 
 /**
  * Creates a directory and its missing parents, and syncs them to disk. Otherwise a power loss could
- * remove the directory with all files synced inside.
+ * remove the directory and all files in it, even files that were synced.
  */
 export async function makeDurableDirectory(fs: Fs, path: string): Promise<void> {
   const made: string[] = [];

@@ -70,8 +70,8 @@ type EntryContent = Pick<Entry, 'type' | 'data'>;
 const NOTHING: EntryContent = { type: EntryType.Normal, data: EMPTY_BYTES };
 
 /**
- * Changes that leave this member as the only one. It becomes a voter before the others are removed,
- * because the cluster must have a voter at every moment.
+ * Returns the configuration changes that make this member the only one. It becomes a voter before
+ * the others are removed, because the cluster must have a voter at every moment.
  */
 function changesToBeAlone(options: ForceNewClusterOptions, commit: number): EntryContent[] {
   const { localMemberId } = options.cluster;

@@ -12,8 +12,9 @@ import { urlDifference } from './same-urls.js';
 const MEMBERS_TIMEOUT_MILLIS = 10_000;
 /**
  * How long a member may take to report whether a downgrade is in progress, in ms. The member
- * answers after a linearizable read, which needs a leader. When a cluster of one member adds a
- * second one, it has no leader until the second member has started.
+ * answers after a linearizable read, which needs a leader. The timeout is short because there may
+ * be no answer: after a single-member cluster has added a second member, it has no leader until
+ * that member has started.
  */
 const DOWNGRADE_TIMEOUT_MILLIS = 1000;
 /** The oldest cluster version that can be joined. */
@@ -21,7 +22,7 @@ const LOWEST_RELEASE = { major: 3, minor: 0 };
 
 /**
  * Finds the identity of a member that joins a running cluster. Its id was chosen when it was added
- * to the cluster, so its entry in the list of members is found by its peer URLs (etcd:
+ * to the cluster, so the member finds its entry in the member list by comparing peer URLs (etcd:
  * server/etcdserver/bootstrap.go).
  * @throws Error with etcd's text
  */
@@ -92,8 +93,8 @@ async function matchMembers(
 }
 
 /**
- * Puts the lists that equal `peerUrls` first: they match without a DNS lookup, and looking up an
- * unknown host takes long.
+ * Puts the URL lists that equal `peerUrls` first, because they match without a DNS lookup. Looking
+ * up an unknown host is slow.
  */
 function likeliestFirst(
   named: readonly (readonly string[])[],
@@ -115,8 +116,8 @@ function membersText({ clusterId, members }: PeerMembers): string {
 
 /**
  * Whether this release may join. At least one member must report a cluster version, and each
- * reported version must be supported. During a downgrade only the minor release above ours is
- * accepted.
+ * reported version must be supported. During a downgrade, the cluster version must be exactly one
+ * minor version above this release.
  */
 async function isCompatible(
   others: readonly Member[],

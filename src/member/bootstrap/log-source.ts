@@ -15,7 +15,7 @@ import { planMember } from './plan-member.js';
 /** Maximum number of files that a warning lists. */
 const MAX_NAMED_FILES = 10;
 
-/** The log that a member starts with: that of its last run, or a new one. */
+/** The log that a member starts with: the log of its last run, or a new log. */
 export interface LogSource {
   readonly identity: WalIdentity;
   /** The snapshot after which the log is read; the beginning of the log if there is none. */
@@ -76,9 +76,9 @@ export async function existingLog(
 }
 
 /**
- * Returns the log of a member that crashed after it had created the log but before the first write
- * was complete. The log lacks the first members. Without them no leader can be elected, so they are
- * written again.
+ * Returns the log of a member that crashed after creating its log but before completing the first
+ * write. The log lacks the entries that add the initial members. Without them no leader can be
+ * elected, so they are written again.
  */
 async function restartedLog(options: OpenMemberOptions, log: ExistingLog): Promise<LogSource> {
   const plan = await planOf(options);
@@ -133,7 +133,7 @@ export async function warnOfOtherFiles(options: OpenMemberOptions): Promise<void
   });
 }
 
-/** Warns if a discovery token is configured, which only a member without a log uses. */
+/** Warns if a discovery token is configured. The token is used only when there is no log yet. */
 export function warnOfDiscovery(options: OpenMemberOptions): void {
   const { initialCluster, logger, directories } = options;
   if (initialCluster.discovery?.kind !== 'service') return;

@@ -22,8 +22,8 @@ export interface NewMember {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /**
-   * All first members by ascending id. The log of every member begins with their additions, so the
-   * order must be the same everywhere.
+   * All initial members by ascending id. Every member's log begins with the entries that add them,
+   * so the order must be the same everywhere.
    */
   readonly peers: readonly FirstMember[];
 }
@@ -92,8 +92,8 @@ export function requireUniqueUrls(peerUrls: InitialCluster['peerUrls']): void {
 }
 
 /**
- * Checks that the URLs that this member advertises are those of the initial cluster, compared as
- * strings.
+ * Checks that this member's advertised URLs match its URLs in the initial cluster. The URLs are
+ * compared as strings.
  * @param difference why they differ, if that is known already
  * @throws Error with etcd's text if they differ
  */

@@ -68,7 +68,7 @@ export interface OpenMemberOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** How long a request may take, in ms: 5 s and two election timeouts. */
+/** How long a request may take, in ms: 5 s plus two election timeouts. */
 export function requestMillis({ electionTicks, heartbeatMillis }: MemberSettings): number {
   return 5000 + 2 * electionTicks * heartbeatMillis;
 }

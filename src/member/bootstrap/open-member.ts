@@ -58,10 +58,10 @@ async function openExisting(options: OpenMemberOptions): Promise<CreatedMember> 
     await settleTakeOver(options, log);
     return opened;
   } catch (error) {
-    // Ignore errors of the stop: the first error is reported.
+    // Ignore errors from `stop`, so that the original error is reported.
     await opened?.member.stop().catch(() => {});
-    // Otherwise the next start would use the imported database, even if the original files had been
-    // repaired.
+    // Undo the import. Otherwise the next start would use the imported database, even if the
+    // original files had been repaired.
     if (isTakenOver) await undoTakeOver(options);
     throw error;
   }

@@ -89,8 +89,8 @@ async function requireAdvertised(
 }
 
 /**
- * Whether the other members know this member as one that has run before. A member that lost its log
- * must not start as a new one: it could vote twice in one term.
+ * Whether the other members report that this member has run before. A member that lost its log must
+ * not start as a new one: it could vote twice in one term.
  */
 async function isBootstrapped(
   { peerUrls, name }: InitialCluster,

@@ -16,9 +16,9 @@ export interface RecoverSnapshotOptions {
 }
 
 /**
- * Finishes the installation of a snapshot from the leader that a crash interrupted: the log records
- * the snapshot, but the backend still has the old state. The received database file is kept until
- * the installation is complete.
+ * Finishes installing a snapshot from the leader if a crash interrupted the installation: the log
+ * records the snapshot, but the backend still has the old state. The received database file is kept
+ * until the installation is complete.
  * @throws BboltError if the file is damaged
  */
 export async function recoverSnapshot(

@@ -25,8 +25,8 @@ export interface RestoredState {
 }
 
 /**
- * Reads the state of a member from its backend. The membership comes first, so that a backend that
- * does not fit the log or this release is refused before the keys are read.
+ * Reads the state of a member from its backend. The membership is read first, so that a backend
+ * that does not match the log or this release is refused before the keys are read.
  * @throws DataDirectoryError, VersionError
  */
 export async function restoreState(
@@ -58,7 +58,8 @@ export async function restoreState(
     compactionSleepMillis: settings.compactionSleepMillis,
     metrics: metrics?.mvcc,
   });
-  // The store may already continue a compaction that the last stop interrupted.
+  // The store must be closed on failure, because it may already have resumed a compaction that the
+  // last shutdown interrupted.
   cleanups.add(() => store.close());
   const alarms = new AlarmStore(backend);
   alarms.restore();
@@ -99,9 +100,9 @@ function requireNotBehind(
 }
 
 /**
- * Refuses a backend that contains more entries than the log: the member would skip new entries with
- * the indexes of the missing ones. In a cluster with several members such a backend is accepted,
- * because the leader still has the missing entries.
+ * Refuses a backend whose applied index is beyond the end of the log. The member would reuse the
+ * missing indexes for new entries and then skip those entries as already applied. In a cluster with
+ * several members such a backend is accepted, because the leader still has the missing entries.
  */
 function requireNotAhead(
   { directories }: OpenMemberOptions,

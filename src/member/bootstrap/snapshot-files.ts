@@ -64,9 +64,9 @@ export function snapshotFiles(
     async install(snapshot) {
       await replaceState(parts, await snapshotter.databasePath(snapshot.index), snapshot);
       parts.consistentIndex.setConfState(encodeConfState(snapshot.confState));
-      // Commit before removing the file. A database from another release may contain a lower applied
-      // index than its snapshot, which this commit corrects. After a crash without the commit, the
-      // next start would need the file again.
+      // Commit before removing the file. A database from another release may record an applied
+      // index that is lower than the snapshot's index, and this commit corrects it. After a crash
+      // without the commit, the next start would need the file again.
       await parts.backend.commit();
       await removeSnapshotDatabasesBefore(fs, directory, snapshot.index + 1);
     },

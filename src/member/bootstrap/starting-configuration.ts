@@ -5,12 +5,12 @@ import type { Cluster } from '../membership/cluster.js';
 
 /**
  * Returns the configuration with which Raft continues after a restart. Normally that is the last
- * applied one, which the backend stores beside the members. Releases before 3.5 don't store it; for
- * their data it is derived from the member rows.
+ * applied configuration, which the backend stores beside the members. Releases before 3.5 don't
+ * store it; for their data it is derived from the member rows.
  *
  * The member rows alone are not reliable. When etcd changes the peer URLs of a learner, it stores
  * the learner without its learner flag. etcd 3.7 derives the configuration from these rows, so
- * after its next restart it counts a vote of that member that other members don't count.
+ * after its next restart it treats the learner as a voter, while the other members do not.
  * @param stored the value of `meta/confState`, if there is one
  */
 export function startingConfiguration(

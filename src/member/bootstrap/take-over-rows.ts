@@ -81,7 +81,7 @@ function requireNumber(bytes: Buffer): void {
   requireSafe(rowNumber(bytes));
 }
 
-/** Rejects numbers that no counter reaches; such a value is damaged. */
+/** Rejects a number above the safe integer range. No counter gets that high, so it is damage. */
 function requireSafe(value: bigint): void {
   if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new RowFormError(`${value} is too large`);
 }

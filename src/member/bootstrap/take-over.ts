@@ -65,9 +65,9 @@ export async function takeOver(options: TakeOverOptions, log: ExistingLog): Prom
 }
 
 /**
- * Completes an import, including one of an earlier start: renames etcd's database, so that no tool
- * uses it as the current state. A database that no member has used yet, as `snapshot restore`
- * creates it, is removed instead, because the snapshot contains the same data.
+ * Completes an import that was made during this start or an earlier one: renames etcd's database,
+ * so that no tool uses it as the current state. If the database comes from `snapshot restore` and
+ * no member has used it yet, it is removed instead, because the snapshot contains the same data.
  */
 export async function settleTakeOver(options: TakeOverOptions, log: ExistingLog): Promise<void> {
   const { fs, logger, directories } = options;
@@ -138,8 +138,9 @@ async function ownIndex({ fs, directories }: TakeOverOptions): Promise<number> {
 }
 
 /**
- * Finds the database to import: etcd's `db`, or the one received with the last snapshot from a
- * leader if a crash prevented its installation. Returns undefined if there is nothing to import.
+ * Finds the database to import: etcd's `db`, or the database of the last snapshot from a leader, if
+ * a crash prevented that snapshot from being installed. Returns undefined if there is nothing to
+ * import.
  */
 async function findDatabase(
   options: TakeOverOptions,
@@ -285,8 +286,8 @@ async function importDatabase(
     '../../storage/backend/lmdb-builder.js'
   );
   const path = join(directories.snap, OWN_DATABASE);
-  // If our own database exists, it is older than the log, because etcd has used the directory
-  // since.
+  // If our own database exists, it is older than the log, because etcd has run in this directory
+  // after our database was last written.
   await removeLmdbDatabase(fs, path);
   const started = clock.monotonicMillis();
   logger.info('importing the database of another etcd', {
@@ -302,8 +303,7 @@ async function importDatabase(
     onUnknownBucket: (bucket) =>
       logger.warn('left out a bucket that etcd does not know', { bucket }),
     inspect(bucket, element) {
-      // Rows of the bucket `cluster` are checked although it is replaced, because some of them are
-      // kept.
+      // The bucket `cluster` is replaced, but some of its rows are kept, so check them too.
       if (bucket === 'cluster' || !replaced.has(bucket)) checkRow(file.path, bucket, element);
     },
   });

@@ -63,7 +63,7 @@ export class PeriodicRetention implements Retention {
   readonly #window: number;
   /** Revisions at the last ticks, oldest first. */
   readonly #samples: number[] = [];
-  /** Minimum time after the last compaction, or at first after the start, in ms. */
+  /** Minimum time from the last compaction to the next, in ms. The first wait begins at startup. */
   #wait: number;
   #last = 0;
   #lastSuccess: number;

@@ -28,7 +28,7 @@ export interface PeriodicComparison {
   readonly after: KeyValueHash;
   /** This member's current revision at the time of `after`. */
   readonly revision: number;
-  /** Whether equal data are sure to have equal hashes. Revisions are compared in any case. */
+  /** Whether equal data are guaranteed to have equal hashes. Revisions are compared either way. */
   readonly areHashesComparable: boolean;
 }
 
@@ -130,7 +130,7 @@ export function whyNotCompared(
 }
 
 /**
- * Compares this member's hash of a compaction with those of the other members (etcd:
+ * Compares this member's hash of a compaction with the other members' hashes (etcd:
  * server/etcdserver/corrupt.go).
  */
 export function compactionVerdict(

@@ -18,7 +18,7 @@ import {
   whyNotCompared,
 } from './comparison.js';
 
-/** Member id of an alarm if it is unknown which member's data are wrong. */
+/** The member id to put in an alarm when it is unknown which member's data are wrong. */
 const UNKNOWN_MEMBER = 0n;
 
 export type CheckedMember = Pick<
@@ -32,7 +32,7 @@ interface AskedPeer extends PeerAnswer {
 }
 
 /**
- * Compares the hash of this member's keys with those of the other members (etcd:
+ * Compares the hash of this member's keys with the other members' hashes (etcd:
  * server/etcdserver/corrupt.go). The periodic checks raise the alarm CORRUPT for a member that
  * differs; the initial check fails instead. Members that don't answer are skipped.
  */

@@ -11,7 +11,7 @@ export interface LeadershipOptions {
   readonly logger: Logger;
   /** Called when a new leader is known, but not when a leader is lost. */
   readonly onNewLeader: () => void;
-  /** Called for each change of Raft's soft state after which this member does not lead. */
+  /** Called whenever Raft's soft state changes and this member is not the leader afterwards. */
   readonly onFollowing: () => void;
 }
 

@@ -1,8 +1,8 @@
 import type { KeyText } from '../../base/bytes.js';
 
 /**
- * Records how an entry that is still being applied changes the keys of leases, so that readers get
- * the keys as they were before the entry.
+ * Records which keys are attached to or detached from leases by the entry that is being applied, so
+ * that readers still see each lease's keys as they were before that entry.
  */
 export class AttachmentChanges {
   /**

@@ -16,8 +16,8 @@ export interface LeaseExpirerOptions {
   readonly lessor: Lessor;
   readonly clock: Pick<Clock, 'setPeriodic'>;
   /**
-   * Revokes one lease through the log. If it rejects, the lease is returned again by a later
-   * search.
+   * Revokes one lease through the log. If the promise rejects, a later search returns the lease
+   * again.
    */
   readonly revoke: (id: bigint) => Promise<void>;
   /** Writes the remaining time of leases to the log, for the other members. */

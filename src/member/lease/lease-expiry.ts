@@ -29,18 +29,18 @@ export interface LeaseExpiryOptions {
 const DEFAULT_REVOKE_RATE = 1000;
 
 /**
- * Revoked leases are removed from a queue when it has more than twice as many entries as there are
- * leases, plus this number.
+ * Entries of revoked leases are purged from a queue when its length exceeds twice the number of
+ * leases plus this constant.
  */
 const MAX_STALE_ENTRIES = 1024;
 
-/** Why a renewal that waited for a revocation did not renew the lease. */
+/** What ended the wait of a renewal that found its lease already expired. */
 type WaitEnd = 'revoked' | 'demoted';
 
 /**
- * The expiry times of leases. Only the leader has them: it proposes to revoke a lease that has
- * expired, so a wrong clock can end a lease too early or too late, but cannot make members differ
- * (etcd: server/lease/lessor.go).
+ * The expiry times of leases. Only the leader tracks them. When a lease expires, the leader
+ * proposes its revocation through the log. A wrong clock can therefore end a lease too early or too
+ * late, but cannot make the members diverge (etcd: server/lease/lessor.go).
  */
 export class LeaseExpiry {
   readonly #leases: ReadonlyMap<bigint, Lease>;
@@ -77,7 +77,8 @@ export class LeaseExpiry {
   /** Called after a lease was revoked. */
   remove(lease: Lease): void {
     endWaits(lease);
-    // Otherwise revoked leases with long TTLs would stay in the queue until their TTL is over.
+    // Without this cleanup, revoked leases with long TTLs would stay in the queues until their TTL
+    // is over.
     this.#dropStale(this.#expiries);
     this.#dropStale(this.#checkpoints);
   }
@@ -207,7 +208,7 @@ export class LeaseExpiry {
 
   /**
    * Sets when the next checkpoint of a lease is due. Does nothing if this member does not lead, if
-   * checkpoints are disabled, or if the lease expires earlier.
+   * checkpoints are disabled, or if the lease expires before the checkpoint would be due.
    */
   scheduleCheckpoint(lease: Lease): void {
     if (!this.#primary) return;

@@ -100,9 +100,9 @@ function carryOut(cluster: Cluster, { nodeId, type, context }: ConfChange): void
   if (known !== undefined && isPromote) {
     cluster.put({ ...known, isLearner: false });
   } else if (known !== undefined) {
-    // Take `isLearner` from the update, as etcd's members do. etcd leaves it out of its updates, so
-    // an updated learner loses the flag. If we kept the flag, a later promotion would succeed here
-    // and be refused by etcd's members.
+    // Take `isLearner` from the update, as etcd's members do. etcd omits the flag from the updates
+    // that it proposes, so an updated learner loses the flag. If we kept the flag, a later
+    // promotion would succeed here and be refused by etcd's members.
     const { peerUrls, isLearner } = described;
     cluster.put({ ...known, peerUrls, isLearner });
   } else {

@@ -6,9 +6,9 @@ export function additionContext(member: Member): Buffer {
 }
 
 /**
- * Encodes the context of a change of a member's peer URLs. etcd leaves `isLearner` out of it, so
- * its members lose the flag of an updated learner. This server includes it, and etcd's members then
- * keep it too. An empty list is written as null, as Go encodes a nil slice.
+ * Encodes the context of a change to a member's peer URLs. etcd omits `isLearner` from this
+ * context, so an updated learner loses its flag on etcd's members. This server includes the flag,
+ * so etcd's members keep it too. An empty list is written as null, as Go encodes a nil slice.
  */
 export function updateContext(
   { id, isLearner }: Pick<Member, 'id' | 'isLearner'>,
@@ -20,7 +20,7 @@ export function updateContext(
   return Buffer.from(encodeMember({ id, peerUrls, isLearner, name: '', clientUrls: [] }));
 }
 
-/** Encodes the context that marks the addition of a voter as the promotion of a learner. */
+/** Encodes the context that marks an add-voter change as the promotion of a learner. */
 export function promotionContext(id: bigint): Buffer {
   return Buffer.from(`{"id":${id},"peerURLs":null,"isPromote":true}`);
 }

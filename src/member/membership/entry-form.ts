@@ -15,8 +15,9 @@ export interface MemberAttributes {
 }
 
 /**
- * The encoding of log entries that set member attributes or the cluster version: `v2` are requests
- * to the v2 store, as etcd 3.4 and 3.5 write them; `v3` are requests that 3.5 and later read.
+ * The encoding of log entries that set member attributes or the cluster version. The `v2` form is a
+ * request to the v2 store, as etcd 3.4 and 3.5 write it. The `v3` form is a request that 3.5 and
+ * later can read.
  */
 export type EntryForm = 'v2' | 'v3';
 
@@ -40,8 +41,8 @@ export function entryForm(
   const cluster = parseRelease(clusterVersion) ?? UNDECIDED;
   if (compareReleases(cluster, FIRST_WITH_V3) >= 0) return 'v3';
   const known = peers.map(parseRelease).filter((release) => release !== undefined);
-  // etcd 3.7 can't run beside 3.4. Members that report 3.7 in such a cluster are etcdkit, which
-  // reads both forms.
+  // Choosing v2 is safe even if other members report 3.7. etcd 3.7 can't run beside 3.4, so those
+  // members must be etcdkit, which reads both forms.
   if (known.some((release) => compareReleases(release, FIRST_WITH_V3) < 0)) return 'v2';
   // etcd 3.7 panics on the v2 form, so use it only if necessary: a member that could not be asked
   // may be as old as the cluster version.
@@ -78,8 +79,8 @@ function headerOf(id: bigint) {
 }
 
 /**
- * Encodes a put into the v2 store. All fields are written, even those that are zero: readers use
- * one of them to distinguish this request from an InternalRaftRequest.
+ * Encodes a put into the v2 store. All fields are written, even those that are zero: decoders use
+ * one of these fields to distinguish this request from an InternalRaftRequest.
  */
 function storeRequest(id: bigint, path: string, value: string): Buffer {
   const request = Request.create({

@@ -5,8 +5,8 @@ import type { RaftStatus } from '../../raft/status.js';
 const READY_SHARE = 0.9;
 
 /**
- * Returns why this member can't promote another one yet: NotLeader, MemberNotFound or
- * LearnerNotReady; undefined if it can. Whether the other one is a learner is checked when the
+ * Returns why this member can't promote a learner yet: NotLeader, MemberNotFound or
+ * LearnerNotReady; undefined if it can. Whether the target really is a learner is checked when the
  * change is applied.
  */
 export function refusalOfReadiness(

@@ -8,7 +8,7 @@ const HEALTH_INTERVAL_MILLIS = 5000;
 export interface MembershipView {
   readonly members: readonly Member[];
   readonly localMemberId: bigint;
-  /** Returns since when another member has been connected, monotonic ms; undefined if it is not. */
+  /** Returns the time at which a member connected, monotonic ms; undefined if not connected. */
   activeSince(id: bigint): number | undefined;
   /** The current time, monotonic ms. */
   readonly now: number;
@@ -63,8 +63,8 @@ export function refusalToPromoteMember(members: readonly Member[]): EtcdError | 
 }
 
 /**
- * Whether a voter may be added. A cluster of one may always grow, although it then has no quorum
- * until the second member starts.
+ * Whether a voter may be added. A single-member cluster may always grow, although it then has no
+ * quorum until the second member starts.
  */
 function isReadyForVoter(voters: readonly Member[]): boolean {
   const started = startedCount(voters);

@@ -1,7 +1,7 @@
 import { type Message, MessageType } from '../../raft/types.js';
 
 /**
- * Removes each acknowledgement that the message right after it includes: acknowledging an entry
+ * Drops an acknowledgement if the next message makes it redundant. Acknowledging an entry also
  * acknowledges all entries before it.
  */
 export function withoutOutdated(messages: readonly Message[]): readonly Message[] {

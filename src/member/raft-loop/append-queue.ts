@@ -13,8 +13,8 @@ export interface AppendQueueOptions {
 
 /**
  * Writes entries to the write-ahead log. Appends that arrive during a write are written together by
- * the next one, with one sync. The limits of `Proposals` bound their number on a leader, and the
- * leader's limit of unacknowledged messages on a follower.
+ * the next one, with one sync. On a leader, the limits of `Proposals` bound the number of queued
+ * appends. On a follower, the leader's limit on unacknowledged messages bounds it.
  */
 export class AppendQueue {
   readonly #options: AppendQueueOptions;
@@ -70,8 +70,8 @@ export class AppendQueue {
     // `save` syncs only if there are new entries, a new term or a new vote. A snapshot may arrive
     // without any of them.
     await wal.sync();
-    // Release older segments for deletion only after the sync: after a crash before it, the old log
-    // is still needed.
+    // Release older segments for deletion only after the sync: if the member crashes before the
+    // sync, it still needs the old log.
     wal.releaseTo(snapshotIndex);
   }
 

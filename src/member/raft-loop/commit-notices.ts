@@ -4,19 +4,19 @@ import { type Message, MessageType } from '../../raft/types.js';
 /** How long a commit notice may wait for the next entries, in ms. */
 const MAX_DELAY_MILLIS = 5;
 /**
- * After a notice has waited in vain, no notice waits for entries during this time, in ms. Perhaps a
- * client writes only after a watcher on the follower has seen its previous write, and the follower
- * needs the notice for that.
+ * If a delayed notice times out because no entries followed it, notices are not delayed for this
+ * long, in ms. The client may be waiting for a watcher on the follower to see its previous write
+ * before it writes again, and the follower needs the notice to deliver that event.
  */
 const PAUSE_MILLIS = 250;
 /**
  * If entries have replaced this many notices in a row, the client evidently does not wait for
- * notices. One notice that waits in vain then starts no pause.
+ * notices. A single notice that times out then does not start the pause of {@link PAUSE_MILLIS}.
  */
 const MIN_REPLACED_NOTICES = 16;
 /**
- * Time for which a follower that has forwarded a request gets its notices without delay, in ms. Its
- * clients wait until it has applied their requests.
+ * After a follower has forwarded a request, it gets its notices without delay for this long, in ms,
+ * because its clients are waiting for it to apply their requests.
  */
 const BUSY_MILLIS = 1000;
 
@@ -25,7 +25,7 @@ export interface CommitNoticesOptions {
   readonly transport: { send(messages: readonly Message[]): void };
   /**
    * Whether a membership change is not applied yet. Notices are then not delayed: a member that is
-   * being removed can receive none once the leader has applied its removal.
+   * being removed can no longer receive notices once the leader has applied its removal.
    */
   readonly isChanging: () => boolean;
 }
@@ -36,11 +36,13 @@ interface HeldNotice {
 }
 
 /**
- * Sends Raft's messages, and delays those that only tell a follower the new commit index.
+ * Sends Raft's messages, and delays commit notices: messages that only tell a follower the new
+ * commit index.
  *
- * - While entries follow each other quickly, a notice waits for the next ones, which tell the index
- *   too. This halves the number of messages.
- * - Otherwise it is sent in the next turn of the event loop, after the responses to clients.
+ * - While entries follow each other quickly, a notice waits for the next entries, whose message
+ *   carries the commit index too and replaces the notice. This halves the number of messages.
+ * - Otherwise the notice is sent in the next turn of the event loop, after the responses to
+ *   clients.
  * - It is sent at once to a follower that has recently forwarded a request, and to all followers
  *   while a membership change is not applied.
  *
@@ -89,7 +91,7 @@ export class CommitNotices {
     this.#held.clear();
   }
 
-  /** Returns false if the message must be sent now. It then replaces a held one. */
+  /** Returns false if the message must be sent now. It then replaces any held notice. */
   #hold(message: Message): boolean {
     const { clock, isChanging } = this.#options;
     const { to, entries } = message;
@@ -116,7 +118,7 @@ export class CommitNotices {
     return true;
   }
 
-  /** Sends the notices that have waited in vain. */
+  /** Sends the delayed notices that timed out because no entries replaced them. */
   #look(): void {
     this.#timer = undefined;
     const isReliable = this.#replaced >= MIN_REPLACED_NOTICES;

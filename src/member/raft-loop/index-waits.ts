@@ -7,7 +7,7 @@ interface IndexWait {
   readonly reject: (error: unknown) => void;
 }
 
-/** Timeout of a wait and the error after it. */
+/** The timeout of a wait, and the error to reject with when it expires. */
 export interface WaitLimit {
   readonly timeoutMillis: number;
   readonly timeoutError: () => Error;

@@ -1,13 +1,13 @@
 import type { Logger } from '../../base/logger.js';
 
-/** Raft's message about a saved entry that an earlier storage report has already covered. */
+/** Matches the message that Raft logs when an entry is reported as saved a second time. */
 const LATE_REPORT = /^entry at index \d+ missing from unstable log; ignoring$/;
 
 /**
  * Returns a logger for Raft. It writes messages about repeated storage reports at the debug level.
- * etcd never logs them, because it finishes one append before Raft returns the next. Here several
- * appends may be in progress, and each reports the last entry of the log, even if an earlier append
- * contained it. Under load about every second append would produce such a message.
+ * etcd never produces these messages, because it finishes one append before Raft returns the next.
+ * Here several appends may be in progress, and each reports the last entry of the log, even if an
+ * earlier append contained it. Under load about every second append would produce such a message.
  */
 export function raftLogger(logger: Logger): Logger {
   const wrap = (inner: Logger): Logger => ({

@@ -184,7 +184,9 @@ export class RaftLoop {
     this.#schedule();
   }
 
-  /** Asks the leader to transfer the leadership to `id`. The soft state shows whether it does. */
+  /**
+   * Asks the leader to transfer the leadership to `id`. The soft state shows whether that worked.
+   */
   transferLeader(id: bigint): void {
     this.#guard(() => this.#options.node.transferLeader(id));
     this.#schedule();
@@ -222,7 +224,7 @@ export class RaftLoop {
    */
   linearizableRead(): Promise<void> {
     if (this.#stopError !== undefined) return Promise.reject(this.#stopError.error);
-    // These waits have no timeout, so their number is limited here.
+    // Waits for the applied index have no timeout, so their number is limited here.
     if (this.#appliedWaits.size + this.#reads.unapplied >= MAX_WAITING_READS) {
       return Promise.reject(etcdError('RequestTooManyRequests'));
     }
@@ -367,7 +369,7 @@ export class RaftLoop {
 
   /**
    * Passes a held snapshot to Raft once no entry is being applied. Raft adopts the configuration of
-   * a snapshot at once. Earlier membership changes that were applied after that would change the
+   * a snapshot at once. If older membership changes were applied afterwards, they would modify the
    * new configuration, and could bring back removed members.
    */
   #stepHeldSnapshot(): void {
@@ -379,7 +381,8 @@ export class RaftLoop {
 
   /**
    * Whether the entries of a message follow the held snapshot. Such a message is dropped, and the
-   * leader sends it again. Raft would reject it now and ask for another snapshot.
+   * leader sends it again. Raft has not seen the held snapshot yet, so it would reject the message
+   * and ask for another snapshot.
    */
   #isBehindHeldSnapshot({ type, from, term }: Message): boolean {
     const held = this.#heldSnapshot;

@@ -137,8 +137,8 @@ export class ReadRounds {
   }
 
   /**
-   * Repeats the request. Raft drops requests that arrive before the leader has committed an entry
-   * of its term.
+   * Repeats the request. Raft drops read index requests that arrive before the leader has committed
+   * an entry of its term.
    */
   askAgain(): void {
     if (this.#round !== undefined) this.#askOnce(this.#round);

@@ -8,8 +8,9 @@ const CUT_ENTRIES = 100;
 /** Number of applied entries that the only member of a cluster keeps in memory. */
 const ENTRIES_WHEN_ALONE = 100;
 /**
- * If the log of such a member exceeds this many bytes, no applied entries are kept. Keeping large
- * values makes the process grow, and a large write then spends most of its time allocating memory.
+ * If the log of a cluster's only member exceeds this many bytes, no applied entries are kept.
+ * Keeping large values makes the process grow, and a large write then spends most of its time
+ * allocating memory.
  */
 const MAX_BYTES_WHEN_ALONE = 16 * 1024 * 1024;
 /**
@@ -50,7 +51,7 @@ export class LogCompactor {
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;
     const latest = index - catchUpEntries;
-    // A young log is kept completely, because a second member can start from it.
+    // Keep the whole log while it is short, so that a second member can catch up from it.
     if (latest < 1 && !isTooLarge) return;
     const least = this.#isAlone() ? Math.max(latest, index - ENTRIES_WHEN_ALONE) : latest;
     const cut = isTooLarge ? index : least;

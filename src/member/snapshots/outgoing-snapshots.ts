@@ -18,10 +18,10 @@ const MAX_SNAPSHOTS_UNDER_WAY = 16;
 const KEEP_LOG_MILLIS = 30_000;
 /**
  * Delays of reports to Raft about failed snapshots, in ms. Raft asks for the next snapshot as soon
- * as a failure is reported. The first failure is reported at once, the second after the first of
- * these delays. The delay doubles with each further failure in a row, up to the second value. Each
- * attempt costs a commit and a pass over all data, so a member with a full disk would otherwise
- * keep its leader busy.
+ * as a failure is reported. The first failure is reported at once, the second after
+ * `FIRST_DELAY_MILLIS`. The delay doubles with each further failure in a row, up to
+ * `MAX_DELAY_MILLIS`. Each attempt costs a commit and a pass over all data, so a member with a full
+ * disk would otherwise keep its leader busy.
  */
 const FIRST_DELAY_MILLIS = 500;
 const MAX_DELAY_MILLIS = 5000;

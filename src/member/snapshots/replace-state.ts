@@ -62,7 +62,7 @@ export async function replaceState(
   }
 }
 
-/** Passes the rows on, and adds those of the bucket `key` to the new index. */
+/** Passes the rows on, and adds the rows of the bucket `key` to the new index. */
 async function* indexed(
   rows: AsyncIterable<RowBatch>,
   restorer: StateRestorer,

@@ -2,11 +2,12 @@ import type { Clock } from '../../platform/clock.js';
 
 /** Maximum time that background work may occupy the event loop at once, in ms. */
 const TURN_MILLIS = 4;
-/** While requests are waiting, they get this many times as much time as the background work. */
+/** Ratio of the time given to waiting requests to the time given to the background work. */
 const SHARE_OF_OTHERS = 5;
 /**
  * A turn of the event loop that takes less time than this, in ms, is assumed to have processed no
- * requests. The background work then continues, because pending requests only wait for the disk.
+ * requests. The background work then continues, because any pending requests are just waiting for
+ * the disk.
  */
 const IDLE_MILLIS = 0.2;
 /** Maximum number of turns of the event loop for which the background work pauses. */

@@ -4,10 +4,10 @@ import { RangeIndex } from './range-index.js';
 import type { Watcher } from './watcher.js';
 import { variantOf, type WatcherOptions } from './watcher-options.js';
 
-/** When the events of a response have this size in bytes, no further revision is added. */
+/** Once the events of a response reach this size in bytes, no further revision is added. */
 const RESPONSE_BYTES = 8 * 1024 * 1024;
 /**
- * When the events in all responses of a pass have this total size in bytes, the pass reads no
+ * Once the events in all responses of a pass reach this total size in bytes, the pass reads no
  * further revision.
  */
 const PASS_BYTES = 64 * 1024 * 1024;
@@ -100,7 +100,8 @@ export class CatchUpAudience {
   #append(cohort: Cohort, encodable: EncodableEvent): void {
     const { modRevision } = encodable.event;
     if (modRevision !== cohort.lastRevision) {
-      // Check the limits only between revisions, because a response here has whole revisions.
+      // Check the limits only between revisions, because a catch-up response contains whole
+      // revisions.
       if (cohort.revisions >= this.#maximumRevisions || cohort.bytes >= RESPONSE_BYTES) {
         cohort.fullAt = modRevision;
         this.#open--;

@@ -17,7 +17,7 @@ const PASS_REVISIONS = 4096;
 /** Limits of one read from the store. */
 const PAGE = { events: 512, bytes: 2 * 1024 * 1024 };
 /**
- * Cost of reading an event from the store, and of each kilobyte, in units of {@link TurnBudget}.
+ * Costs of reading from the store, per event and per kilobyte, in units of {@link TurnBudget}.
  */
 const READ_UNITS = 3;
 const KILOBYTE_UNITS = 1;
@@ -143,7 +143,7 @@ export class CatchUp {
 
   /**
    * Reads the events for all watchers of the pass. Returns the last revision that was read, or
-   * undefined if the next ones were compacted meanwhile.
+   * undefined if the next revisions were compacted meanwhile.
    */
   *#scan(audience: CatchUpAudience): Steps<number | undefined> {
     const { history } = this.#options;
@@ -175,7 +175,8 @@ export class CatchUp {
     if (isWhole) yield* events.prepare(this.#budget);
     const next = Math.max(cohort.minimumRevision, cohort.fullAt ?? scannedTo + 1);
     for (const watcher of cohort.watchers) {
-      // The watcher may have been cancelled, and its stream may have been filled by others.
+      // Since the pass began, the watcher may have been cancelled, or other watchers may have
+      // filled the queue of its stream.
       if (!this.#watchers.has(watcher)) continue;
       if (events.length > 0) {
         if (!watcher.stream.hasRoomFor(watcher)) continue;

@@ -22,8 +22,8 @@ export interface DeliveryContext {
 }
 
 /**
- * Sends a change to its watchers. Watchers may be added and removed between the steps; added ones
- * want only later revisions.
+ * Sends a change to its watchers. Watchers may be added and removed between the steps; a watcher
+ * added meanwhile wants only later revisions.
  */
 export function* deliverChange(context: DeliveryContext, change: MvccChange): Steps {
   const { history, watchers, budget } = context;

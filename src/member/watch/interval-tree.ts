@@ -16,9 +16,9 @@ interface Node<Value extends KeyRange> {
 }
 
 /**
- * A set of key ranges that finds those containing a key, each in O(log n). It is a treap ordered
- * by (start, end), and each node knows the greatest end of its subtree. The priorities come from a
- * fixed xorshift sequence, so the tree needs no random numbers from outside.
+ * A set of key ranges. It finds the ranges that contain a key in O(log n) per range found. It is a
+ * treap ordered by (start, end), and each node knows the greatest end of its subtree. The
+ * priorities come from a fixed xorshift sequence, so the tree needs no random numbers from outside.
  */
 export class IntervalTree<Value extends KeyRange> {
   #root: Node<Value> | undefined;

@@ -70,7 +70,7 @@ export class RangeIndex<Entry extends KeyRange> {
   }
 }
 
-/** Returns a unique name of a range. The length shows where the start key ends. */
+/** Returns a unique name of a range. It includes the start key's length to be unambiguous. */
 function rangeName(start: KeyText, end: KeyText | undefined): string {
   return `${start.length}:${start}${end === undefined ? '' : `|${end}`}`;
 }

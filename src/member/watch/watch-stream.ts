@@ -3,8 +3,8 @@ import type { Watcher, WatcherStream } from './watcher.js';
 import type { WatcherOptions } from './watcher-options.js';
 
 /**
- * Maximum number of responses with events in the queue of a stream. Beyond it, each watcher may
- * still have one.
+ * Maximum number of responses with events in the queue of a stream. Even when this limit is
+ * reached, a watcher with no queued response may queue one.
  */
 export const WATCH_STREAM_CAPACITY = 128;
 /** Bytes of queued events after which no further response is added. */
@@ -13,8 +13,8 @@ const CAPACITY_BYTES = 64 * 1024 * 1024;
 const CATCH_UP_LEVEL = WATCH_STREAM_CAPACITY / 2;
 
 /**
- * Minimum number of taken responses that are removed from the array together. If the queue is
- * empty, all are removed.
+ * Consumed slots are removed from the front of the queue's array in batches of at least this size.
+ * If the queue is empty, they are removed at once.
  */
 const TAKEN_TO_DROP = 64;
 
@@ -35,7 +35,7 @@ export interface StreamRegistry {
   unregisterAll(watchers: Iterator<Watcher>): void;
   /**
    * Whether the watcher was sent all its events up to the current revision. False for a watcher
-   * that starts at a later one.
+   * that starts at a future revision.
    */
   isCaughtUp(watcher: Watcher): boolean;
   /** Schedules a catch-up pass, unless no watcher is behind. */
@@ -52,7 +52,7 @@ export interface StreamRegistry {
 /** A response that is not encoded yet. */
 export interface WatchMessage {
   readonly watchId: bigint;
-  /** Revision in the header. It is 0 in the cancellation after a compaction, as in etcd. */
+  /** Revision in the header. It is 0 if a compaction cancelled the watcher, as in etcd. */
   readonly revision: number;
   readonly created: boolean;
   readonly canceled: boolean;
@@ -78,7 +78,7 @@ function controlMessage(watchId: bigint, revision: number): WatchMessage {
   };
 }
 
-/** A response with events. There may be very many, so it has only the fields that differ. */
+/** A response with events. Very many may be queued, so it stores only the fields that vary. */
 class EventMessage implements WatchMessage {
   readonly watcher: Watcher;
   readonly revision: number;
@@ -211,8 +211,9 @@ export class WatchStream implements WatcherStream {
   }
 
   /**
-   * Queues a progress response for each watcher that wants them, has been sent all its events, and
-   * was sent none since the last call. Queues none if the client reads too slowly.
+   * Queues a progress response for each watcher that asked for progress notifications, has been
+   * sent all its events, and was sent no events since the last call. Queues nothing if the client
+   * reads too slowly.
    */
   tickProgress(): void {
     for (const watcher of this.#watchers.values()) {
@@ -244,7 +245,8 @@ export class WatchStream implements WatcherStream {
     const message = this.#queue[this.#head];
     if (message === undefined) return undefined;
     this.#queue[this.#head++] = undefined;
-    // Shorten the array even if the queue is never empty, but move the other responses rarely.
+    // Drop consumed slots in batches. The array then shrinks even if the queue never becomes empty,
+    // and the remaining responses are rarely copied.
     const { length } = this.#queue;
     if (this.#head === length || (this.#head >= TAKEN_TO_DROP && 2 * this.#head >= length)) {
       this.#queue = this.#queue.slice(this.#head);

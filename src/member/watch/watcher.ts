@@ -35,6 +35,6 @@ export interface Watcher {
   state: WatcherState;
   /** Whether events were sent in the current progress interval. */
   sentSinceTick: boolean;
-  /** Number of its responses with events in the stream's queue. */
+  /** Number of this watcher's responses with events in the stream's queue. */
   queued: number;
 }

@@ -5,7 +5,8 @@ import { kindName } from './page-text.js';
 
 /**
  * Returns an element of a leaf page.
- * @throws Error with bbolt's message if there is none; BboltError if the page is damaged
+ * @throws Error with bbolt's message if the element does not exist; BboltError if the page is
+ *   damaged
  */
 export async function leafItem(file: BboltFile, id: number, index: number): Promise<StoredElement> {
   const { header, bytes, site } = await file.page(id);

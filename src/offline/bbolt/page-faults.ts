@@ -21,8 +21,8 @@ interface Subtree {
 }
 
 /**
- * Yields all damage of a file, or only that of the tree below one page. What is below a damaged
- * page cannot be found; a check of the whole file reports those pages as unreachable.
+ * Yields every fault in a file, or only the faults in the tree below one page. The pages below a
+ * damaged page cannot be reached, so a check of the whole file reports them as unreachable.
  * @param fromPage root of the tree; 0 for the whole file
  */
 export async function* pageFaults(
@@ -57,7 +57,7 @@ function faultOf(error: unknown): BboltError {
 /**
  * Checks a page and returns the subtrees below it: the children of a branch, or the buckets in a
  * leaf.
- * @param faults receives the damage of buckets whose page is otherwise intact
+ * @param faults collects the errors of damaged buckets in a leaf that is otherwise intact
  * @throws BboltError if the page is damaged
  */
 async function subtreesOf(

@@ -95,7 +95,7 @@ function contents(page: StoredPage, format: ValueFormat): Buffer {
 }
 
 function freelistText({ header, bytes }: StoredPage): string {
-  // With 0xffff pages or more, the first entry contains their number.
+  // With 0xffff pages or more, the count is stored in the first entry of the freelist.
   const isHuge = header.count === 0xffff;
   const start = PAGE_HEADER_BYTES + (isHuge ? 8 : 0);
   const count = isHuge ? Number(bytes.readBigUInt64LE(PAGE_HEADER_BYTES)) : header.count;

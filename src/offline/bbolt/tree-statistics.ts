@@ -37,7 +37,8 @@ export class TreeStatistics {
     let levels = 0;
     let hasLeaf = false;
     const visit = (page: StoredPage): void => {
-      // All leaves are equally deep, so the pages up to the first leaf show the number of levels.
+      // All leaves are equally deep, so counting the pages visited up to the first leaf gives the
+      // number of levels.
       if (!hasLeaf) levels++;
       hasLeaf ||= page.header.flags === PageKind.leaf;
       const totals = page.header.flags === PageKind.leaf ? this.leaves : this.branches;

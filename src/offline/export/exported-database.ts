@@ -11,8 +11,8 @@ import { ExportError } from './export-error.js';
 export type ExportTarget = '3.4' | '3.5';
 
 /**
- * Rows that would keep an older etcd from starting: versions, which the exported cluster determines
- * again, and rows by which 3.4 recognizes the data of a later release.
+ * Rows that would keep an older etcd from starting. These are the version rows, which the exported
+ * cluster writes again, and the rows that tell 3.4 that a later release wrote the data.
  */
 const LEFT_OUT: Readonly<Record<ExportTarget, ReadonlySet<string>>> = {
   '3.5': new Set(['meta/storageVersion', 'cluster/clusterVersion', 'cluster/downgrade']),

@@ -70,8 +70,8 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
     index,
     term,
     confState: confStateOf(members),
-    // Omit the cluster version: an etcd exits if it is higher than its own version. The members
-    // determine a new one.
+    // Omit the cluster version: etcd exits if the cluster version is higher than its own version.
+    // The members agree on a new cluster version.
     membership: { members, removed: removedIds(snapshot), clusterVersion: undefined },
     hardState: { ...log.hardState, commit: Math.max(commit, index) },
     entries,

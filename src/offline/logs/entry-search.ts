@@ -12,7 +12,7 @@ export const SEARCH_KINDS: readonly string[] = [
   MEMBER_CHANGE,
 ];
 
-/** What to look for in a log. An entry must match all of it. */
+/** What to look for in a log. An entry must match all criteria. */
 export interface EntrySearch {
   /** Entries that write one of these keys. `end` is undefined for all keys from `key` on. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;

@@ -11,13 +11,13 @@ import type { SegmentName } from '../../storage/wal/segment-name.js';
 import { listSegments } from '../../storage/wal/segments.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 
-/** Pause between two looks at the end of the log. */
+/** Pause between two polls of the end of the log. */
 const POLL_MILLIS = 100;
-/** A write is not visible all at once, so a damaged record counts only after this time. */
+/** A write in progress can look like damage, so damage is reported only if it lasts this long. */
 const DAMAGE_MILLIS = 2_000;
 
 export interface FollowOptions {
-  /** Index of the first entry; undefined for those that are written from now on. */
+  /** Index of the first entry; undefined for only the entries written from now on. */
   readonly from: number | undefined;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   /** Aborting it ends the reading. */
@@ -25,8 +25,8 @@ export interface FollowOptions {
   /** Gets entries whose data is valid only during the call; reading waits for its promise. */
   readonly take: (entry: EntryFields) => void | Promise<void>;
   /**
-   * Called after each look at the log, also if it found nothing new. `take` has then got all entries
-   * up to the end of the log, unless a record looks damaged.
+   * Called after each poll of the log, even if it found nothing new. `take` has then received all
+   * entries up to the end of the log, unless a record looks damaged.
    */
   readonly onPause: () => void | Promise<void>;
 }
@@ -90,7 +90,7 @@ async function segmentsFrom(
   throw new WalError('file-not-found', `wal: ${name} was removed before it was read completely`);
 }
 
-/** Whether something was written after the end, without reading the unused space behind it. */
+/** Whether a record was written after the known end. Does not read the unused space after it. */
 async function hasMore(
   fs: Fs,
   directory: string,

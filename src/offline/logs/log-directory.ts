@@ -7,7 +7,7 @@ import type { SegmentFiles } from '../../storage/wal/record-reader.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 
 /**
- * Number of segments that stay open between passes. Further ones are opened again for each pass.
+ * Number of segments that stay open between passes. Further segments are reopened for each pass.
  */
 const MAX_KEPT_OPEN = 64;
 const MAX_SNAPSHOT_BYTES = 2 ** 31 - 1;
@@ -144,9 +144,10 @@ class LentFile implements FileHandle {
 }
 
 /**
- * Reads files that a running member may be writing. After a WalError, calls `work` again, unless
- * the error occurs twice in the same place: a write is not visible all at once, and the record of a
- * snapshot is written after its file. Calls it at most {@link MAX_ATTEMPTS} times.
+ * Reads files that a running member may be writing. Retries `work` after a WalError, because the
+ * error may be transient: a write is not visible all at once, and the record of a snapshot is
+ * written after its file. Gives up if the error occurs twice in the same place, and calls `work` at
+ * most {@link MAX_ATTEMPTS} times.
  * @throws the last error of `work`
  */
 export async function readSettled<T>(work: () => Promise<T>): Promise<T> {

@@ -25,7 +25,7 @@ export interface DumpStart {
   readonly term: number | undefined;
 }
 
-/** At record number `record`, all earlier entries with this index or a higher one are dropped. */
+/** A truncation of the log: record number `record` drops all earlier entries from `index` on. */
 interface Rewind {
   readonly record: number;
   readonly index: number;
@@ -188,9 +188,9 @@ class OutlineBuilder {
   }
 
   /**
-   * Handles a snapshot record. A snapshot that came from the leader replaces the whole log, while
-   * one that the member made itself replaces nothing. It came from the leader if the log does not
-   * contain its last entry.
+   * Handles a snapshot record. A snapshot that came from the leader replaces the whole log, while a
+   * snapshot that the member made itself replaces nothing. A snapshot came from the leader if the
+   * log does not contain the snapshot's last entry.
    */
   #takeSnapshot(data: Buffer, position: RecordPosition): void {
     const { index, term } = decodeSnapshotRecord(data);
@@ -207,7 +207,7 @@ class OutlineBuilder {
   /** Drops the entries from `index` on. */
   #rewind(index: number): void {
     if (this.lastIndex === this.#start.index) return;
-    // This rewind includes all earlier ones to the same index or a higher one.
+    // This rewind supersedes all earlier rewinds to the same index or a higher one.
     while ((this.rewinds.at(-1)?.index ?? -1) >= index) this.rewinds.pop();
     this.rewinds.push({ record: this.records, index });
     this.lastIndex = Math.max(this.#start.index, index - 1);

@@ -8,7 +8,7 @@ import { prefixOf } from '../disk-usage.js';
 import { decodeEntryContent } from './decode-entry.js';
 import { writtenKeys } from './written-keys.js';
 
-/** Maximum number of prefixes. Writes to further ones are added to the empty prefix. */
+/** Maximum number of prefixes. Writes to further prefixes are counted under the empty prefix. */
 const MAX_PREFIXES = 100_000;
 
 export interface Writes {
@@ -21,12 +21,12 @@ export interface Writes {
 export interface LogStatistics {
   readonly entries: number;
   readonly total: Readonly<Writes>;
-  /** The prefixes with the most bytes first. */
+  /** The prefixes, sorted by bytes written, largest first. */
   readonly prefixes: readonly (readonly [prefix: string, writes: Readonly<Writes>])[];
   /**
-   * Writes per second since the first file of the log was completed, by the times of the files,
-   * because etcd's entries have none. Undefined if the log has only one file, or if those times are
-   * unknown.
+   * Writes per second since the first file of the log was completed. The rate is computed from the
+   * files' timestamps, because etcd's entries have no timestamps. Undefined if the log has only one
+   * file, or if those times are unknown.
    */
   readonly perSecond: number | undefined;
 }

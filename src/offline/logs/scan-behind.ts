@@ -14,14 +14,14 @@ import { SegmentDecoder } from '../../storage/wal/segment-decoder.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Records start at multiples of this offset. */
+/** Records start at offsets that are multiples of this number. */
 const FRAME_ALIGNMENT = 8;
-/** Number of consecutive records with matching CRCs that are required to accept them. */
+/** Records are accepted only if at least this many consecutive ones have matching CRCs. */
 const MIN_CHAIN = 2;
 
 /** Readable records after a damaged place. */
 export interface RecordsBehind {
-  /** Offset of the first one in the file. */
+  /** Offset of the first of these records in the file. */
   readonly offset: number;
   readonly records: number;
   /** Indexes of the first and last entry among them; 0 if there is none. */
@@ -30,8 +30,8 @@ export interface RecordsBehind {
 }
 
 /**
- * Searches for records after a damaged place. Each record contains the running CRC, so a record
- * confirms the one that follows it.
+ * Searches for records after a damaged place. Each record contains the running CRC, so each record
+ * can be verified with the CRC of the record before it.
  * @param from offset of the damaged record
  * @returns undefined if there are none
  */

@@ -271,8 +271,9 @@ interface SegmentProgress {
 }
 
 /**
- * Returns the place of damage. The CRC of a record does not cover its length field. Wrong padding
- * in that field only shows in the next record, whose offset is then not aligned.
+ * Returns the place of damage. The CRC of a record does not cover its length field. A wrong padding
+ * length in that field is only noticed at the next record, whose offset is then not aligned. In
+ * that case the damage is attributed to the previous record.
  */
 function siteOf({ name, records, last, offset }: SegmentProgress, reason: string): LogDamage {
   if (offset % FRAME_ALIGNMENT === 0) return { file: name, offset, record: records + 1, reason };

@@ -17,7 +17,7 @@ const CONSISTENT_INDEX = Buffer.from('consistent_index');
 /**
  * Finds the file that a path refers to: a snapshot, a member's database, or a directory that
  * contains one.
- * @throws RestoreError if the file is etcd's old database of a member that etcdkit has taken over
+ * @throws RestoreError if etcdkit has taken the member over and the file is its old etcd database
  * @throws DatabaseNotFoundError, DatabaseDamage, ErrnoException
  */
 export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource> {
@@ -28,8 +28,8 @@ export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource
 }
 
 /**
- * Checks that an etcd database is current. If etcdkit's database is beside it, that is usually
- * newer, unless etcd has run since.
+ * Checks that an etcd database is not outdated. If an etcdkit database is beside it, the etcdkit
+ * database is usually newer, unless etcd has run in the directory afterwards.
  */
 async function requireCurrent(fs: Fs, path: string): Promise<void> {
   const own = join(dirname(path), OWN_DATABASE);

@@ -3,7 +3,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { fileErrorText } from '../../platform/file-error-text.js';
 import type { Fs } from '../../platform/fs.js';
 
-/** A restore was refused or failed. `message` is etcd's if etcd has one. */
+/** A restore was refused or failed. `message` is etcd's text, if etcd has this error. */
 export class RestoreError extends Error {
   override readonly name = 'RestoreError';
   /** What the user can try, if the message does not say it. */
@@ -22,9 +22,10 @@ const DIRECTORY_MODE = 0o700;
 export type TakeDirectory = (path: string) => Promise<{ release(): Promise<void> }>;
 
 /**
- * The temporary place in which a member is created. It is beside the data directory or, if that
- * exists and is empty, inside it, because a mounted volume cannot be replaced by renaming. A WAL
- * directory elsewhere is created beside its final place.
+ * The temporary directory in which a member is created. It is normally beside the data directory.
+ * If the data directory exists and is empty, the temporary directory is inside it, because a
+ * mounted volume cannot be replaced by renaming. A separate WAL directory is created beside its
+ * final location.
  */
 export class RestoreTarget {
   /** Temporary paths of the snap directory and the WAL directory. Their parents exist. */
@@ -60,7 +61,7 @@ export class RestoreTarget {
   }
 
   /**
-   * Creates the temporary directories, and removes those of an earlier run that was killed.
+   * Creates the temporary directories, and removes any that a killed earlier run left behind.
    * @throws RestoreError
    */
   static async prepare(

@@ -17,7 +17,7 @@ export interface EditCopyOptions {
 }
 
 /**
- * Copies a file and changes the copy. After an error there is no copy.
+ * Copies a file and changes the copy. If an error occurs, no copy is left behind.
  * @throws Error with bbolt's message
  */
 export async function editCopy<Result>(
@@ -74,7 +74,7 @@ async function copyInto(
   }
 }
 
-/** Returns the message of an error; for a failed system call, that of Go. */
+/** Returns the message of an error. For a failed system call, returns Go's message. */
 function reasonOf(error: unknown): string {
   if (!isSystemError(error)) return errorMessage(error);
   return fileErrorText(error.syscall ?? 'open', error.path ?? '', error);

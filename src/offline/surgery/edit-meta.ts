@@ -13,7 +13,7 @@ export const CHANGEABLE_FIELDS = {
 
 export type ChangeableField = keyof typeof CHANGEABLE_FIELDS;
 
-/** Returns for both meta pages why they are invalid, or undefined if they are valid. */
+/** Returns one result per meta page: why the page is invalid, or undefined if it is valid. */
 export async function metaFaults(fs: Fs, path: string): Promise<(string | undefined)[]> {
   const file = await fs.open(path, { read: true });
   try {

@@ -38,7 +38,7 @@ export async function abandonFreelist(pages: RawPages): Promise<void> {
 /**
  * Removes the elements from `start` up to but not including `end` from a leaf or branch page. -1
  * stands for the end of the page.
- * @returns whether pages may now be unused that are not in the freelist
+ * @returns whether the file may now have unused pages that are missing from the freelist
  * @throws Error with bbolt's message
  */
 export async function clearElements(

@@ -7,7 +7,7 @@ import {
   readU64,
 } from '../../storage/bbolt/page.js';
 
-/** Longest page, including overflow pages, that is read. etcd's limits are far below. */
+/** Maximum size of a page to read, including overflow pages. etcd's limits are far lower. */
 const MAX_PAGE_BYTES = 1024 * 1024 * 1024;
 
 /** A page with its overflow pages. */

@@ -47,7 +47,7 @@ async function freePages(file: BboltFile): Promise<number[]> {
   return free;
 }
 
-/** Returns the index of the first of `length` consecutive page numbers, if there are as many. */
+/** Returns the index of the first run of `length` consecutive page numbers, if there is one. */
 function firstRun(ids: readonly number[], length: number): number | undefined {
   let start = 0;
   for (let index = 0; index < ids.length; index++) {

@@ -166,7 +166,7 @@ function readExtendedKeyUsage(draft: Draft, value: Buffer): boolean {
 
 const GeneralName = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const;
 
-/** Ignores names of other kinds than these four. Returns false if no name is of these kinds. */
+/** Reads email, DNS, URI and IP names and ignores other kinds. Returns false if it finds none. */
 function readAlternativeNames(draft: Draft, value: Buffer): boolean {
   const fields = new DerReader(
     new DerReader(value).need(DerTag.sequence, 'x509: invalid subject alternative names').contents,
