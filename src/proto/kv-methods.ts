@@ -2,7 +2,8 @@ import * as rpc from './gen/etcdserverpb/rpc.js';
 import { serverStream, unary } from './rpc-definition.js';
 
 /**
- * The methods of etcdserverpb.KV. They have their own file, because many processes need no others.
+ * The methods of etcdserverpb.KV. They have their own file, because many processes need no other
+ * service.
  */
 export const KV_METHODS = {
   range: unary('/etcdserverpb.KV/Range', rpc.RangeRequest, rpc.RangeResponse),

@@ -2,7 +2,7 @@ import type { MessageCodec } from './wire/message.js';
 
 /**
  * Which side sends a stream of messages: neither, the server, or both. etcd has no method in which
- * only the client does.
+ * only the client streams.
  */
 export type RpcKind = 'unary' | 'serverStream' | 'bidiStream';
 

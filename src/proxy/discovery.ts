@@ -31,9 +31,9 @@ export interface DiscoveryOptions extends DiscoveryFlags {
 }
 
 /**
- * Returns the endpoints in the SRV records of a domain; none if `--discovery-srv` is empty. Without
- * `--insecure-discovery`, only those with TLS that accept a connection, and none at all if the file
- * of CA certificates is unusable.
+ * Returns the endpoints in the SRV records of a domain, or none if `--discovery-srv` is empty.
+ * Without `--insecure-discovery`, it returns only endpoints that use TLS and accept a connection,
+ * and none at all if the CA certificate file is unusable.
  * @throws ProxyStartError if no records are found
  */
 export async function discoverServers(options: DiscoveryOptions): Promise<DiscoveredEndpoint[]> {

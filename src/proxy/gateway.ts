@@ -86,7 +86,7 @@ function parseRemote(text: string): Remote {
     const { host, port } = splitHostPort(address);
     if (/^\d+$/.test(port) && Number(port) <= 65_535) return { host, port: Number(port) };
   } catch {
-    // The message below is etcd's for any invalid address.
+    // etcd reports every invalid address with the message below.
   }
   throw new ProxyStartError(`error parsing endpoint ${quoteGo(address)}`, 'stdout');
 }

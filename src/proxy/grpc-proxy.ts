@@ -253,9 +253,9 @@ function metricsUrl(text: string, tls: ListenerTls | undefined): MemberUrl {
 }
 
 /**
- * Waits, like etcd's proxy, until the cluster answers a linearizable read. Before a restart of the
- * proxy, clients may have seen any revision up to that of the answer, so no later read may return
- * an older one.
+ * Waits, like etcd's proxy, until the cluster answers a linearizable read. Before the proxy was
+ * restarted, clients may have seen any revision up to the revision of that response, so no later
+ * read may return an older revision.
  */
 async function recoverOrdering(
   client: Client,

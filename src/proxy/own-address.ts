@@ -7,7 +7,8 @@ import type { DialTarget } from './tcp/dial.js';
 const WILDCARDS = ['0.0.0.0', '::'];
 
 /**
- * Refuses endpoints that lead back to the gateway, because it would connect to itself without end.
+ * Refuses endpoints that lead back to the gateway, because it would connect to itself in an endless
+ * loop.
  * @throws ProxyStartError
  */
 export async function refuseOwnAddress(
@@ -40,7 +41,7 @@ async function addressesOf(host: string, role: 'listen' | 'endpoint'): Promise<s
     const found = host === '' ? [] : await lookup(host, { all: true });
     if (found.length > 0) return found.map(({ address }) => address);
   } catch {
-    // The message below is etcd's for any failed lookup.
+    // etcd reports every failed lookup with the message below.
   }
   throw new ProxyStartError(`failed to resolve ${role} host: ${host}`, 'stdout');
 }

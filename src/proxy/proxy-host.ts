@@ -17,7 +17,7 @@ export interface ProxyHost {
   readonly notifyServiceManager?: NotifyServiceManager;
 }
 
-/** Thrown if a proxy cannot start. The message is etcd's if etcd has one for the reason. */
+/** Thrown if a proxy cannot start. Uses etcd's message if etcd has the same error. */
 export class ProxyStartError extends Error {
   override readonly name = 'ProxyStartError';
   /** Where etcd prints the message. */

@@ -53,7 +53,7 @@ function handleVoteResponse(core: RaftCore, message: Message): void {
   const { granted, rejected, result } = core.tracker.tallyVotes();
   core.logger.info(`${self} has received ${granted} ${type} votes and ${rejected} vote rejections`);
   if (result === VoteResult.Lost) {
-    // A pre-vote response has the next term. Stay in the current one.
+    // A pre-vote response may carry a future term, so use the current term, not the message's.
     core.becomeFollower(core.term, NONE);
   } else if (result === VoteResult.Won) {
     if (core.role === Role.PreCandidate) {

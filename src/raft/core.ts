@@ -51,7 +51,7 @@ export class RaftCore {
   heartbeatElapsed = 0;
   /**
    * A random number in [electionTick, 2 * electionTick), chosen again at every change of role
-   * except that to a pre-candidate.
+   * except the change to pre-candidate.
    */
   randomizedElectionTimeout = 0;
 
@@ -171,7 +171,8 @@ export class RaftCore {
   }
 
   /**
-   * Resets the state for a new role. Used by all changes of role except that to a pre-candidate.
+   * Resets the state for a new role. Used by all changes of role except the change to
+   * pre-candidate.
    */
   #reset(term: number): void {
     if (this.term !== term) {

@@ -44,7 +44,10 @@ export function startCampaign(core: RaftCore, type: CampaignType): void {
   campaign(core, type);
 }
 
-/** Whether a committed configuration change is not applied yet. The voters are then not known. */
+/**
+ * Whether a committed configuration change is not applied yet. In that case the current voters are
+ * unknown.
+ */
 function hasUnappliedConfChange(core: RaftCore): boolean {
   const { log } = core;
   let low = Math.max(log.applied + 1, log.firstIndex());
@@ -62,7 +65,7 @@ export function campaign(core: RaftCore, type: CampaignType): void {
   if (type === 'pre-election') {
     core.becomePreCandidate();
     request = MessageType.PreVote;
-    // Ask for votes in the next term, which the real election would have.
+    // Ask for votes in the next term, because the real election would use that term.
     term = core.term + 1;
   } else {
     core.becomeCandidate();
@@ -152,7 +155,7 @@ export function handleVoteRequest(core: RaftCore, request: Message): void {
   }
   logVoteDecision(core, request, `cast ${messageTypeName(request.type)} for`);
   // Use the term of the request. A pre-vote has a later term than this member, and the candidate
-  // would ignore a response with an older one.
+  // would ignore a response with an older term.
   sendVoteResponse(core, request.from, request.type, request.term, false);
   if (request.type === MessageType.Vote) {
     core.electionElapsed = 0;

@@ -202,7 +202,8 @@ function handleAppendRejected(core: RaftCore, message: Message, progress: Progre
     `${self} received MsgAppResp(rejected, hint: (index ${message.rejectHint}, ` +
       `term ${message.logTerm})) from ${peer} for index ${message.index}`,
   );
-  // Start from the follower's hint and skip all own entries with a later term than the follower's.
+  // Start from the follower's hint and skip back over the leader's entries whose term is later than
+  // the term in the hint.
   const next =
     message.logTerm > 0
       ? core.log.findConflictByTerm(message.rejectHint, message.logTerm).index

@@ -160,7 +160,7 @@ export class RaftLog {
     this.committed = index;
   }
 
-  /** Commits up to `index` if that is an advance and the entry has the given term. */
+  /** Commits up to `index` if that advances the commit index and the entry has the given term. */
   maybeCommit(index: number, term: number): boolean {
     if (term === 0 || index <= this.committed || !this.matchTerm(index, term)) return false;
     this.commitTo(index);

@@ -145,15 +145,16 @@ export class Raft {
     const { type } = message;
     const { checkQuorum, preVote } = core.config;
     if ((checkQuorum || preVote) && (type === MessageType.Heartbeat || type === MessageType.App)) {
-      // Tell the leader about the higher term of this member. With checkQuorum or preVote, an
-      // election might not do that, because the others can ignore the vote requests.
+      // Tell the stale leader about this member's higher term. With checkQuorum or preVote, the
+      // leader might never learn that term from an election, because members can ignore vote
+      // requests.
       core.send(newMessage(MessageType.AppResp, message.from));
     } else if (type === MessageType.PreVote) {
       // Without an answer, members with different terms could wait for each other forever.
       rejectVote(core, message);
     } else if (type === MessageType.StorageAppendResp) {
-      // The entries may have been replaced since then. A snapshot cannot have been replaced,
-      // because its state is committed.
+      // This report is from an earlier term, and its entries may have been replaced since. A
+      // snapshot cannot have been replaced, because its state is committed.
       if (message.index !== 0) {
         core.logger.info(
           `${idText(core.id)} [term: ${core.term}] ignored entry appends from a ` +

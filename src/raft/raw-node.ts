@@ -133,7 +133,8 @@ export class RawNode {
 
   /**
    * Proposes an entry. A leader appends it to its log, a follower forwards it to the leader. The
-   * caller learns that it was committed when it is applied; this may never happen.
+   * caller learns that it was committed when it is applied; a proposal may also be lost and never
+   * be applied.
    *
    * @throws {RaftError} ProposalDropped
    */

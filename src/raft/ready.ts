@@ -4,12 +4,12 @@ import type { Entry, HardState, Message, ReadState, Snapshot, SoftState } from '
 export interface StorageAppend {
   /** Undefined if it did not change. */
   readonly hardState: HardState | undefined;
-  /** They may replace stored entries from the first one's index on. */
+  /** Entries to save. They may replace stored entries, starting at the index of the first entry. */
   readonly entries: readonly Entry[];
   readonly snapshot: Snapshot | undefined;
   /**
-   * Whether there are entries, or the term or the vote has changed. Otherwise only a snapshot needs
-   * a sync.
+   * True if there are entries, or if the term or the vote has changed. If it is false, a sync is
+   * needed only if there is a snapshot.
    */
   readonly mustSync: boolean;
   /**

@@ -77,8 +77,8 @@ export interface Snapshot {
 }
 
 /**
- * The result of a read request: it can be answered when `index` was applied. `context` is that of
- * the request.
+ * The result of a read request. The read can be answered once `index` has been applied. `context`
+ * is copied from the request.
  */
 export interface ReadState {
   readonly index: number;

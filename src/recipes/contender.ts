@@ -22,7 +22,7 @@ export function contenderPrefix(name: Buffer): Buffer {
 }
 
 /**
- * Returns the key with which the holder of a lease takes part: the prefix, then the id of the lease
+ * Returns the key with which the holder of a lease competes: the prefix, followed by the lease id
  * in hexadecimal without padding.
  */
 export function contenderKey(prefix: Buffer, lease: bigint): Buffer {

@@ -110,8 +110,8 @@ function at(header: ResponseHeader | undefined, revision: number): ResponseHeade
 }
 
 /**
- * Yields updates until the watch ends or fails. The error is dropped, because observers end without
- * one.
+ * Yields updates until the watch ends or fails. An error is dropped, because {@link observeLeaders}
+ * ends without an error if its watch fails.
  */
 async function* untilLost(updates: AsyncIterable<WatchedEvents>): AsyncGenerator<WatchedEvents> {
   const iterator = updates[Symbol.asyncIterator]();

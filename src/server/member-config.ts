@@ -7,11 +7,14 @@ import type { ServerConfig } from './config/server-config.js';
 /** Interval between Raft log entries that record the remaining time of a lease, ms. */
 const LEASE_CHECKPOINT_MILLIS = 5 * 60 * 1000;
 
-/** By default, the row cache may use this share of the memory, up to the following size. */
+/** By default, the row cache may use this share of the memory, up to the maximum below. */
 const READ_CACHE_SHARE = 1 / 16;
 const MAX_DEFAULT_READ_CACHE_BYTES = 1024 * 1024 * 1024;
 
-/** Returns the default of `--read-cache-bytes` for a machine or container with so much memory. */
+/**
+ * Returns the default of `--read-cache-bytes` for a machine or container with `memoryBytes` of
+ * memory.
+ */
 export function defaultReadCacheBytes(memoryBytes: number): number {
   const share = Math.floor(memoryBytes * READ_CACHE_SHARE);
   return Math.max(ROW_CACHE_BYTES, Math.min(share, MAX_DEFAULT_READ_CACHE_BYTES));

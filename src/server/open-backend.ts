@@ -60,7 +60,8 @@ async function defragmentIfWorthwhile(
     const after = humanizeBytes(backend.size().allocated);
     logger.info('finished defragmenting directory', { 'current-db-size': after });
   } catch (error) {
-    // The copy may not fit on the disk. The old file is still complete, so serve it.
+    // The defragmented copy may not fit on the disk. The old file is still complete, so keep using
+    // it.
     logger.error('failed to defragment the database', { error: errorMessage(error) });
   }
 }

@@ -62,8 +62,8 @@ export interface StartServerOptions {
   /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
   readonly transport?: TransportKind | undefined;
   /**
-   * Set for a server on a copy of data that must stay as they are: all writes are refused for this
-   * reason, and leases do not expire.
+   * Set if the server runs on a copy of data that must not change. All writes are then refused with
+   * this text as the reason, and leases do not expire.
    */
   readonly readOnlyReason?: string | undefined;
   /** Connects to the discovery service; absent: discovery is not supported. */
@@ -180,7 +180,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     callers: newCallers({ member, tokens, clock, trustsCertificates: false }),
   });
   member.start();
-  // An expired lease would delete its keys.
+  // Stop leases from expiring in read-only mode, because an expired lease would delete its keys.
   if (setup.readOnlyReason !== undefined) member.leases.stop();
 
   const { downgradeCheckMillis } = config;
@@ -234,7 +234,8 @@ async function start(setup: Setup): Promise<EtcdServer> {
   const eventLoop = monitorEventLoop(clock, metrics.eventLoop);
   cleanups.add(() => eventLoop.stop());
   cleanups.add(async () => {
-    // Otherwise a request for a CPU profile would stay open until the profile is finished.
+    // End the running CPU profile. Otherwise its request would stay open until the profile is
+    // finished.
     await profiles?.close();
     if (shutdown.failure === undefined) await member.handOver();
     opened.watches.close();

@@ -51,7 +51,7 @@ export class Shutdown {
     );
   }
 
-  /** Stops without the steps that would help clients and other members. */
+  /** Stops like a killed process, without the graceful steps for clients and other members. */
   kill(): Promise<void> {
     this.#failure ??= { error: new Error('the server was killed') };
     return this.stop();

@@ -31,7 +31,7 @@ export interface AuthServiceOptions {
   readonly logger: Logger;
 }
 
-/** The service etcdserverpb.Auth. Reads go through the Raft log, too, not only changes. */
+/** The service etcdserverpb.Auth. Both reads and changes go through the Raft log. */
 export function authService(options: AuthServiceOptions): RpcMethod[] {
   const { member } = options;
   const { auth: definitions } = SERVICES;

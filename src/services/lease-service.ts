@@ -126,7 +126,7 @@ class KeepAliveStream {
     try {
       for (let message = queue.shift(); message !== undefined; message = queue.shift()) {
         const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
-        // Without waiting in between, the responses to many requests leave in one piece.
+        // Avoid the `await` if possible, so that the responses to many requests are sent together.
         const response = this.#renewNow(ID) ?? (await this.#renew(ID));
         if (this.#abort.signal.aborted) return;
         const bytes = LeaseKeepAliveResponse.encode(response).finish();

@@ -55,7 +55,7 @@ export function* inParts<Message, Item>(
   yield { ...part, ...partOf(some) };
 }
 
-/** In the format of Protocol Buffers, the encoded parts of a message together are the message. */
+/** Encodes each part separately. In protobuf, the concatenated parts form the whole message. */
 function* encodeParts<Message>(
   codec: MessageCodec<Message>,
   parts: Iterable<Partial<Message>>,

@@ -25,7 +25,7 @@ export interface RangeParts {
   readonly callers: Callers;
   readonly reads: LongReads;
   readonly observer: ReadObserver;
-  /** The reads of one key that wait until the leader has confirmed them. */
+  /** The single-key reads that are waiting for the leader's confirmation. */
   readonly waitingGets: SharedWait;
 }
 
@@ -50,7 +50,7 @@ export function range(
   const keyEnd = callers.enabled ? 0 : plainKeyEnd(bytes);
   if (keyEnd === 0) return anyRange(parts, bytes, context);
   const arrived = observer.requestTime();
-  // After the key, a plain request can only say that the read is serializable.
+  // The only field that can follow the key in a plain request is `serializable`.
   if (keyEnd < bytes.length) {
     return plainGet(parts, bytes, keyEnd, arrived, arrived) ?? anyRange(parts, bytes, context);
   }
@@ -157,14 +157,14 @@ async function anyRange(
   return agreedRange(parts, { request, bytes, context, arrived, agreed });
 }
 
-/** Executes a range that the leader has confirmed, if that was necessary. */
+/** Executes a range request once the leader has confirmed it, or if it needs no confirmation. */
 async function agreedRange(parts: RangeParts, call: RangeCall): Promise<ResponseMessage> {
   const { callers, reads, observer } = parts;
   const { request, context } = call;
   try {
     const caller = callers.enabled ? await callers.of(context) : ANONYMOUS;
-    // A request for one key is executed at once. A range waits for a later turn if other reads have
-    // used up the time for reads in this turn.
+    // A request for one key is executed at once. A request for a range of keys waits for a later
+    // turn of the event loop if other reads have used up this turn's time budget.
     const response =
       request.rangeEnd.length === 0 || !reads.turns.isOver
         ? rangeAtOnce(parts, call, caller)

@@ -38,8 +38,8 @@ const READS: ReadonlySet<string> = new Set(
 );
 
 /**
- * Methods that change something only with some requests, each with a function that returns whether
- * a request changes nothing.
+ * Methods for which it depends on the request whether they change anything. Each is mapped to a
+ * function that returns whether a request is read-only.
  */
 const IS_READ: ReadonlyMap<string, (request: Buffer) => boolean> = new Map([
   [kv.txn.path, (request) => changesNothing(TxnRequest.decode(request))],
@@ -74,7 +74,7 @@ export function refuseWrites(methods: readonly RpcMethod[], reason: string): Rpc
   });
 }
 
-/** Whether a transaction and those inside it only read. */
+/** Whether a transaction and its nested transactions only read. */
 function changesNothing({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(({ request }) =>
     request?.$case === 'requestTxn'
@@ -83,7 +83,7 @@ function changesNothing({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** A malformed request passes, because the service refuses it. */
+/** Whether a request is let through. A malformed one is, because the service refuses it anyway. */
 function passes(isRead: (request: Buffer) => boolean, request: Buffer): boolean {
   try {
     return isRead(request);

@@ -195,7 +195,8 @@ function numberField(
       reader.skip(tag);
     }
   } catch (error) {
-    // The first piece can end within a row. The field would precede the rows, so it is missing.
+    // The first piece can end within a row, which causes a DecodeError. The field would come before
+    // the rows, so the error means that the field is absent.
     if (!(error instanceof DecodeError)) throw error;
   }
   return 0;

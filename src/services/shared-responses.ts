@@ -9,7 +9,7 @@ export const SHARED_RESPONSE_EVENT_BYTES = 4096;
 /** Approximate maximum size of the responses that are encoded together, bytes. */
 const TOGETHER_BYTES = 64 * 1024;
 
-/** The responses with the same events to some watchers of a stream. */
+/** Encoded responses that deliver the same events to several watchers of a stream. */
 interface Encoded {
   readonly header: Uint8Array;
   readonly ids: readonly (number | bigint)[];
@@ -17,9 +17,9 @@ interface Encoded {
 }
 
 /**
- * Encodes the responses with the same events to the watchers of a stream together. Streams whose
- * watchers have the same ids share the bytes. This is common, because clients let the server choose
- * the ids, which start at 0.
+ * Encodes in one step the responses that deliver the same events to several watchers of a stream.
+ * Streams whose watchers have the same ids share the encoded bytes. This is common, because clients
+ * let the server choose the ids, which start at 0.
  */
 export class SharedResponses {
   /** The last result for each list of events. */

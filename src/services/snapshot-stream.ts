@@ -12,7 +12,7 @@ import { SnapshotResponse } from '../proto/gen/etcdserverpb/rpc.js';
 import { writeLengthPrefix } from '../proto/wire/fields.js';
 import { drained } from './methods.js';
 
-/** Field number of the blob in a SnapshotResponse, and the maximum size of what precedes its bytes. */
+/** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
 const BLOB = 3;
 const BLOB_HEAD_BYTES = 6;
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');

@@ -46,13 +46,13 @@ export interface WatchServiceOptions {
 
 /** Durations of sending responses, seconds: etcd_debugging_server_watch_send_loop_*. */
 export interface WatchSendMetrics {
-  /** Each response with events. */
+  /** Time to send a response with events. */
   readonly sendEventsSeconds: Histogram;
-  /** Each response with events, divided by their number. */
+  /** Time to send a response with events, divided by the number of events. */
   readonly sendPerEventSeconds: Histogram;
-  /** Each response without events. */
+  /** Time to send a response without events. */
   readonly sendControlSeconds: Histogram;
-  /** Each search for watchers to which a progress response must be sent. */
+  /** Time to search for the watchers to which a progress response must be sent. */
   readonly sendProgressSeconds: Histogram;
 }
 

@@ -2,23 +2,24 @@ import { hashOf } from '../offline/key-row.js';
 import type { KeyChange } from './key-history.js';
 import type { LoggedWrite, RequestOrigin } from './logged-writes.js';
 
-/** Maximum total size in bytes of the values that wait for their origin. */
+/** Maximum total size in bytes of the values that are buffered until their requests are found. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
-/** A change, and the request that made it if the log still has that. */
+/** A change, with the request that made it if the log still contains that request. */
 export interface OriginalChange extends KeyChange {
   readonly origin?: RequestOrigin | undefined;
 }
 
 /**
- * Adds to the changes of one key the requests that made them.
+ * Annotates each change of one key with the request that made it.
  * @param writes the requests in the log that may have changed the key, in their order
  */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,
   writes: readonly LoggedWrite[],
 ): AsyncGenerator<readonly OriginalChange[]> {
-  // The log ends with the latest changes. It contains at most as many of them as it has writes.
+  // Only the latest changes can be in the log, and at most as many as the log has writes. Buffer
+  // that many changes, and yield older ones without an origin.
   let waiting: KeyChange[] = [];
   let bytes = 0;
   for await (const changes of batches) {
@@ -40,8 +41,8 @@ export async function* withOrigins(
 }
 
 /**
- * Finds the request of each change, from the last one back. Requests without effect, such as a
- * transaction whose comparison failed, are skipped.
+ * Finds the request of each change, working backwards from the last change. Requests without
+ * effect, such as a transaction whose comparison failed, are skipped.
  */
 function originsOf(
   changes: readonly KeyChange[],

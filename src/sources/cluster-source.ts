@@ -36,8 +36,8 @@ export interface ClusterSourceOptions {
   /** Keys that the user may read; default: all. */
   readonly scope?: SourceRange | undefined;
   /**
-   * Whether the member that is asked may answer with the keys that it has, which may be a little
-   * older. This also works without a leader. Default: false.
+   * Whether the member may answer from its local data, which may be slightly stale. This also works
+   * without a leader. Default: false.
    */
   readonly serializable?: boolean | undefined;
   readonly clock?: Pick<Clock, 'monotonicMillis' | 'setPeriodic'> | undefined;
@@ -145,8 +145,8 @@ export class ClusterSource implements KeySource {
   }
 
   /**
-   * Returns the compacted revision. The server tells it only to a watch that starts at an earlier
-   * one.
+   * Returns the compacted revision. The server reports it only to a watch that starts at an earlier
+   * revision.
    */
   async #compacted(): Promise<number> {
     const { key } = this.#scope;

@@ -59,7 +59,10 @@ export class DatabaseSource implements KeySource {
   readonly #scope: RangeBounds;
   readonly #database: ReadableDatabase;
   #index: Promise<Index> | undefined;
-  /** All indexes, also unfinished ones and those of replaced databases. Reads may use them. */
+  /**
+   * All indexes, including unfinished ones and those of replaced databases, because reads may still
+   * use them.
+   */
   readonly #created: KeyRowIndex[] = [];
   readonly #closing = new AbortController();
   readonly #hashCheck: Promise<void> | undefined;
@@ -99,7 +102,7 @@ export class DatabaseSource implements KeySource {
       const keyValues = keysOnly
         ? found.map(withoutValue)
         : await this.#database.read((database) => fetchAll(database, found));
-      // A replacement of the database may have other revisions.
+      // If the database was replaced meanwhile, read again, because its revisions may differ.
       if (generation === this.#database.generation) return { revision, keyValues, rest };
     }
   }
@@ -185,7 +188,8 @@ export class DatabaseSource implements KeySource {
       await rows.fill(this.#keyRows(database, onProgress));
       return { generation, rows };
     });
-    // A failure is final, because every try leaves a temporary file until the end.
+    // A failed build is not retried, because every attempt leaves a temporary file behind until the
+    // source is closed.
     building.catch(() => {});
     return building;
   }
@@ -249,8 +253,8 @@ async function* visible(
 }
 
 /**
- * Fetches the rows of entries in the order of the file, where neighbours are read together. Rows
- * that do not exist are missing in the result.
+ * Fetches the rows of index entries in file order, so that neighbouring rows are read together.
+ * Rows that do not exist are missing from the result.
  */
 async function fetchInOrder(
   database: Database,

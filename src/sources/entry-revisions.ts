@@ -14,11 +14,10 @@ import { ALL_KEYS, type KeySource } from './source.js';
 
 /** Maximum number of revisions, counted back from the current one, that are compared with a log. */
 export const MAX_REVISIONS = 1_000_000;
-/** Maximum number of entries without effect, such as failed transactions, between two others. */
+/** Maximum number of consecutive entries without effect, such as failed transactions. */
 const MAX_SKIPPED = 10_000;
 /**
- * Maximum number of attempts to read the revision at a moment at which a running member commits
- * nothing.
+ * Maximum number of attempts to read the revision of a running member without a commit in between.
  */
 const MAX_LOOKS = 10;
 
@@ -46,13 +45,14 @@ interface WritingEntry {
 }
 
 /**
- * Finds the entries of a log that made the revisions `from` to `to`. A log contains no revisions,
- * so the changes in the database beside it are compared with the entries, from the last one back.
+ * Finds the log entries that created the revisions `from` to `to`. A log contains no revisions, so
+ * the entries are matched with the changes in the member's database, working backwards from the
+ * last change.
  * @param path a data directory or WAL directory
  * @param source the database of that directory
  * @returns the revision of each entry, by index
- * @throws EtcdError Compacted if the database has lost the first of the revisions; RangeError if
- *   there are too many after it
+ * @throws EtcdError Compacted if revision `from` was compacted; RangeError if too many revisions
+ *   follow it
  */
 export async function entryRevisions(
   fs: Fs,

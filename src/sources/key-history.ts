@@ -8,21 +8,23 @@ import {
   type SourceRevisions,
 } from './source.js';
 
-/** Total size in bytes of the values that are kept to compare later ones with them. */
+/**
+ * Maximum total size in bytes of the values that are cached as previous values for later changes.
+ */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024;
-/** Estimated memory in bytes of a kept value without its content. */
+/** Estimated memory overhead of a cached value, in bytes. */
 const KEPT_BYTES = 300;
 
-/** A change and what the key was before it. */
+/** A change, and the state of the key before it. */
 export interface KeyChange extends SourceChange {
   /** Undefined if the key did not exist, or if compaction has removed its earlier value. */
   readonly previous: KeyValue | undefined;
 }
 
 /**
- * Yields the changes of a range that compaction has left, in the order of their revisions, each
- * with the value that it replaced. Memory is limited for any number of keys.
- * @param revisions those of the source, which tell how far back values can be read
+ * Yields the changes in a range that have not been compacted, in the order of their revisions, each
+ * with the value that it replaced. Memory use is bounded regardless of the number of keys.
+ * @param revisions the source's revisions, which tell how far back values can be read
  */
 export async function* keyHistory(
   source: KeySource,

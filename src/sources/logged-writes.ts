@@ -29,7 +29,7 @@ import { boundsOf, isWithin } from './range-bounds.js';
 export { WalError };
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
-/** Maximum number of writes of one key that are kept, the latest ones. */
+/** Maximum number of writes that are kept for one key. The latest writes are kept. */
 const MAX_WRITES = 10_000;
 
 /** Who sent a request, and when, as far as the log tells. */
@@ -63,9 +63,9 @@ export interface LoggedWrite extends RequestOrigin {
 }
 
 /**
- * Reads the requests of a log that may have changed a key, in their order, but only the latest
- * 10,000. Leaves out those that the database beside the log does not have yet. The log may belong
- * to a running member.
+ * Reads the log's requests that may have changed a key, in log order, but only the latest 10,000.
+ * Leaves out requests that the member's database has not applied yet. The log may belong to a
+ * running member.
  * @param path a data directory or WAL directory
  * @throws WalError, ErrnoException
  */
@@ -89,8 +89,8 @@ export async function loggedWrites(fs: Fs, path: string, key: Buffer): Promise<L
 }
 
 /**
- * Returns the index of the last entry that the database of a log contains; infinity if the database
- * is missing or damaged, or does not record it.
+ * Returns the index of the last entry that was applied to the database that belongs to a log.
+ * Returns infinity if the database is missing or damaged, or does not record the index.
  */
 export async function appliedIndex(fs: Fs, walDirectory: string): Promise<number> {
   try {
@@ -135,7 +135,7 @@ const NO_EFFECT: Effect = {
 function effectOf({ kind, request }: InternalRequest, key: Buffer): Partial<Effect> | undefined {
   switch (kind) {
     case 'put': {
-      // Most puts are of other keys.
+      // Most puts are for other keys, so check the bytes before decoding.
       if (!request.includes(key)) return undefined;
       const put = PutRequest.decode(request);
       return put.key.equals(key) ? { puts: [putOf(put)] } : undefined;
@@ -203,9 +203,9 @@ const COUNTER_BITS = 8n;
 const TIME_BITS = 40;
 
 /**
- * Returns the time in the id of a request. Only its lowest bits are known, which repeat after 35
- * years, so this is the latest such time, at most a day in the future. Undefined if the request has
- * no id.
+ * Returns the time in the id of a request, or undefined if the request has no id. The id contains
+ * only the lowest bits of the time, which repeat after 35 years. The result is the latest time with
+ * these bits that is at most a day in the future.
  */
 export function timeOf(id: bigint): number | undefined {
   if (id === 0n) return undefined;

@@ -17,7 +17,7 @@ export interface OpenSourceOptions
 
 /**
  * Opens what a user named: an endpoint, a database file, a snapshot, a data directory or a WAL
- * directory, also of a running server.
+ * directory. The files may belong to a running server.
  * @throws what openDatabase and replayLog throw
  */
 export async function openSource(name: string, options: OpenSourceOptions): Promise<KeySource> {
@@ -36,7 +36,7 @@ async function databaseOfLog(fs: Fs, path: string): Promise<string | undefined> 
   return (await hasDatabase(fs, dataDirectory)) ? dataDirectory : undefined;
 }
 
-/** Returns the path of a database; one that is built from the log if there is only a log. */
+/** Returns the path of the database. If there is only a log, first builds a database from it. */
 async function replayed(path: string, { fs, temporary }: OpenSourceOptions): Promise<string> {
   const isOnlyLog =
     (await isLog(fs, path)) ||

@@ -26,8 +26,8 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 
 /**
  * A database that stays readable. If a server writes to the file, reading continues in a temporary
- * copy; if the file is damaged, in a temporary database with the rows that can still be read. The
- * file itself is not changed.
+ * copy. If the file is damaged, reading continues in a temporary database with the rows that can
+ * still be read. The file itself is not changed.
  */
 export class ReadableDatabase {
   readonly #fs: Fs;
@@ -190,8 +190,8 @@ export class ReadableDatabase {
   async #openReplacement(database: Database, failure: unknown): Promise<void> {
     const isDamage = isDatabaseDamage(failure) || failure instanceof DatabaseRowError;
     if (failure !== undefined && !isDamage) throw failure;
-    // Nobody writes to a replacement, and the second one has only readable rows, so a third would
-    // not help.
+    // Two replacements are enough: nobody writes to a replacement, and the second replacement
+    // contains only readable rows.
     if (this.#replaced.length > 1) throw failure ?? new DatabaseChangedError(database.path);
     const directory = join(this.#temporary, `database-${this.#replaced.length}`);
     await this.#fs.makeDirectory(directory, { mode: 0o700 });

@@ -36,9 +36,9 @@ export class LogStartMissingError extends Error {
 }
 
 /**
- * Builds the database of a log that begins with the first entry of its cluster, by applying all
- * committed entries as a member does. Compactions are left out where they have no other effect, so
- * the result has changes that the member itself has forgotten.
+ * Builds a database from a log that begins with the first entry of its cluster, by applying all
+ * committed entries as a member does. Compactions are skipped unless they could affect a
+ * transaction, so the result contains changes that the member itself has compacted.
  * @param path a data directory or WAL directory
  * @param directory an empty directory for the database
  * @returns the path of the database
@@ -57,7 +57,8 @@ export async function replayLog(fs: Fs, path: string, directory: string): Promis
     try {
       const { commit } = outline.hardState;
       await readEntries(files, log, outline, (entry) => {
-        // The commit index is saved later than the entries. A single voter commits what it writes.
+        // The saved commit index can lag behind the entries. A single voter commits every entry
+        // that it writes, so in that case also apply the entries after the commit index.
         if (entry.index > commit && replay.voters !== 1) return undefined;
         return replay.apply({ ...entry, data: Buffer.from(entry.data) });
       });
@@ -142,7 +143,8 @@ class Replay {
       return;
     }
     if (request?.kind === 'txn' && readsPast(TxnRequest.decode(request.request))) {
-      // The transaction failed if it read a compacted revision.
+      // Apply the skipped compaction now, because the original transaction failed if it read a
+      // compacted revision.
       const { compactRevision } = this.#store;
       if (this.#compactRevision > compactRevision) await this.#store.compact(this.#compactRevision);
     }

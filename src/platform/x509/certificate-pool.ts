@@ -1,8 +1,8 @@
 import { type Certificate, parseCertificate, subjectOf } from './certificate.js';
 
 /**
- * Certificates from which chains are built, indexed by subject. Those given as bytes are parsed when
- * they are first needed.
+ * Certificates from which chains are built, indexed by subject. Certificates that are given as
+ * bytes are parsed when they are first needed.
  */
 export class CertificatePool {
   readonly #bySubject = new Map<string, (Buffer | Certificate)[]>();

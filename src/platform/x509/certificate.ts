@@ -8,7 +8,7 @@ import { type NameParts, parseName } from './distinguished-name.js';
 import { type PublicKey, parsePublicKey } from './public-key.js';
 import { type SignatureAlgorithm, signatureAlgorithm } from './signature-algorithm.js';
 
-/** The fields of a certificate that its verification needs (RFC 5280, section 4.1). */
+/** The fields of a certificate that are needed to verify it (RFC 5280, section 4.1). */
 export interface Certificate extends CertificateExtensions {
   readonly raw: Buffer;
   readonly version: number;
@@ -98,7 +98,7 @@ function readVersion(fields: DerReader): number {
   const value = new DerReader(wrapped.contents).need(DerTag.integer, 'x509: malformed version');
   const [number = 0xff] = value.contents;
   if (value.contents.length !== 1 || number > 0x7f) throw new Error('x509: malformed version');
-  // The encoded number is one lower than the version.
+  // The encoded number is the version minus one.
   if (number > 2) throw new Error('x509: invalid version');
   return number + 1;
 }

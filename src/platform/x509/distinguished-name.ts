@@ -2,9 +2,9 @@ import { DerReader, DerTag, objectIdentifierText } from '../../base/der.js';
 
 /** The attributes of a subject that are used. */
 export interface NameParts {
-  /** Empty if there is none. If there are several, the last one, as in Go. */
+  /** The last common name, as in Go, or an empty string if the subject has none. */
   readonly commonName: string;
-  /** Empty if there is none. If there are several, the first one. */
+  /** The first organization, or an empty string if the subject has none. */
   readonly organization: string;
 }
 

@@ -1,13 +1,13 @@
 import type { Certificate } from './certificate.js';
 import { formatIp, longIp, parseIp } from './ip-address.js';
 
-/** From this many names on, the message contains only their number. */
+/** If a certificate has at least this many names, the error message gives only their count. */
 const MAX_NAMES_IN_MESSAGE = 100;
 
 /**
  * Returns why a certificate is not valid for a host name or an IP address, in Go's words, or
- * undefined if it is valid. Only the alternative names count. An IP address must match an IP entry,
- * and a name a DNS entry.
+ * undefined if it is valid. Only the subject alternative names count. An IP address must match an
+ * IP entry, and a host name must match a DNS entry.
  */
 export function hostProblem(certificate: Certificate, host: string): string | undefined {
   const bare = /^\[.+\]$/.test(host) ? host.slice(1, -1) : host;
@@ -45,7 +45,8 @@ function nameProblem({ dnsNames }: Certificate, host: string): string {
 }
 
 /**
- * Wildcards and a trailing dot are supported only in valid host names. Other names must be equal.
+ * Whether a host matches a name in a certificate. Wildcards and a trailing dot are supported only
+ * if both are valid host names. Otherwise the two must be equal, ignoring case.
  */
 function isNamed(host: string, pattern: string): boolean {
   if (isHostName(host.replace(/\.$/, '')) && isHostName(pattern.replace(/^\*\./, ''))) {

@@ -1,12 +1,12 @@
-/** An email address as constraints see it. */
+/** An email address, split into the parts that name constraints compare. */
 export interface Mailbox {
-  /** The part before the `@`, without quotes and backslashes. Upper and lower case differ. */
+  /** The part before the `@`, without quotes and backslashes. It is case-sensitive. */
   readonly local: string;
   /** In lower case. */
   readonly domain: string;
 }
 
-/** Non-empty labels of printable ASCII characters, or nothing. */
+/** Matches non-empty labels of printable ASCII characters separated by dots, or an empty string. */
 const DOMAIN = /^(?:[!-\-/-~]+(?:\.[!-\-/-~]+)*)?$/;
 
 /** Whether Go accepts the text as a domain name. It accepts an empty text, too. */
@@ -14,7 +14,7 @@ export function isDomain(text: string): boolean {
   return DOMAIN.test(text);
 }
 
-/** Quoted local part, other local part, and domain (RFC 2821, section 4.1.2). */
+/** Captures a quoted or an unquoted local part, and the domain (RFC 2821, section 4.1.2). */
 const MAILBOX =
   /^(?:"((?:[^"\\\0\t\n\r]|\\[^\0\n\r])*)"|((?:[\w!#$%&'*+\-/=?^`{|}~.]|\\.)+))@(.*)$/s;
 

@@ -7,7 +7,7 @@ import type { CertificatePool } from './certificate-pool.js';
 import { keyWeakness } from './signature.js';
 import { CertificatePurpose, verifyCertificate } from './verify-certificate.js';
 
-/** Maximum number of certificates read from one connection. No valid chain has as many. */
+/** Maximum number of certificates read from one connection. No valid chain has this many. */
 const MAX_PRESENTED = 100;
 /** Checking signatures with longer RSA keys would take too much time. */
 const MAX_RSA_BITS = 8192;
@@ -15,8 +15,9 @@ const MAX_RSA_BITS = 8192;
 const presented = new WeakMap<TLSSocket, readonly X509Certificate[]>();
 
 /**
- * Returns the certificates that the other side sent, in its order, its own first. Node.js returns
- * the chain of a connection only once, so always use this function, which remembers the result.
+ * Returns the certificates that the peer sent, in the order sent, starting with the peer's own.
+ * Node.js returns the chain of a connection only once, so always use this function, which caches
+ * the result.
  */
 export function presentedCertificates(socket: TLSSocket): readonly X509Certificate[] {
   const known = presented.get(socket);

@@ -5,7 +5,8 @@ const ANY_POLICY = '2.5.29.32.0';
 
 /**
  * Whether a chain satisfies the policy requirements of its authorities (RFC 5280, section 6.1, and
- * RFC 9618). If an authority requires an explicit policy, the certificates must have one in common.
+ * RFC 9618). If an authority requires an explicit policy, the certificates must have a policy in
+ * common.
  *
  * @param chain from the leaf to the root; the root's own policies are ignored
  */

@@ -64,8 +64,8 @@ function typeOf(fields: DerReader): string | undefined {
 }
 
 /**
- * Accepts only the combinations that Go supports: one hash for everything, and a salt of the same
- * length.
+ * Parses RSA-PSS parameters. Accepts only the combinations that Go supports: the same hash for the
+ * message and the mask, and a salt as long as that hash.
  */
 function pssAlgorithm(fields: DerReader): SignatureAlgorithm | undefined {
   const parameters = fields.read(DerTag.sequence);

@@ -17,7 +17,7 @@ export const CertificatePurpose = {
 
 const ANY_PURPOSE = '2.5.29.37.0';
 
-/** The reason why a certificate is not accepted, for programs. */
+/** The reason why a certificate is not accepted, in machine-readable form. */
 export type CertificateFault =
   | 'unknown-authority'
   | 'self-signed'
@@ -27,7 +27,7 @@ export type CertificateFault =
   | 'purpose'
   | 'other';
 
-/** A certificate is not accepted. The message is that of Go's crypto/tls. */
+/** Thrown if a certificate is not accepted. The message is the same as in Go's crypto/tls. */
 export class CertificateError extends Error {
   override readonly name = 'CertificateError';
   readonly fault: CertificateFault;
@@ -191,8 +191,8 @@ class ChainSearch {
       if (candidate.publicKey.kind === 'other') return;
       if (chain.some((earlier) => isSameAuthority(earlier, candidate))) return;
       const unsigned = signatureProblem(last, candidate);
-      // If an authority signed the certificate but must not be used, report the reason, as Go does.
-      // Other problems only appear as a hint in the message.
+      // If an authority signed the certificate but must not be used, that reason becomes the error,
+      // as in Go. A signature problem only appears as a hint in the error message.
       if (unsigned === undefined) failure = this.#authorityProblem(candidate, chain, isRoot);
       const problem = unsigned ?? failure?.reason;
       if (problem !== undefined) {

@@ -117,9 +117,9 @@ export interface Proposal<T> {
  * wrote empty fields that protobuf encoders normally omit. In that case the request is encoded
  * again.
  *
- * This matters for an empty `range_end`. Versions up to 3.6 treat one that is present but empty as
- * "all keys from key on", and 3.7 as a single key. Without the new encoding, a deletion would
- * remove different keys on members of different versions.
+ * This matters for an empty `range_end`. Versions up to 3.6 treat a `range_end` that is present but
+ * empty as "all keys from the start key on", whereas 3.7 treats it as a single key. Without
+ * re-encoding, a deletion would remove different keys on members of different versions.
  *
  * @throws DecodeError
  */

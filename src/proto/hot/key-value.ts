@@ -203,7 +203,10 @@ export class PlainKeyValue {
     return this.#varint(bytes);
   }
 
-  /** Reads a number below 2^49. Returns infinity for others, so that {@link read} returns false. */
+  /**
+   * Reads a number below 2^49. Returns infinity for any other number, so that {@link read} returns
+   * false.
+   */
   #varint(bytes: Uint8Array): number {
     let value = 0;
     let factor = 1;
@@ -227,7 +230,10 @@ export function createRevisionOf(bytes: Uint8Array): number {
   return seek(bytes, CREATE_REVISION << 3)?.int64Saturated() ?? 0;
 }
 
-/** Returns the number of puts since the key was created, with the first, or 0 for a tombstone. */
+/**
+ * Returns the number of puts since the key was created, including the put that created it, or 0 for
+ * a tombstone.
+ */
 export function versionOf(bytes: Uint8Array): number {
   return seek(bytes, VERSION << 3)?.int64Saturated() ?? 0;
 }

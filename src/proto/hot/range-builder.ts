@@ -9,7 +9,10 @@ import {
 } from '../wire/fields.js';
 import { encodeRangeResponse, KEY_VALUES, rangeKeyValueSize, writeRangeKeyValue } from './range.js';
 
-/** A response refers to its rows if their buffers have at least this size on average, in bytes. */
+/**
+ * If the buffers of the rows exceed this average size in bytes, the response references them
+ * instead of copying them.
+ */
 export const REFERENCE_BYTES: number = 32 * 1024;
 
 /** An encoded message whose large parts were not copied. */
@@ -26,7 +29,10 @@ export class RangeBuilder {
   /** Total size of the rows as fields. */
   bytes = 0;
   readonly #list: Buffer[] = [];
-  /** For each element of the list, whether it is a single KeyValue and not encoded fields. */
+  /**
+   * For each element of the list: true if it is one bare KeyValue, false if it contains rows that
+   * are already encoded as fields.
+   */
   readonly #isKeyValue: boolean[] = [];
 
   /** Adds rows that are encoded as fields of a RangeResponse. */

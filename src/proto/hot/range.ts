@@ -77,9 +77,10 @@ export function encodeRangeStreamResponse(rangeResponse: Uint8Array): Buffer {
 export const PLAIN_KEY_START = 2;
 
 /**
- * Recognizes an encoded RangeRequest that contains only a key, as `etcdctl get` and most clients
- * send it, and possibly the flag `serializable`. Returns where the key ends: at the end of the
- * request if the flag is missing. Returns 0 for all other requests.
+ * Recognizes an encoded RangeRequest that contains only a key and, optionally, the flag
+ * `serializable`. This is what `etcdctl get` and most clients send. Returns the offset after the
+ * key, which equals the length of the request if the flag is absent. Returns 0 for all other
+ * requests.
  */
 export function plainKeyEnd(request: Uint8Array): number {
   const { length } = request;

@@ -14,7 +14,7 @@ type Value = boolean | bigint | number | string | Buffer | Message;
 
 interface Message {
   readonly table: MessageTable;
-  /** By the index of the field; a repeated field has an array. */
+  /** The values, indexed by {@link JsonField.index}. The value of a repeated field is an array. */
   readonly values: (Value | readonly Value[] | undefined)[];
 }
 

@@ -4,7 +4,10 @@ import { enumName, type JsonField, type MessageTable, messageTable } from './mes
 
 /** Submessages and `bytes` fields of more bytes than this are written in several steps. */
 const STEP_BYTES = 64 * 1024;
-/** Bytes of a long value that become base64 in one step; a multiple of 3, so that no padding arises. */
+/**
+ * Number of bytes of a long value that are converted to base64 in one step. It is a multiple of 3,
+ * so that the steps need no padding.
+ */
 const BASE64_STEP_BYTES = 48 * 1024;
 /** Text is returned as soon as it has at least this many characters. */
 const STEP_CHARACTERS = 64 * 1024;
@@ -27,7 +30,7 @@ class ObjectFrame {
   #list: JsonField | undefined;
   #isEmpty = true;
 
-  /** Returns what stands before a value of the field. */
+  /** Returns the JSON text that precedes a value of the field. */
   before(field: JsonField): string {
     if (field === this.#list) return ',';
     const end = this.#list === undefined ? '' : ']';
@@ -138,7 +141,7 @@ function numberMember(reader: BinaryReader, field: JsonField, frame: ObjectFrame
   return isDefault && !hasPresence(field) ? '' : frame.before(field) + value;
 }
 
-/** Whether a default value is written, too. */
+/** Whether the field is written even if it has its default value. */
 function hasPresence({ isRepeated, oneof }: JsonField): boolean {
   return isRepeated || oneof !== undefined;
 }

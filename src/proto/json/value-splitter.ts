@@ -153,8 +153,8 @@ export class JsonValueSplitter {
   }
 
   /**
-   * Keeps a part of the current value. Joins it with earlier parts that are not longer, so that a
-   * value that arrives byte by byte does not need many buffers.
+   * Buffers a part of the current value. Merges it with the preceding parts as long as they are no
+   * longer than it, so that a value that arrives byte by byte does not need many buffers.
    */
   #hold(part: Buffer): void {
     if (part.length === 0) return;

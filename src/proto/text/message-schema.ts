@@ -5,12 +5,12 @@ import { BinaryReader } from '../wire/reader.js';
 export type ScalarType = 'int64' | 'uint64' | 'bool' | 'string' | 'bytes';
 
 /**
- * An enum is given by the names of its numbers from 0 on, a message by a function that returns its
- * schema.
+ * The type of a field. An enum is given as the list of its value names, indexed by number. A
+ * message is given as a function that returns its schema.
  */
 export type FieldType = ScalarType | readonly string[] | (() => MessageSchema);
 
-/** Of the fields marked `oneof` only one is set, and it is shown even if its value is zero. */
+/** Only one of the fields marked `oneof` is set. That field is shown even if its value is zero. */
 export type FieldRule = 'single' | 'repeated' | 'oneof';
 
 export interface FieldSchema {
@@ -58,7 +58,7 @@ export function messageSchema(
 
 /**
  * Decodes a message as strictly as etcd up to 3.6: a known field with another wire type is an
- * error. This is how requests to the v2 store are distinguished from others.
+ * error. This is how requests to the v2 store are distinguished from other requests.
  * @param maxFields maximum number of fields, including those of nested messages; default: no limit
  * @throws DecodeError
  */

@@ -7,7 +7,7 @@ const NAMED_ESCAPES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Quotes bytes like a C string. Those that are not printable and have no short escape become three
+ * Quotes bytes like a C string. Bytes that are not printable and have no short escape become three
  * octal digits.
  */
 export function quoteOctal(bytes: Buffer): string {

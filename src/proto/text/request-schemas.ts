@@ -2,7 +2,7 @@ import { type MessageSchema, messageSchema } from './message-schema.js';
 
 /*
  * Schemas of the content of log entries in all releases since 3.4. The fields are in the order of
- * etcd 3.6's .proto files, which is not always that of their numbers.
+ * etcd 3.6's .proto files, which is not always the order of the field numbers.
  */
 
 const EMPTY = messageSchema({});

@@ -26,7 +26,7 @@ export class MessagePieces {
     return this.#length;
   }
 
-  /** Number of appended fields, without those passed to {@link append}. */
+  /** Number of appended fields, not counting fields that were passed to {@link append}. */
   get fields(): number {
     return this.#fields;
   }

@@ -157,9 +157,9 @@ export class BinaryReader {
   }
 
   /**
-   * Reads an int64 as a number, limited to ±{@link Number.MAX_SAFE_INTEGER}. Clients send the
+   * Reads an int64 as a number, clamped to ±{@link Number.MAX_SAFE_INTEGER}. Clients send the
    * largest int64 for "no limit". Real revisions, counts and TTLs are far below 2^53, so
-   * comparisons with the limited value give the same result.
+   * comparisons with the clamped value give the same result.
    */
   int64Saturated(): number {
     this.#varint();
@@ -167,7 +167,7 @@ export class BinaryReader {
     return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER));
   }
 
-  /** Reads a uint64 as a number, limited to {@link Number.MAX_SAFE_INTEGER}. */
+  /** Reads a uint64 as a number, clamped to {@link Number.MAX_SAFE_INTEGER}. */
   uint64Saturated(): number {
     this.#varint();
     return Math.min(this.#high * TWO_POW_32 + this.#low, Number.MAX_SAFE_INTEGER);

@@ -1,7 +1,7 @@
 /**
- * Sizes and writes protobuf varints. The write functions do not check the buffer's length, and a
- * typed array silently ignores writes past its end, so compute the length with the size functions
- * first.
+ * Computes the size of protobuf varints and writes them. The write functions do not check the
+ * buffer's length, and a typed array silently ignores writes past its end, so compute the length
+ * with the size functions first.
  */
 
 const TWO_POW_32 = 0x1_0000_0000;

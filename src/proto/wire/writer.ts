@@ -89,7 +89,8 @@ export class BinaryWriter {
   }
 
   /**
-   * Writes bytes. Text, which the types do not allow here but JavaScript does, is written as UTF-8.
+   * Writes a bytes field. A string, which a caller without type checks may pass, is written as
+   * UTF-8.
    * @throws TypeError if the value is neither
    */
   bytes(value: Uint8Array | string): this {

@@ -13,7 +13,7 @@ interface Waiting {
 
 /**
  * Renews leases for many clients over one stream to the cluster. Requests for the same lease that
- * arrive while one is on its way share its response.
+ * arrive while a renewal of that lease is in flight share its response.
  */
 export class LeaseRenewals {
   readonly #caller: RpcCaller;

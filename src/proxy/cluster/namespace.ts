@@ -24,7 +24,10 @@ export class Namespace {
     return this.isEmpty ? key : Buffer.concat([this.#prefix, key]);
   }
 
-  /** Adds the prefix to a key or range. "All keys from a key on" then ends with the namespace. */
+  /**
+   * Adds the prefix to a key or range. A range without an upper bound then ends at the end of the
+   * namespace.
+   */
   addToRange({ key, rangeEnd }: WireRange): WireRange {
     if (this.isEmpty) return { key, rangeEnd };
     if (rangeEnd.length === 0) return { key: this.add(key), rangeEnd };
@@ -37,12 +40,12 @@ export class Namespace {
     return key.subarray(0, this.#prefix.length).equals(this.#prefix);
   }
 
-  /** Returns a key of the namespace as its clients know it. */
+  /** Removes the prefix from a key, which gives the key that clients see. */
   remove(key: Buffer): Buffer {
     return key.subarray(this.#prefix.length);
   }
 
-  /** Returns a value with its key as clients know it. */
+  /** Returns the value with the prefix removed from its key. */
   strip<Value extends { readonly key: Buffer }>(value: Value): Value {
     return this.isEmpty ? value : { ...value, key: this.remove(value.key) };
   }

@@ -21,7 +21,7 @@ export interface Identity {
 /** The cluster behind the proxy. Every call carries the token of the client that made it. */
 export class Upstream {
   readonly #caller: RpcCaller;
-  /** By token, the least recently used first. */
+  /** The identities by token, least recently used first. */
   readonly #identities = new Map<string, Identity>();
 
   constructor(caller: RpcCaller) {
@@ -41,7 +41,10 @@ export class Upstream {
     return this.identityOf(context).caller.forward(path, request, callOptions(context));
   }
 
-  /** An identity that is forgotten continues to serve the streams that use it. */
+  /**
+   * Creates an identity and evicts the least recently used one if the cache is full. An evicted
+   * identity continues to serve the streams that use it.
+   */
   #create(token: string): Identity {
     const [oldest] = this.#identities.keys();
     if (oldest !== undefined && this.#identities.size >= MAX_IDENTITIES) {

@@ -20,7 +20,7 @@ const READ_ONLY: ReadonlySet<string> = new Set(
 
 /**
  * The service etcdserverpb.Auth of the proxy. A change of users or permissions empties the cache,
- * because some of the clients may no longer read what they have read before.
+ * because some clients may have lost the permission to read the cached keys.
  */
 export function authService(upstream: Upstream, cache: RangeCache): RpcMethod[] {
   return forwardedMethods(upstream, Object.values(auth)).map((method) => {

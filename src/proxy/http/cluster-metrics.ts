@@ -8,7 +8,7 @@ import { get as getSecure } from 'node:https';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
 import { replyError } from '../../net/responses.js';
 
-/** How long the member may send nothing before the request to it is given up. */
+/** Idle timeout of the request to the member. */
 const MEMBER_MILLIS = 10_000;
 
 /** Serves `/metrics` with the metrics of a member of the cluster. */

@@ -34,7 +34,10 @@ export async function serveHealth(
   replyError(response, 503, output);
 }
 
-/** Checks that a key can be read through a client. A refused permission is an answer, too. */
+/**
+ * Checks that a key can be read through a client. PermissionDenied counts as success, because the
+ * cluster has answered.
+ */
 export function readCheck(client: Client): HealthCheck {
   return async () => {
     try {

@@ -3,7 +3,10 @@ import type { DialTarget } from './dial.js';
 
 /** Priority of an endpoint that does not come from an SRV record. */
 const HIGHEST_PRIORITY = 0;
-/** Share of the connections for endpoints without a weight, if others have one. */
+/**
+ * Share of the connections that goes to endpoints without a weight, if other endpoints have a
+ * weight.
+ */
 const UNWEIGHTED_SHARE = 0.01;
 
 /** An endpoint of the gateway. The priority and the weight come from its SRV record. */
@@ -14,7 +17,7 @@ export interface Remote extends DialTarget {
 
 /**
  * The endpoints of a gateway, and which of them are active. Chooses among the active ones with the
- * lowest priority number: by weight, or in turn if none has a weight.
+ * lowest priority number: by weight, or round-robin if none has a weight.
  */
 export class Remotes {
   readonly all: readonly Remote[];

@@ -13,7 +13,7 @@ import { type Remote, Remotes } from './remotes.js';
 const FLUSH_MILLIS = 10_000;
 /** How long a connection may be idle after one side has ended. */
 const HALF_CLOSED_MILLIS = 60_000;
-/** Retry delay of `--retry-delay=0`. */
+/** The retry delay that is used with `--retry-delay=0`. */
 const DEFAULT_RETRY_MILLIS = 5 * 60 * 1000;
 const MIN_RETRY_MILLIS = 100;
 /** Longest interval of a Node timer, about 25 days. */
@@ -32,7 +32,7 @@ export interface TcpProxyOptions {
 
 /**
  * Connects each client to one of the endpoints and copies bytes in both directions. An endpoint
- * that does not accept a connection gets no more until it can be reached again.
+ * that does not accept a connection gets no further connections until it can be reached again.
  */
 export class TcpProxy {
   readonly #options: TcpProxyOptions;

@@ -159,7 +159,8 @@ export class ConfChanger {
   #addProgress(draft: Draft, id: bigint, isLearner: boolean): void {
     const next = Math.max(this.#lastIndex, 1);
     const progress = new Progress(0, next, isLearner, this.#tracker.newInflights());
-    // Otherwise a quorum check directly after the change would make the leader step down.
+    // Mark the new member as active. Otherwise a quorum check directly after the change could make
+    // the leader step down.
     progress.recentActive = true;
     draft.progress.set(id, progress);
   }

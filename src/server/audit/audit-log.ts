@@ -17,8 +17,8 @@ import { REQUEST_FIELDS, responseReader } from './method-fields.js';
 import { txnMembers } from './txn-members.js';
 
 /**
- * Maximum number of operations listed for a refused transaction, because it may exceed the size
- * limit of transactions.
+ * Maximum number of operations listed for a refused transaction, because such a transaction may
+ * have more operations than the server allows.
  */
 const MAX_REFUSED_OPERATIONS = 128;
 

@@ -19,8 +19,8 @@ const MAX_BATCH_CHUNKS = 16;
 /** Maximum number of empty chunks kept for reuse. */
 const MAX_FREE_CHUNKS = 16;
 /**
- * Changes of the offset between wall clock and monotonic clock up to this size come from the
- * resolution of the clocks and are ignored, ms.
+ * Tolerance for the offset between the wall clock and the monotonic clock, ms. Changes up to this
+ * size come from the resolution of the clocks and are ignored.
  */
 const CLOCK_TOLERANCE_MILLIS = 2;
 

@@ -1,7 +1,8 @@
 import type { CallContext, CallMetadata } from '../../grpc/transport.js';
 
 /**
- * The call context that is passed to the handler. It records the user that the service determines.
+ * The call context that is passed to the handler. It records which user the service identifies as
+ * the caller.
  */
 export class AuditedCall implements CallContext {
   readonly started: number;

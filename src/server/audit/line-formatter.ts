@@ -27,8 +27,9 @@ const CODES = Array.from({ length: 17 }, (_, code) =>
 const METHODS: readonly string[] = METHOD_PATHS.map((path) => JSON.stringify(shortMethod(path)));
 
 /**
- * The logged fields of a method whose records contain the request. In `keyAndOthers`, the key field
- * only detects repeated keys.
+ * The logged fields of a method whose records contain the request itself. `keyAndOthers` is for the
+ * fast path, which has already written the key. Its key field writes nothing and only detects a
+ * second key in the request.
  */
 interface ExcerptFields {
   readonly all: readonly AuditField[];
@@ -136,8 +137,8 @@ export class LineFormatter {
   }
 
   /**
-   * Fast path for requests that start with their only key, if the key needs no escaping. Returns
-   * false for other requests.
+   * Fast path for requests whose first field is the key, if the key occurs only once and needs no
+   * escaping. Returns false for other requests.
    */
   #writeKeyFirst(
     bytes: Buffer,

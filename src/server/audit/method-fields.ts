@@ -38,8 +38,8 @@ const LEADER_KEY = messageField(1, [
 
 /**
  * The logged request fields of each method. Nothing else reaches the log, so values, passwords and
- * tokens never do. Methods that are missing here have no logged fields, or separate code:
- * transactions, watches and keep-alives.
+ * tokens never do. Transactions, watches and keep-alives are handled by separate code. Other
+ * methods that are missing here have no logged fields.
  */
 export const REQUEST_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Map<
   string,
@@ -101,7 +101,10 @@ export const REQUEST_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Ma
 const HEADER = messageField(1, [numberField(3, 'revision')]);
 const ONLY_HEADER = [HEADER];
 
-/** Logged fields of responses, for methods where they are not just the revision in the header. */
+/**
+ * The logged response fields of some methods. For all other methods, only the revision in the
+ * header is logged.
+ */
 const RESPONSE_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Map<
   string,
   readonly AuditField[]
@@ -124,8 +127,8 @@ export function responseReader(path: string): (response: Uint8Array) => string {
 }
 
 /**
- * Methods that count as reads. `Snapshot`, which returns everything, and reads of users and roles
- * do not, so they are always logged.
+ * Methods that count as reads. `Snapshot`, which returns all data, and the methods that read users
+ * and roles are not in this set, so they are always logged.
  */
 const READS: ReadonlySet<string> = new Set([
   kv.range.path,
@@ -145,7 +148,10 @@ const READS: ReadonlySet<string> = new Set([
   health.watch.path,
 ]);
 
-/** Whether `--audit-log-reads=false` excludes the method. Transactions are checked one by one. */
+/**
+ * Whether `--audit-log-reads=false` excludes the method. For transactions, this is decided per
+ * request.
+ */
 export function isReadMethod(path: string): boolean {
   return READS.has(path);
 }

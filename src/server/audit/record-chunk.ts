@@ -2,7 +2,7 @@ import type { GrpcCode } from '../../proto/errors.js';
 
 /**
  * Size of a chunk of records, bytes; a larger record gets its own chunk. Passing a chunk to another
- * thread costs as much as hundreds of records.
+ * thread costs as much as adding hundreds of records.
  */
 export const CHUNK_BYTES = 256 * 1024;
 
@@ -37,8 +37,9 @@ const LITTLE_ENDIAN = true;
  * can be read on its own. Records are small, because memory that another core wrote is slow to
  * read.
  *
- * Times are single-precision numbers with 24 significant bits: milliseconds since the start of the
- * chunk, and the duration in milliseconds. Durations below 16 seconds are exact to the microsecond.
+ * A record has two times, both in milliseconds: the time since the start of the chunk, and the
+ * duration. They are single-precision numbers with 24 significant bits, so durations below 16
+ * seconds are exact to the microsecond.
  */
 export class RecordChunk {
   readonly #bytes: Buffer;

@@ -9,7 +9,9 @@ import type {
   BackupThreadSettings,
 } from './thread-messages.js';
 
-/** Size of the parts that the thread gets. Smaller ones would take more messages. */
+/**
+ * Size of the snapshot parts that are sent to the thread. Smaller parts would need more messages.
+ */
 const PART_BYTES = 1024 * 1024;
 /** How long a backup that was aborted may take to remove its files. */
 const ABORT_MILLIS = 5000;

@@ -28,9 +28,9 @@ export type BackupReport =
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
 
 /**
- * Makes a backup, unless an earlier leader did that since it was due. After a new one, removes the
- * backups that no rule keeps. Also reports the latest backup, and the latest drill (a restore as a
- * test), that the store knows.
+ * Makes a backup, unless an earlier leader has already made one since the due time. After making a
+ * backup, removes the backups that no retention rule keeps. Also reports the latest backup and the
+ * latest drill (a test restore) that are recorded in the store.
  */
 export async function makeDueBackup({ config, source, due, signal, report }: DueBackup) {
   const { to, keep, recipientsFile, passphraseFile } = config;
@@ -48,8 +48,8 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
       passphrase: nodeEnvironment.ETCDKIT_BACKUP_PASSPHRASE,
     });
     const temporaryPath = await snapshotPath(store, keys !== undefined);
-    // The thread may be ended before the checks of a large snapshot are over. The file can be
-    // removed while it is open.
+    // On abort, remove the temporary file at once, because the thread may be terminated before it
+    // has finished checking a large snapshot. The file can be removed while it is open.
     const remove = (): void => void nodeFs.remove(`${temporaryPath}.part`).catch(() => {});
     signal.addEventListener('abort', remove, { once: true });
     const secretPath = machineSecretPath(nodeEnvironment);

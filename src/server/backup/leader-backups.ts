@@ -15,7 +15,7 @@ import { backUpOnThread } from './backup-thread.js';
 import { type BackupReport, makeDueBackup } from './due-backup.js';
 import { memberSnapshot, sourceFacts } from './member-source.js';
 
-/** How often the member checks whether it leads. */
+/** How often the member checks whether it is the leader. */
 const CHECK_MILLIS = 200;
 
 export interface LeaderBackupsOptions {
@@ -28,8 +28,8 @@ export interface LeaderBackupsOptions {
 }
 
 /**
- * Backs up the cluster on a schedule while this member leads it. A new leader begins with the last
- * backup that was due, if its predecessor did not make it.
+ * Backs up the cluster on a schedule while this member is the leader. If the previous leader missed
+ * the most recent scheduled backup, a new leader makes that backup first.
  */
 export class LeaderBackups {
   readonly #options: LeaderBackupsOptions;
@@ -52,7 +52,7 @@ export class LeaderBackups {
     if (keep !== '' && parseKeepRules(keep) === undefined) {
       throw new Error(`invalid --backup-keep "${keep}": it must be a list such as 1h:24,1d:14`);
     }
-    // Only a wrong location is an error of the configuration. Missing access keys of a bucket are
+    // Only an invalid location is a configuration error. Missing access keys for a bucket are
     // reported when a backup is due, because a member can serve clients without them.
     await openStore(to).catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error;

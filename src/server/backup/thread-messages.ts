@@ -3,14 +3,14 @@ import type { BackupConfig } from '../config/backup-config.js';
 import type { BackupReport } from './due-backup.js';
 import type { SourceFacts } from './member-source.js';
 
-/** What the thread of a backup gets at its start. */
+/** The settings with which the backup thread is started. */
 export interface BackupThreadSettings {
   readonly config: BackupConfig;
   readonly facts: SourceFacts;
   readonly due: number;
 }
 
-/** Messages of the thread to the server. */
+/** Messages from the thread to the server. */
 export type BackupThreadMessage =
   /** Asks for the next part of the snapshot. */
   | { readonly kind: 'next' }
@@ -18,7 +18,7 @@ export type BackupThreadMessage =
   | { readonly kind: 'done' }
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** Messages of the server to the thread. */
+/** Messages from the server to the thread. */
 export type BackupThreadAnswer =
   /** Undefined at the end of the snapshot. */
   | { readonly kind: 'part'; readonly part: SnapshotPart | undefined }

@@ -36,7 +36,8 @@ export function advertiseDefaultHost(
     logs.push({ level: 'info', message: 'failed to detect default host', fields });
     return;
   }
-  // With any other name, the initial cluster is derived from the advertised URLs later.
+  // If the member does not have the default name, the initial cluster is derived from the
+  // advertised URLs later, so it needs no update here.
   const isCluster = settings.text('name') === 'default' && isDefault(flags, 'initial-cluster');
   for (const [listen, advertise] of wrong) {
     const port = splitHostPort(settings.urls(listen)[0]?.host ?? '').port;

@@ -3,7 +3,7 @@ import type { DeferredLog } from './deferred-log.js';
 import type { FlagSpec } from './flag-spec.js';
 import type { YamlDocument, YamlMap, YamlValue } from './yaml-document.js';
 
-/** Settings by key; a section contains further ones. */
+/** Maps each key to a flag or to a nested section. */
 type Section = Map<string, FlagSpec | Section>;
 
 export interface FileSettings {
@@ -81,7 +81,7 @@ export function warnIgnored(
       fields: { line: document.nextDocumentLine },
     });
   }
-  // A block to which a setting refers through an alias is not ignored.
+  // Do not warn about an unknown key whose value a setting uses through a YAML alias.
   const ignored = unknown.filter(({ value }) => !document.referenced.has(value));
   if (ignored.length === 0) return;
   const places = ignored.flatMap(({ path }) => {

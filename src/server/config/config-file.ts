@@ -20,7 +20,8 @@ import { decodeYaml } from './yaml-text.js';
 const PEER_SECTION = 'peer-transport-security';
 
 /**
- * Thrown for an error in the file after which etcd exits at once, with only this text on stderr.
+ * Thrown for those errors in the file that make etcd exit at once and print only the error text to
+ * stderr.
  */
 export class ConfigFileFatal extends Error {}
 
@@ -58,7 +59,7 @@ export function applyConfigFile(
     flags.explicit.add(spec.name);
   }
   const peerSection = root.entries.get(PEER_SECTION);
-  // etcd ignores the other sections if they are empty.
+  // etcd rejects an empty peer section, although it ignores all other empty sections.
   if (peerSection !== undefined && isNull(peerSection)) throw new Error(`invalid ${PEER_SECTION}`);
   if (flags.values.get('self-signed-cert-validity') === 0) {
     flags.values.set('self-signed-cert-validity', 1);
@@ -134,7 +135,7 @@ function integerHint(spec: FlagSpec, value: YamlValue): string {
   try {
     if (value.kind === 'scalar') return `nanoseconds: ${parseGoDuration(value.text)}`;
   } catch {
-    // Not a valid duration either.
+    // The text is not a Go duration either, so give the general hint.
   }
   return 'a number of nanoseconds';
 }

@@ -58,8 +58,8 @@ export function parseFeatureGates(text: string): FeatureSettings {
 }
 
 /**
- * Returns the state of every gate: its explicit setting, otherwise that of `AllAlpha` or `AllBeta`,
- * otherwise its default.
+ * Returns the state of every gate: its explicit setting, otherwise the setting of `AllAlpha` or
+ * `AllBeta`, otherwise its default.
  */
 export function resolveFeatureGates(
   settings: FeatureSettings,

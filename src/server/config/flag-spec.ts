@@ -43,7 +43,10 @@ export interface FlagSpec {
    * Path in the configuration file, with dots between the levels; undefined: not settable there.
    */
   readonly yaml: string | undefined;
-  /** First release of etcd with this flag; several if it was back-ported; empty: not in etcd. */
+  /**
+   * The first etcd release with this flag, or several releases if the flag was back-ported. Empty
+   * if etcd does not have the flag.
+   */
   readonly since: string;
   readonly help: string;
   readonly choices: readonly string[];

@@ -258,8 +258,8 @@ function addresses(settings: Settings) {
 function cluster(settings: Settings) {
   const name = settings.text('name');
   let initialClusterText = settings.text('initial-cluster');
-  // As in etcd, compare the text: a configuration file that contains the default explicitly is
-  // treated the same.
+  // As in etcd, detect the default by comparing the text. A configuration file that spells out the
+  // default value is therefore treated as if it had not set it.
   if (initialClusterText === DEFAULT_INITIAL_CLUSTER && name !== 'default') {
     const own = settings.urls('initial-advertise-peer-urls').map(({ text }) => `${name}=${text}`);
     initialClusterText = own.join(',');

@@ -16,10 +16,13 @@ import { ROUTES, type Route } from './routes.js';
 /** Time for which converting a response may block the event loop, ms. */
 const TURN_MILLIS = 5;
 
-/** Maximum length of a message of a stream that is written in one piece. */
+/** Stream messages up to this many characters are written in one piece. */
 const PIECE_CHARACTERS = 64 * 1024;
 
-/** etcd's gateway passes on the headers of the gRPC response, of which there is only this one. */
+/**
+ * etcd's gateway forwards the headers of the gRPC response, and `Content-Type` is the only such
+ * header.
+ */
 const RESPONSE_HEADERS = { ...JSON_HEADERS, 'Grpc-Metadata-Content-Type': 'application/grpc' };
 
 export interface JsonGatewayOptions {
@@ -138,7 +141,7 @@ export class JsonGateway {
   }
 }
 
-/** Passes the messages of a request on to the service, and their end or an error. */
+/** Passes the messages of a request to the service, followed by a half-close or an error. */
 async function passOn(messages: RequestMessages, stream: LocalStream): Promise<void> {
   try {
     for await (const message of messages.all()) stream.request(message);
@@ -148,7 +151,7 @@ async function passOn(messages: RequestMessages, stream: LocalStream): Promise<v
   }
 }
 
-/** Wraps a message of a stream. A small one stays in one piece. */
+/** Wraps a stream message in `{"result":...}`. A small message is yielded in one piece. */
 function* resultSteps(steps: Iterable<string>): Generator<string> {
   let text = '{"result":';
   for (const next of steps) {

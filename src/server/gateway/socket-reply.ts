@@ -1,7 +1,7 @@
 import type { WebSocket } from 'ws';
 import type { GatewayReply } from './reply.js';
 
-/** Number of bytes that wait for a slow client before `write` returns a promise. */
+/** `write` returns a promise once this many bytes are buffered for a slow client. */
 const BUFFERED_BYTES = 64 * 1024;
 /** Close code of a conversation that has ended as expected. */
 const NORMAL_CLOSURE = 1000;

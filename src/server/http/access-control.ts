@@ -20,8 +20,8 @@ export interface AccessOptions {
   /** Allowed values of the Host header; all if the list is empty or contains `*`. */
   readonly hostWhitelist: readonly string[];
   /**
-   * Whether the JSON gateway must refuse clients whose certificate has a common name. They would
-   * expect it to be their user name.
+   * Whether the JSON gateway must refuse clients whose certificate has a common name. Such clients
+   * would expect the common name to be their user name, but the gateway does not pass it on.
    */
   readonly refusesCommonNames?: () => boolean;
   readonly logger: Logger;

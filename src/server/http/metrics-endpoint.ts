@@ -50,11 +50,12 @@ interface Format {
 const PROTOBUF = 'application/vnd.google.protobuf';
 const MESSAGE = 'io.prometheus.client.MetricFamily';
 
-/** Returns the first format in the order of the client's preference that the server has. */
+/** Returns the format that the client prefers most among those that the server supports. */
 function formatFor(accept: string): Format {
   let escaping = 'underscores';
   for (const { type, parameters } of preferences(accept)) {
-    // Every metric of the server has a name that needs no escaping, so each scheme gives the same.
+    // None of the server's metric names needs escaping, so all escaping schemes give the same
+    // output.
     if (parameters.get('escaping') === 'allow-utf-8') escaping = 'allow-utf-8';
     if (
       type === PROTOBUF &&

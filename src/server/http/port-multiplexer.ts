@@ -35,7 +35,7 @@ export interface PortMultiplexerOptions {
   readonly rpc?: RpcTransport;
   /** Serves HTTP/1.x requests; absent: their connections are closed. */
   readonly http?: http.RequestListener;
-  /** Answers the handshakes of WebSockets; absent: they are requests like all others. */
+  /** Handles WebSocket handshakes. If it is absent, they are treated as ordinary requests. */
   readonly webSocket?: WebSocketListener | undefined;
   /** Maximum number of connections per listener; further ones are closed at once. */
   readonly maxConnections?: number | undefined;
@@ -63,8 +63,9 @@ interface Security {
 const PLAINTEXT: Security = { tls: undefined, isPlain: true };
 
 /**
- * A request that asks for an upgrade only if it is the handshake of a WebSocket. A server with a
- * listener for upgrades would otherwise cut off the body of requests that offer HTTP/2 (`h2c`).
+ * A request whose `upgrade` property is true only for a WebSocket handshake. Otherwise a server
+ * with an `upgrade` listener would cut off the body of requests that offer an upgrade to HTTP/2
+ * (`h2c`).
  */
 class SelectiveUpgrade extends http.IncomingMessage {
   declare isUpgrade: boolean;
@@ -222,7 +223,7 @@ export class PortMultiplexer {
     if (this.#options.rpc?.acceptTls?.(socket) !== true) tls.accept(socket);
   }
 
-  /** Serves a connection that uses HTTP/1 and whose TLS handshake another thread has made. */
+  /** Serves an HTTP/1 connection whose TLS handshake was performed by another thread. */
   acceptHttp(socket: Socket): void {
     this.#track(socket);
     if (this.#closing || this.#options.http === undefined) socket.destroy();

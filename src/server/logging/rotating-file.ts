@@ -124,8 +124,8 @@ export class RotatingFile {
       time += 1;
       backup = backupPath(path, time, rotation.localTime);
     }
-    // The file may not exist any more: another program, or an earlier attempt that failed later,
-    // may have moved it.
+    // The file may no longer exist. Another program may have moved it, or an earlier rotation may
+    // have renamed it and then failed.
     if ((await fs.stat(path)) !== undefined) await fs.rename(path, backup);
     // Keep the old file open until the new one is open, so that the rotation can be retried after a
     // failure.

@@ -9,8 +9,8 @@ export type ProcessMetrics = ReturnType<typeof processMetrics>;
 
 /** Metrics of the process, under the names of Go's Prometheus library and etcd. */
 export function processMetrics(registry: MetricRegistry) {
-  // These metrics have no labels, but use the labelled type because it omits them until they have a
-  // value. Not every system provides one.
+  // These metrics have no labels, but use the labelled type because such a metric is omitted until
+  // it has a value. Not every system provides all values.
   const gauge = (name: string, help: string) => registry.labelledGauge(name, help);
   const counter = (name: string, help: string) => registry.labelledCounter(name, help);
   return {
@@ -51,7 +51,8 @@ export async function refreshProcessMetrics(metrics: ProcessMetrics): Promise<De
   // Do not count the descriptor that was used to read the directory.
   const used = Math.max(descriptors.length - 1, 0);
   const limit = softLimit(limits, 'Max open files') ?? 0;
-  // Without free descriptors these files cannot be read. The last values then stay.
+  // If no file descriptor is free, these files cannot be read. The gauges then keep their last
+  // values.
   if (used > 0) metrics.descriptorsUsed.set(used);
   if (limit > 0) metrics.descriptorLimit.set(limit);
   const addressSpace = softLimit(limits, 'Max address space');
@@ -74,7 +75,7 @@ export function softLimit(limits: string, name: string): number | undefined {
 
 /**
  * Returns the bytes of IP traffic from /proc/self/net/netstat, which has a line of names and a line
- * of values. As in Go's library, they cover the whole network namespace.
+ * of values. As in Go's library, the numbers cover the whole network namespace.
  */
 export function ipOctets(netstat: string): { received: number; sent: number } | undefined {
   const [names = [], values = []] = netstat

@@ -14,7 +14,7 @@ const VALUE_FIELDS: Readonly<Record<MetricType, number>> = { counter: 3, gauge: 
 
 /**
  * Encodes metrics as io.prometheus.client.MetricFamily messages, each preceded by its length. Like
- * Go's library, it leaves out the bucket `+Inf`, whose count is that of the whole histogram.
+ * Go's library, it leaves out the bucket `+Inf`, whose count equals the histogram's total count.
  */
 export function metricsProtobuf(families: readonly MetricFamily[]): Buffer {
   const writer = new BinaryWriter();

@@ -180,7 +180,7 @@ export function grpcProxyMetrics(registry: MetricRegistry) {
     cacheHits: gauge('cache_hits_total', 'Total number of cache hits'),
     cacheKeys: gauge('cache_keys_total', 'Total number of keys/ranges cached'),
     cacheMisses: gauge('cache_misses_total', 'Total number of cache misses'),
-    /** The watchers that share the watch of an earlier watcher. */
+    /** Number of watchers that share a watch that was created for an earlier watcher. */
     watchersCoalescing: gauge(
       'watchers_coalescing_total',
       'Total number of current watchers coalescing',

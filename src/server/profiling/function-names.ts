@@ -1,11 +1,11 @@
 import type { ProfiledFunction } from '../../platform/profiler.js';
 
 /**
- * The beginning of a class, up to its body. In the built program, many classes have only the name
- * of their variable.
+ * Matches the beginning of a class, up to its body. In the built program, many classes are
+ * anonymous and are named only by the variable to which they are assigned.
  */
 const CLASS = /(?:([\w$]+)=)?\bclass(?: (?!extends\b)([\w$]+))?(?: extends [^{]+)?\s*\{/g;
-/** What may stand between the end of the previous member of a class and the name of a method. */
+/** Matches the modifiers and whitespace between the previous class member and a method's name. */
 const MODIFIERS = /(?:\b(?:static|async|get|set)\b|\*|\s)+$/;
 /** Maximum length of {@link MODIFIERS} and of the beginning of a class, characters. */
 const MAX_PREFIX = 200;
@@ -37,7 +37,8 @@ export function functionNames(source: string): (called: ProfiledFunction) => str
       .replace(MODIFIERS, '');
     const ownClass = classes.findLast(({ body }) => body <= nameStart);
     if (ownClass === undefined || ownClass.name === '') return functionName;
-    // Before functions, and before methods of object literals, there are other characters.
+    // A class member follows a `}` or `;`, or is the first in its class. Functions and methods of
+    // object literals are preceded by other characters.
     const isMember = /[};]$/.test(before) || isFirstMember(before);
     return isMember ? `${ownClass.name}.${functionName}` : functionName;
   };

@@ -132,7 +132,7 @@ function* urlsOf(root: HeapNode): Iterable<string> {
   }
 }
 
-/** The header tells `go tool pprof` to print the text. */
+/** Sends an error. The header `X-Go-Pprof` tells `go tool pprof` to print the error text. */
 function refuse(response: ServerResponse, status: number, text: string): void {
   response.setHeader('X-Go-Pprof', '1');
   replyError(response, status, text);

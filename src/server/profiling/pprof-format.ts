@@ -26,7 +26,8 @@ export interface Profile {
   readonly valueTypes: readonly ValueType[];
   readonly samples: readonly StackSample[];
   /**
-   * What is measured between two samples; {@link period} is its amount, such as 10 ms of CPU time.
+   * The type and unit of {@link period}, the interval between two samples, such as 10 ms of CPU
+   * time.
    */
   readonly periodType: ValueType;
   readonly period: number;

@@ -39,7 +39,9 @@ export type StartCallSpan = (path: string, context: CallContext) => Span | undef
 export class CallSpans {
   readonly #start: StartCallSpan;
   readonly #byContext = new WeakMap<CallContext, Span>();
-  /** Traced calls by the negative number that `started` returned for them. */
+  /**
+   * The traced calls in progress, keyed by the negative number that `started` returned for each.
+   */
   readonly #open = new Map<number, OpenCall>();
   #lastNumber = 0;
 

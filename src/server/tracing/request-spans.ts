@@ -31,7 +31,7 @@ export type ReadRequestSpan = (request: Buffer) => RequestSpan;
 
 const { kv, lease } = SERVICES;
 
-/** The methods whose requests get a span. Those of Watch are read by {@link watchSpan}. */
+/** The methods whose requests get a span. Watch requests are read by {@link watchSpan}. */
 export const REQUEST_SPANS: ReadonlyMap<string, ReadRequestSpan> = new Map([
   [
     kv.range.path,

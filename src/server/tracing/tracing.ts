@@ -4,8 +4,8 @@ import type { RpcMethod } from '../../grpc/transport.js';
 /** Sends traces of the requests to a collector. */
 export interface Tracing {
   /**
-   * Adds a span for each call that is traced. The numbers that `started` of `observer` returns must
-   * not be negative.
+   * Wraps an observer to add a span for each traced call. The wrapped observer's `started` must not
+   * return negative numbers, because the wrapper uses them to identify traced calls.
    */
   observe(observer: RpcObserver): RpcObserver;
   /** Wraps methods so that the spans that their handlers create belong to the span of the call. */

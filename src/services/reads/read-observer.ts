@@ -37,7 +37,7 @@ export interface SlowRead {
   readonly arrived: number;
   /** When the leader confirmed the read; the time of arrival if no confirmation was needed. */
   readonly agreed: number;
-  /** When the store was asked, after all waiting; undefined if this was not measured. */
+  /** When the read from the store began, after all waiting; undefined if it was not measured. */
   readonly begun: number | undefined;
   readonly ended: number;
   /** The response as text, without keys and values. */
@@ -55,8 +55,8 @@ const LOGGED: Readonly<Record<ReadKind, { prefix: string; text: (request: Buffer
 };
 
 /**
- * Reading one key takes less time than reading the clock twice. Therefore only one of this many such
- * reads is measured, and the next ones count with its duration.
+ * Reading one key takes less time than reading the clock twice. Therefore only one in this many
+ * single-key reads is measured, and the reads after it are recorded with the same duration.
  */
 const KEYS_PER_MEASUREMENT = 16;
 
@@ -64,7 +64,7 @@ const KEYS_PER_MEASUREMENT = 16;
 export class ReadObserver {
   readonly #options: ReadObserverOptions;
   readonly #traces = new TraceLimit();
-  /** Number of further reads of one key that count with the last measured duration. */
+  /** Number of further single-key reads to record with the last measured duration. */
   #unmeasured = 0;
   #keySeconds = 0;
 
@@ -76,13 +76,15 @@ export class ReadObserver {
     return this.#options.clock.monotonicMillis();
   }
 
-  /** Returns the time for the start or the end of a request, which requests of one batch share. */
+  /**
+   * Returns the time for the start or end of a request. All requests of a batch get the same time.
+   */
   requestTime(): number {
     return this.#options.requestClock.monotonicMillis();
   }
 
   /**
-   * Called before the store is asked, after all waiting.
+   * Called before reading from the store, after all waiting.
    * @returns the current time; undefined if this read need not be measured
    */
   begin(isKey: boolean): number | undefined {
@@ -92,7 +94,7 @@ export class ReadObserver {
   /**
    * Records what was read from the store.
    * @param begun the result of {@link begin}
-   * @returns the current time; if the read was not measured, the time that its batch shares
+   * @returns the current time; if the read was not measured, the shared time of its batch
    */
   found(begun: number | undefined, isKey: boolean): number {
     const { metrics } = this.#options;
@@ -119,8 +121,8 @@ export class ReadObserver {
    */
   finished(kind: ReadKind, started: number, now: number, arrived: number = started): boolean {
     const { metrics, warningMillis } = this.#options;
-    // A read of one key that began and ended in the same batch counts with the last measured
-    // duration of such a read.
+    // If a single-key read began and ended in the same batch, both times are equal. Record it with
+    // the last measured duration of such a read.
     const seconds = now === started ? this.#keySeconds : (now - started) / 1000;
     metrics?.observeRead(kind, seconds, true);
     return now - started > warningMillis || now - arrived > TRACED_MILLIS;
@@ -131,7 +133,7 @@ export class ReadObserver {
     const { metrics, warningMillis } = this.#options;
     const millis = this.now() - started;
     metrics?.observeRead(kind, millis / 1000, false);
-    // Only the store refuses a read for its revision.
+    // These two errors come only from the store, so they show that the read reached it.
     const isFromStore =
       error instanceof EtcdError && (error.reason === 'Compacted' || error.reason === 'FutureRev');
     if (kind === 'Range' && isFromStore) metrics?.observeRange(millis / 1000, false);
@@ -147,7 +149,10 @@ export class ReadObserver {
     }
   }
 
-  /** Logs a warning and the steps of a slow read, each if the read took longer than its limit. */
+  /**
+   * Logs a warning about a slow read, and a trace of its steps. Each of the two is logged only if
+   * the read exceeded the threshold for it.
+   */
   report(read: SlowRead): void {
     const { kind, request, arrived, agreed, begun, ended, summary, count, revision } = read;
     const started = kind === 'Range' ? arrived : agreed;

@@ -5,7 +5,7 @@ import type { Clock } from '../../platform/clock.js';
 const TURN_MILLIS = 5;
 /** Number of keys that short reads may return per turn. Reading them takes about `TURN_MILLIS`. */
 const TURN_KEYS = 5000;
-/** Number of bytes whose copying takes as long as finding one key. */
+/** Copying this many bytes takes as long as looking up one key. */
 const BYTES_PER_KEY = 2048;
 
 /**
@@ -65,7 +65,7 @@ export class ReadTurns {
     return this.#clock.monotonicMillis() + TURN_MILLIS;
   }
 
-  /** Runs the first of some steps at once, and the others over several turns. */
+  /** Runs the first step at once, and the remaining steps over several turns. */
   async finish<T>(steps: Steps<T>): Promise<T> {
     let step = steps.next();
     while (step.done !== true) {

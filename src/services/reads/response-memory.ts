@@ -16,7 +16,7 @@ export const BEGIN_AGAIN = Symbol('begin again');
 
 interface Waiter {
   readonly share: Share;
-  /** Whether it waits until no other response is being built. */
+  /** Whether the request waits until no other response is being built. */
   readonly isAlone: boolean;
   readonly admit: () => void;
 }

@@ -7,26 +7,27 @@ import {
 /** What a log tells about a key. */
 interface KnownKey {
   readonly exists: boolean;
-  /** The lowest revision that the last change of the key can have. */
+  /** A lower bound for the mod revision of the key. */
   readonly lowest: number;
   readonly lease: bigint;
 }
 
 /**
- * Follows the keys of a logged cluster, to decide the comparisons of its transactions. A log
- * contains no revisions, but most transactions name the one that their client has read.
+ * Tracks the keys of the cluster that wrote a log, to work out the results of its transactions'
+ * comparisons. A log contains no revisions, but most transactions compare with the revision that
+ * their client has read.
  */
 export class KnownKeys {
   readonly #keys = new Map<KeyText, KnownKey>();
   readonly #revokedLeases = new Set<bigint>();
-  /** The current revision is at least this one. */
+  /** A lower bound for the current revision. */
   #revision = 0;
 
   put(key: Buffer, lease: bigint): void {
     this.#keys.set(keyText(key), { exists: true, lowest: this.#revision + 1, lease });
   }
 
-  /** Notes that a key exists, but perhaps since an earlier revision. */
+  /** Notes that a key exists, without assuming that it was changed just now. */
   exists(key: Buffer, lease: bigint): void {
     const lowest = this.#keys.get(keyText(key))?.lowest ?? 0;
     this.#keys.set(keyText(key), { exists: true, lowest, lease });

@@ -31,7 +31,10 @@ const MAX_IN_FLIGHT = 64;
 /** Lifetime in seconds of a lease whose grant is not in the log. */
 const UNKNOWN_TTL = 60;
 
-/** Errors that concern only the request. After others, the rest would fail too. */
+/**
+ * Codes of errors that concern only one request. After any other error, the remaining requests
+ * would fail too.
+ */
 const REFUSALS: readonly GrpcCode[] = [
   GrpcCode.InvalidArgument,
   GrpcCode.NotFound,
@@ -56,12 +59,15 @@ export interface LogReplayOptions {
   readonly signal: AbortSignal;
 }
 
-/** What became of the requests. */
+/** Statistics about the replayed requests. */
 export interface ReplayCounts {
   sent: number;
   /** Requests by the error with which the other cluster refused them. */
   readonly refused: Map<string, number>;
-  /** Transactions that took the other branch although the log shows no reason for it. */
+  /**
+   * Transactions that failed their comparisons in the other cluster, although the log does not show
+   * that they originally did.
+   */
   otherBranch: number;
   /** Leases whose grant is not in the log. */
   unknownLeases: number;
@@ -73,7 +79,7 @@ export interface ReplayCounts {
 
 /**
  * Sends the writes of a log to another cluster. Requests that touch the same keys are sent one
- * after another, others may be under way together.
+ * after another. Other requests may be in flight concurrently.
  */
 export class LogReplay {
   readonly counts: ReplayCounts = {
@@ -99,7 +105,7 @@ export class LogReplay {
   /**
    * Sends the request of an entry if it writes keys, or grants or revokes a lease. Await the result
    * before the next call.
-   * @throws the error of an earlier request after which it makes no sense to continue
+   * @throws the error of an earlier request, if that error makes it pointless to continue
    */
   async take({ type, data }: EntryFields): Promise<void> {
     if (type !== 0) {
@@ -178,8 +184,8 @@ export class LogReplay {
   }
 
   /**
-   * Finds a lease that was granted before the log begins. A restored cluster still has it; in
-   * others a new one is granted.
+   * Finds a lease that was granted before the first entry of the log. A cluster that was restored
+   * from a backup still has the lease. In any other cluster, a new lease is granted.
    */
   async #find(id: bigint): Promise<void> {
     const { client, callOptions } = this.#options;
@@ -208,7 +214,8 @@ export class LogReplay {
     const { client, callOptions } = this.#options;
     await this.#counted(async () => {
       await client.lease.revoke(lease?.id ?? logged, callOptions()).catch((error: unknown) => {
-        // It was granted before the log begins, and has no keys in the log.
+        // Ignore LeaseNotFound for a lease that was granted before the first entry of the log and
+        // that no replayed request has used.
         if (lease !== undefined || !isEtcdError(error, 'LeaseNotFound')) throw error;
       });
     });

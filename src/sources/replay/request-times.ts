@@ -9,9 +9,9 @@ const MEMBER_SHIFT = 48n;
 const MAX_PER_MILLISECOND = 16;
 
 /**
- * Finds out whether the request ids of a log contain the times of the requests. In etcdkit they do,
- * and the counter in the id starts again with each millisecond. In etcd they contain the time at
- * which the member started, and the counter carries over into it.
+ * Detects whether the request ids in a log contain the times of the requests. In etcdkit they do,
+ * and the counter in the id restarts every millisecond. In etcd, the ids contain the time at which
+ * the member started, and the counter overflows into the bits of that time.
  */
 export class RequestTimes {
   readonly #last = new Map<bigint, bigint>();

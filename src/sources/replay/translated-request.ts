@@ -24,9 +24,10 @@ export type TranslatedRequest = LoggedRequest & {
 };
 
 /**
- * Translates the writes of a log for another cluster, where keys have other revisions and leases
- * other ids. Most transactions compare the revision of a key with the one that the client has read.
- * Such a comparison is taken as true, unless the log shows that the key was changed since.
+ * Translates the writes of a log for another cluster, where keys have different revisions and
+ * leases have different ids. Most transactions compare the revision of a key with the revision that
+ * the client has read. Such a comparison is taken as true, unless the log shows that the key was
+ * changed since.
  */
 export class RequestTranslator {
   readonly #keys = new KnownKeys();
@@ -60,12 +61,14 @@ export class RequestTranslator {
     leaseOf: (id: bigint) => bigint,
   ): { readonly request: TxnRequest; readonly isOutdated: boolean } {
     const refuted = txn.compare.find((compare) => this.#keys.resultOf(compare) === false);
-    // Only a comparison for equality names a revision that was read. Others may name a later one.
+    // Only an equality comparison names a revision that the client has read. Other comparisons may
+    // name a future revision.
     for (const { result, targetUnion } of txn.compare) {
       if (result !== CompareResult.EQUAL || targetUnion?.$case !== 'modRevision') continue;
       this.#keys.sawRevision(targetUnion.value);
     }
-    // Comparisons of other kinds are left to the other cluster.
+    // Comparisons that the log cannot decide are sent to the other cluster, unless they contain a
+    // revision, a version or a lease.
     const open = txn.compare.filter(
       (compare) => this.#keys.resultOf(compare) === undefined && !isOfLoggedCluster(compare),
     );
@@ -79,7 +82,8 @@ export class RequestTranslator {
       success: translated(txn.success),
       failure: translated(txn.failure),
     };
-    // Only the other cluster finds out which of these take effect.
+    // It is unknown here whether the operations of nested transactions take effect, or the failure
+    // branch if some comparisons are undecided. So forget the keys that they may change.
     const isNested = ({ request: operation }: RequestOp) => operation?.$case === 'requestTxn';
     this.#forget([...txn.success, ...txn.failure].filter(isNested));
     if (refuted === undefined && open.length > 0) this.#forget(txn.failure);

@@ -4,16 +4,19 @@ import type { RangeRequest, RangeResponse } from '../../../proto/gen/etcdserverp
 import type { WireRange } from '../../cluster/namespace.js';
 import { intervalOf, overlap } from './interval.js';
 
-/** Maximum number of keys that the proxy owns at a time; it does not cache further ones. */
+/** Maximum number of keys that the proxy owns at a time. Further keys are not cached. */
 const MAX_KEYS = 10_000;
 /** Responses whose keys and values are larger in total are not cached. */
 const MAX_RESPONSE_BYTES = 16 * 1024;
-/** How long the proxy does not try to own a key again after another client has taken it. */
+/**
+ * After another client has taken a key, the proxy waits this long before it tries to own the key
+ * again.
+ */
 const REVOKED_MILLIS = 2000;
 
 /**
- * A key that this proxy owns: all others must ask it to give the key up before they write it. See
- * `Leasing` for the protocol.
+ * A key that this proxy owns: all other clients must ask the proxy to release the key before they
+ * write it. See `Leasing` for the protocol.
  */
 export interface LeasedKey {
   readonly key: KeyText;
@@ -75,7 +78,7 @@ export class LeasedKeys {
 
   /**
    * Caches the response to a read, unless it is too large or the key was written since the read
-   * began. `version` is the one that the key had then.
+   * began. `version` is the key's {@link LeasedKey.version} when the read began.
    */
   cache(leased: LeasedKey, version: number, response: RangeResponse): void {
     const bytes = response.kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
@@ -114,7 +117,10 @@ export class LeasedKeys {
     };
   }
 
-  /** Looks up single keys; only ranges need to search all of them. */
+  /**
+   * Returns the owned keys that the ranges may contain. Single keys are looked up directly. If
+   * there is a range with an end, all owned keys are returned.
+   */
   #candidates(ranges: readonly WireRange[]): Iterable<LeasedKey> {
     if (ranges.some(({ rangeEnd }) => rangeEnd.length > 0)) return this.#keys.values();
     const names = new Set(ranges.map(({ key }) => key.toString('latin1')));
@@ -130,7 +136,7 @@ export class LeasedKeys {
   }
 }
 
-/** Returns what a read of a single key gets from its cached response. */
+/** Builds the response to a read of a single key from the key's cached response. */
 export function selectCached(response: RangeResponse, request: RangeRequest): RangeResponse {
   const within = (value: number, least: number, most: number): boolean =>
     value >= least && (most === 0 || value <= most);

@@ -36,7 +36,7 @@ const REVOKE = Buffer.from('REVOKE');
 /** Pause before a new session if the last one could not be opened or was lost. */
 const RETRY_MILLIS = 1000;
 
-/** Codes of errors that do not say whether a write was carried out. */
+/** Codes of errors that leave it unknown whether a write was applied. */
 const UNANSWERED: ReadonlySet<GrpcCode> = new Set([
   GrpcCode.Canceled,
   GrpcCode.Unknown,
@@ -101,7 +101,8 @@ export class Leasing {
 
   async #read(bytes: Buffer, context: CallContext): Promise<Buffer> {
     const request = decodeRequest((input) => RangeRequest.decode(input), bytes);
-    // Once the lease of the session is lost, others may write the cached keys without asking.
+    // Once the lease of the session is lost, other clients may write the cached keys without
+    // asking.
     const session = this.#session?.lost.aborted === false ? this.#session : undefined;
     const name = keyText(request.key);
     const leased = this.#keys.get(name);
@@ -169,8 +170,9 @@ export class Leasing {
         );
         if (succeeded) return encodeAnswer(responses[0], header);
       } catch (error) {
-        // The cluster may still carry out the write, and a value read before that must not stay in
-        // the cache. The guards of the write fail once a new session owns the keys.
+        // The cluster may still apply the write later, and a value that was read before then must
+        // not stay in the cache. So end the session: once a new session owns the keys, the guards
+        // of the delayed write fail.
         if (write.ownedKey && mayBeCarriedOut(error)) await this.#endSession();
         throw error;
       } finally {
@@ -257,7 +259,7 @@ export class Leasing {
     }
   }
 
-  /** Gives up the keys that others claim, until the session is lost. */
+  /** Releases the keys that other clients claim, until the session is lost. */
   async #follow(session: Session): Promise<void> {
     const { client, namespace, signal } = this.#options;
     const key = namespace.add(this.#prefix);
@@ -281,7 +283,7 @@ export class Leasing {
       }
     } finally {
       signal.removeEventListener('abort', cancel);
-      // Revokes the lease, because others wait until the leasing keys are deleted.
+      // Revokes the lease, because other clients wait until the leasing keys are deleted.
       await session.close();
     }
   }

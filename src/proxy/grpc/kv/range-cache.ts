@@ -14,7 +14,8 @@ const MAX_ENTRY_BYTES = MAX_TOTAL_BYTES / 16;
 interface Entry {
   readonly response: Buffer;
   /**
-   * The keys whose change makes the response outdated; undefined if the request names a revision.
+   * The keys on which the response depends: a write to them makes it outdated. Undefined if the
+   * request names a revision.
    */
   readonly keys: Interval | undefined;
 }
@@ -50,7 +51,8 @@ export class RangeCache {
 
   /**
    * Returns the response to a read; undefined if it is not cached.
-   * @param token the identity of the client, because others may not be allowed to read the keys
+   * @param token the identity of the client, because other clients may not be allowed to read the
+   *   keys
    * @throws EtcdError Compacted
    */
   find(request: RangeRequest, token: string): Buffer | undefined {
@@ -102,7 +104,9 @@ export class RangeCache {
     for (const [id, keys] of this.#ranges) if (overlap(keys, written)) this.#remove(id);
   }
 
-  /** Removes all responses. Those that are on their way are not cached. */
+  /**
+   * Removes all cached responses. Responses to reads that are still in flight will not be cached.
+   */
   clear(): void {
     for (const read of this.#pending) read.isOutdated = true;
     for (const id of [...this.#entries.keys()]) this.#remove(id);

@@ -26,17 +26,21 @@ export interface Subscriber {
   readonly requireLeader: boolean;
   /** The first revision that it has not received yet; 0: it starts now. */
   readonly nextRevision: number;
-  /** Called when the cluster has created its watch; again if it had to be created again. */
+  /**
+   * Called when the cluster has created the watch for this watcher, and again whenever that watch
+   * is recreated.
+   */
   created(header: ResponseHeader | undefined): void;
   take(update: SharedUpdate): void;
-  /** Called when the cluster has refused or ended its watch. */
+  /** Called when the cluster has refused or ended the watch of this watcher. */
   ended(end: WatchEnd): void;
 }
 
 /**
- * The watches of the proxy on the cluster. Every client's watcher first gets a watch of its own, so
- * that the cluster checks the permission and the start revision. The watcher then moves to another
- * watch of the same range, once there is one that will deliver all events that it still needs.
+ * The watches that the proxy has open on the cluster. Every client's watcher first gets a watch of
+ * its own, so that the cluster checks the permission and the start revision. The watcher then moves
+ * to another watch of the same range, as soon as such a watch will deliver all events that the
+ * watcher still needs.
  */
 export class SharedWatches {
   readonly namespace: Namespace;
@@ -93,7 +97,7 @@ class SharedWatch {
   #isOver = false;
   /** All events before this revision were delivered. */
   #position = 0;
-  /** Whether the watch delivers new events, and no more old ones. */
+  /** Whether the watch has caught up with the history and now delivers only new events. */
   #isCurrent = false;
 
   constructor(
@@ -162,7 +166,8 @@ class SharedWatch {
       this.#isCurrent = true;
     } else {
       this.#position = update.lastRevision + 1;
-      // Old events come with the newest revision in the header.
+      // Even for past events, the header contains the newest revision. So the watch has caught up
+      // when its last event has that revision.
       this.#isCurrent ||= update.lastRevision === update.revision;
     }
     for (const subscriber of this.#subscribers) subscriber.take(update);
@@ -174,7 +179,7 @@ class SharedWatch {
 
   /**
    * Moves the watchers to another watch of the same range, if there is one that will deliver all
-   * events that they need. They ignore those that they already have.
+   * events that they need. The watchers skip events that they have already received.
    */
   #joinSibling(): void {
     if (this.#isOver) return;
@@ -193,8 +198,8 @@ class SharedWatch {
   }
 
   /**
-   * Reports the end to the watcher that created the watch. The others get one of their own: the
-   * reason may not concern them, for example an expired token.
+   * Reports the end to the watcher that created the watch. Each of the other watchers gets a new
+   * watch of its own, because the reason, such as an expired token, may not apply to it.
    */
   #end(end: WatchEnd): void {
     if (this.#isOver) return;
@@ -224,7 +229,8 @@ const NO_END: Omit<WatchEnd, 'reason'> = {
 };
 
 /**
- * Resolves when the cluster can be reached. A watch by itself would wait for it without end.
+ * Resolves when the cluster can be reached. Without this check, a watch would wait forever for an
+ * unreachable cluster.
  * @throws RpcError
  */
 async function connected({ caller }: Identity): Promise<void> {
