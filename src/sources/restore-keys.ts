@@ -3,15 +3,16 @@ import type { SourceRange } from './source.js';
 import { type SourceState, sourceDifferences } from './source-diff.js';
 
 export interface RestoreKeysOptions {
-  /** Whether keys that were changed since get their old content too. Default: false. */
+  /** Whether to also restore keys that still exist but have changed. Default: false. */
   readonly overwrites?: boolean | undefined;
-  /** Called for each key that was changed since and keeps its content. */
+  /** Called for each changed key that is not restored because `overwrites` is off. */
   readonly onKept?: ((key: Buffer) => void) | undefined;
 }
 
 /**
- * Yields the writes that bring back the keys of a range that existed in `past` and are gone now.
- * They have no effect on a key that somebody writes meanwhile. Keys that are new since then stay.
+ * Yields the writes that bring back the keys of a range that existed in `past` and are gone now. A
+ * write has no effect if another client changes its key in the meantime. Keys that were created
+ * after `past` are kept.
  */
 export async function* restoringWrites(
   past: SourceState,

@@ -5,7 +5,7 @@ import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { summaryOf } from './entry-summary.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
-/** Limits of the differences whose values are fetched together. */
+/** Maximum number of keys and bytes in a batch of differences whose values are fetched together. */
 const BATCH_KEYS = 1_000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of differences fetched together if the sizes of their values are not known. */
@@ -59,7 +59,10 @@ export async function* sourceDifferences(
   yield await fetch();
 }
 
-/** Yields entries whose hashes are their revisions, which are equal if the key was not changed. */
+/**
+ * Yields entries that have the key's mod_revision in place of a hash of its value. An unchanged key
+ * has the same mod_revision in both states.
+ */
 async function* entriesByRevision(
   source: KeySource,
   range: SourceRange,

@@ -5,7 +5,7 @@ import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
 
 /**
  * A key and the end of the range that starts there, as in etcd's requests: an empty `rangeEnd`
- * selects only the key, a zero byte all keys from `key` on.
+ * selects only `key`, and a zero byte selects all keys from `key` on.
  */
 export interface SourceRange {
   readonly key: Buffer;
@@ -54,7 +54,10 @@ export interface KeyPage {
 
 export interface ChangesRequest {
   readonly range: SourceRange;
-  /** The first revision; it must be above the compacted one. Default: the first that is left. */
+  /**
+   * The first revision, which must be above the compacted revision. Default: the oldest revision
+   * that is not compacted.
+   */
   readonly from?: number | undefined;
   /** The last revision. Default: the current revision. */
   readonly to?: number | undefined;
@@ -77,12 +80,12 @@ export interface SourceDamage {
 export type SourceKind = 'cluster' | 'database';
 
 /**
- * Keys and their history, from a running cluster, a database file (a snapshot or that of a data
- * directory) or a write-ahead log. Nothing is read before it is needed, and memory does not grow
- * with the number of keys. A source never changes what it reads.
+ * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a
+ * data directory) or a write-ahead log. Nothing is read before it is needed, and memory does not
+ * grow with the number of keys. A source never changes what it reads.
  *
- * Reads of a revision that is not there reject with EtcdError Compacted or FutureRev from every
- * source. Databases throw the errors of `readDatabase`.
+ * With every kind of source, a read of an unavailable revision rejects with EtcdError Compacted or
+ * FutureRev. Databases throw the errors of `readDatabase`.
  */
 export interface KeySource {
   readonly kind: SourceKind;
@@ -92,7 +95,7 @@ export interface KeySource {
   page(request: PageRequest): Promise<KeyPage>;
   /**
    * Returns the keys of a page that are known so far, without values, while {@link page} still has
-   * to read the whole source. Only sources that are not sorted by key have it.
+   * to read the whole source. Only sources that are not sorted by key have this method.
    */
   pageSoFar?(request: PageRequest): Promise<KeyPage>;
   /** Counts the keys of a range. */
@@ -105,7 +108,10 @@ export interface KeySource {
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
   /** What could not be read so far. */
   readonly damage: readonly SourceDamage[];
-  /** Waits for a check that runs beside the reads, and may add to {@link damage}. */
+  /**
+   * Waits for the background check of the source to finish. That check may add entries to
+   * {@link damage}.
+   */
   checked?(): Promise<void>;
   close(): Promise<void>;
 }
@@ -127,7 +133,7 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 const KEY_BYTES = 100;
 
 export interface KeysRequest extends Omit<PageRequest, 'limit'> {
-  /** Number of keys of the first page. Later ones have about 4 MB. */
+  /** Number of keys in the first page. Later pages hold about 4 MB each. */
   readonly firstPage?: number | undefined;
 }
 

@@ -2,17 +2,24 @@ import type { WatchClient } from '../client/watch-client.js';
 import type { WatchUpdate } from '../client/watcher.js';
 import type { Clock, Timer } from '../platform/clock.js';
 
-/** Interval at which progress is requested. A server does not answer while events are left. */
+/**
+ * Interval at which progress is requested. A server does not answer such a request while it still
+ * has old events to send.
+ */
 const PROGRESS_MILLIS = 100;
 /**
- * If a server reports progress too early, no events are left when it has sent none for this time.
- * Such servers look for old events every 100 ms.
+ * Some servers report progress before they have sent all old events. With such a server, the watch
+ * counts as caught up once no event has arrived for this long. These servers look for old events
+ * every 100 ms.
  */
 const QUIET_MILLIS = 500;
 /** Time without any update after which `onSilent` is called. Some proxies report no progress. */
 const SILENT_MILLIS = 5_000;
 
-/** Minor versions of etcd 3 with the first patch release that reports progress at the right time. */
+/**
+ * For each minor version of etcd 3, the first patch release that does not report progress too
+ * early.
+ */
 const FIXED_IN: ReadonlyMap<number, number> = new Map([
   [4, 25],
   [5, 8],
@@ -35,7 +42,7 @@ export interface WatchEndOptions {
   readonly revision: number;
   /** See {@link reportsProgressInOrder}. */
   readonly isOrdered: boolean;
-  /** Called when the server is silent although events may be left. */
+  /** Called when the server has sent nothing for a while, although events may still be missing. */
   readonly onSilent: () => void;
 }
 
@@ -55,7 +62,7 @@ export class WatchEnd {
     options.watches.requestProgress();
   }
 
-  /** Returns whether no events are left after this update. */
+  /** Returns whether all events up to the revision have arrived, counting this update. */
   isReached({ events, header }: Pick<WatchUpdate, 'events' | 'header'>): boolean {
     const { clock, revision, isOrdered } = this.#options;
     const now = clock.monotonicMillis();

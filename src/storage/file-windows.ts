@@ -12,10 +12,10 @@ interface ComingWindow {
 }
 
 export interface FileWindowsOptions {
-  /** After two neighbouring windows were read, read the next one in advance. Default false. */
+  /** Read the next window ahead once two neighbouring windows have been read. Default false. */
   readonly readsAhead?: boolean;
   /**
-   * Overwrite windows that are no longer kept, which saves much garbage collection in a scan of a
+   * Reuse the memory of evicted windows, which saves a lot of garbage collection in a scan of a
    * whole file. Views are then valid until {@link KEPT_WINDOWS} other windows were read. Default
    * false.
    */
@@ -33,9 +33,9 @@ export class FileWindows {
   readonly #windows = new Map<number, Buffer>();
   readonly #readsAhead: boolean;
   readonly #reuses: boolean;
-  /** Memory of windows that are no longer kept. */
+  /** Memory of evicted windows. */
   readonly #free: Buffer[] = [];
-  /** The last window that was read in advance. At most one such read is in progress. */
+  /** The last window that was read ahead. At most one such read is in progress. */
   #coming: ComingWindow | undefined;
   #isComing = false;
   #last = -1;
@@ -85,7 +85,7 @@ export class FileWindows {
     return window.subarray(at, at + length);
   }
 
-  /** Resolves when no read in advance is in progress, so that the file can be closed. */
+  /** Resolves when no read-ahead is in progress, so that the file can be closed. */
   async settled(): Promise<void> {
     await this.#coming?.reading.catch(() => {});
   }
@@ -94,7 +94,8 @@ export class FileWindows {
     const coming = this.#coming;
     const wasAhead = coming?.number === number;
     const window = await (wasAhead ? coming.reading : this.#fetch(number));
-    // Its memory may be reused later, so it must not be returned a second time.
+    // Forget the window that was read ahead: its memory may be reused later, so it must not be
+    // returned a second time.
     if (wasAhead && this.#coming === coming) this.#coming = undefined;
     const isInOrder = this.#windows.has(number - 1) && !this.#windows.has(number + 1);
     const isWhole = window.length === this.#windowBytes;

@@ -1,4 +1,4 @@
-/** Runs asynchronous actions one after the other. A failed one does not stop the next. */
+/** Runs asynchronous actions one after the other. A failed action does not stop the next. */
 export class ActionQueue {
   #last: Promise<void> = Promise.resolve();
 

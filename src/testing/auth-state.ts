@@ -8,7 +8,7 @@ export interface AuthState {
   readonly isEnabled: boolean;
   readonly users: readonly User[];
   readonly roles: readonly Role[];
-  /** The revision of the auth store at which they are known to be current. */
+  /** The revision of the auth store at which the users and roles were read. */
   readonly revision: number;
 }
 

@@ -8,7 +8,10 @@ export interface ConsoleLogger {
   error(message: string, ...fields: unknown[]): void;
 }
 
-/** Adapts a logger without names and without levels above error. */
+/**
+ * Wraps a console-like logger as a `Logger`. The logger's name becomes a prefix of each message,
+ * and levels above `error` are logged as `error`.
+ */
 export function loggerOf(output: ConsoleLogger, name = ''): Logger {
   const line =
     (level: keyof ConsoleLogger) =>

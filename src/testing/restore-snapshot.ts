@@ -14,8 +14,8 @@ export interface RestoredMember {
 }
 
 /**
- * Creates the data directory of a member from a file of `snapshot save`, or from the database of a
- * member, whose file has no checksum.
+ * Creates the data directory of a member from a file that `snapshot save` wrote, or from a member's
+ * database file, which has no checksum.
  * @throws as `restoreSnapshot`
  */
 export async function restoreMember(

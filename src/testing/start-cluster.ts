@@ -11,9 +11,9 @@ import { type TestMember, TestServer } from './test-server.js';
 import { type StateControl, TestState } from './test-state.js';
 
 const DEFAULT_MEMBERS = 3;
-/** As many as etcd recommends at most. */
+/** The largest cluster size that etcd recommends. */
 const MAX_MEMBERS = 7;
-/** Attempts to start, because another program can take a port that was free before. */
+/** A start is retried, because another program can take a port after it was found to be free. */
 const MAX_ATTEMPTS = 3;
 /** All members are in one process, so a new leader can be elected sooner than by default. */
 const TIMING = ['--heartbeat-interval=50', '--election-timeout=500'];
@@ -22,11 +22,11 @@ export interface StartClusterOptions {
   /** Number of members, 3 by default. */
   readonly members?: number | undefined;
   /**
-   * As for `startEtcd`. The data of a stopped member stays until the cluster is stopped. With a
-   * snapshot it is always `disk`.
+   * As for `startEtcd`. The data of a stopped member stays until the cluster is stopped. With
+   * `snapshot`, the storage is always `disk`.
    */
   readonly storage?: 'memory' | 'disk' | undefined;
-  /** A file of `snapshot save` with which the cluster starts. */
+  /** Path of a file that `snapshot save` wrote. The cluster starts with the data in it. */
   readonly snapshot?: string | undefined;
   /** Additional flags of all members. */
   readonly flags?: readonly string[] | undefined;

@@ -8,8 +8,9 @@ import { type StateControl, TestState } from './test-state.js';
 
 export interface StartEtcdOptions {
   /**
-   * Where the data is stored: `memory` (default) is fast, and the data is lost at the stop; `disk`
-   * is a temporary directory, deleted at the stop; a given directory is kept.
+   * Where the data is stored. `memory` (default) is fast, and the data is lost when the server
+   * stops. `disk` uses a temporary directory that is deleted when the server stops. A given
+   * `directory` is kept.
    */
   readonly storage?: 'memory' | 'disk' | { readonly directory: string };
   /** Additional flags of the server, e.g. `['--max-txn-ops=1024']`. */
@@ -22,7 +23,7 @@ export interface StartEtcdOptions {
 export interface TestEtcd extends ServerFaults, StateControl {
   /** `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. */
   readonly url: string;
-  /** The time of the server. `await clock.advance('30s')` lets 30 seconds pass for it. */
+  /** The server's clock. `await clock.advance('30s')` moves it forward by 30 seconds. */
   readonly clock: Pick<TestClock, 'advance'>;
   /** Stops the server and deletes its temporary directory. Further calls do nothing. */
   stop(): Promise<void>;

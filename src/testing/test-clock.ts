@@ -5,13 +5,13 @@ import { ActionQueue } from './action-queue.js';
 
 const NANOS_PER_MILLI = 1e6;
 /**
- * Time that passes at once for the members: at most a heartbeat interval. After each step they can
- * exchange messages, so that advancing the clock causes no elections.
+ * The clock advances in steps of this size, which is at most a heartbeat interval. The members can
+ * exchange messages after each step, so advancing the clock causes no elections.
  */
 const STEP_MILLIS = 50;
 /** Real time between two steps. */
 const PAUSE_MILLIS = 1;
-/** Real time that the members have at the end, to carry out what has become due. */
+/** Real time to wait after the last step, so that the members can finish the work that is due. */
 const SETTLE_MILLIS = 10;
 
 /** Node.js turns longer intervals into 1 ms. */
@@ -23,7 +23,7 @@ interface PendingTimer {
   real: Timer;
 }
 
-/** The time of a test server. It runs like the real one, and a test can let more of it pass. */
+/** The clock of a test server. It runs like the real clock, and a test can also move it forward. */
 export class TestClock implements Clock {
   readonly #pending = new Set<PendingTimer>();
   /** Only one call of `advance` runs at a time, so that the steps stay small. */
@@ -67,8 +67,8 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Lets time pass for the members: timers fire, leases expire. Resolves when they have handled it.
-   * An hour takes more than a minute.
+   * Moves the clock forward, so that timers fire and leases expire. Resolves when the members have
+   * handled these events. Advancing by an hour takes more than a minute of real time.
    * @param duration as in Go, for example `'30s'`, or milliseconds
    * @throws Error if the duration is invalid or negative
    */

@@ -5,7 +5,7 @@ import { pause } from '../platform/pause.js';
 
 /** Methods that wait for the disk. The operating system answers the others from its memory. */
 const SYNCS: ReadonlySet<string> = new Set(['datasync', 'sync', 'syncDirectory']);
-/** Those of a file that was opened with `durableWrites`. */
+/** Methods that wait for the disk if the file was opened with `durableWrites`. */
 const DURABLE_SYNCS: ReadonlySet<string> = new Set([...SYNCS, 'write']);
 
 type Method = (...args: unknown[]) => unknown;
@@ -37,7 +37,10 @@ export class TestDisk {
     return this.#guard(this.#fs, SYNCS, signal);
   }
 
-  /** Makes all operations of the mounted file system except `close` fail, also delayed syncs. */
+  /**
+   * Makes all operations of the mounted file system fail, except `close`. Syncs that are currently
+   * being delayed fail too.
+   */
   unmount(): void {
     this.#mounted.abort();
   }

@@ -35,15 +35,16 @@ export interface TestMember extends ServerFaults {
   /** Stops the member; the others continue. Does nothing if it is stopped. */
   stop(): Promise<void>;
   /**
-   * Starts the member again with its data. Does nothing if it runs. Resolves when a majority of the
-   * members runs, so start several with `Promise.all`. Rejects if the member is stopped meanwhile.
+   * Starts the member again with its data. Does nothing if it runs. Resolves only when a majority
+   * of the members is running, so use `Promise.all` to start several members. Rejects if the member
+   * is stopped meanwhile.
    */
   start(): Promise<void>;
 }
 
 export interface TestServerOptions {
   readonly name: string;
-  /** Its clock and files. They stay when the server stops. */
+  /** The server's clock and file system. They are kept when the server stops. */
   readonly platform: ServerPlatform;
   /** Undefined if the files are in memory. */
   readonly dataDirectory: string | undefined;
@@ -58,7 +59,7 @@ export class TestServer implements TestMember {
   readonly #actions = new ActionQueue();
   #running: EtcdServer | undefined;
   #endpoint = '';
-  /** Aborted by a stop, because a start without a majority of the members would not end. */
+  /** Aborted by `stop`, because `start` would otherwise wait forever if no majority is running. */
   #stopping = new AbortController();
 
   constructor(options: TestServerOptions) {
@@ -108,7 +109,8 @@ export class TestServer implements TestMember {
   async kill(): Promise<void> {
     const killed = this.#running?.kill();
     this.#disk.unmount();
-    // It fails because it cannot write its last changes. They are lost, as they should be.
+    // Stopping the killed server fails, because it cannot write its last changes. These changes are
+    // lost, as intended.
     await killed?.catch(() => {});
     await this.stop().catch(() => {});
   }

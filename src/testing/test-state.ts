@@ -36,14 +36,17 @@ export interface StateControl {
 
 interface Checkpoint {
   readonly revision: number;
-  /** The stored rows, for the case that the history is compacted later. */
+  /** The stored rows, in case the history is compacted later. */
   readonly rows: Pick<BackendSnapshot, 'range' | 'close'>;
   /** The time to live of each lease, in seconds. */
   readonly leases: ReadonlyMap<bigint, number>;
   readonly auth: AuthState;
 }
 
-/** Changes the data by ordinary requests, so that revisions go on and watchers hear of it. */
+/**
+ * Changes the data by ordinary requests, so that the revision keeps increasing and watchers receive
+ * the changes.
+ */
 export class TestState implements StateControl {
   readonly #servers: readonly Pick<TestServer, 'running' | 'dataDirectory'>[];
   #checkpoint: Checkpoint | undefined;
@@ -135,7 +138,8 @@ export class TestState implements StateControl {
   async #leader(): Promise<LocalMember> {
     const members = this.#running.map(({ member }) => member);
     if (members[0] === undefined) throw new Error('the server is not running');
-    // A member that is cut off from the others knows no leader, or still takes itself for it.
+    // A member that is cut off from the others knows no leader, or still believes that it is the
+    // leader.
     await Promise.race(members.map((member) => member.whenLeader()));
     const [leader] = members
       .filter(({ isLeader }) => isLeader)
@@ -183,7 +187,8 @@ async function clearAlarms(member: LocalMember): Promise<boolean> {
 }
 
 /**
- * Revokes the leases that are not in `leases`, grants those that are gone, and renews the others.
+ * Revokes the leases that are not in `leases`. Each lease in `leases` is renewed, or granted again
+ * if it no longer exists.
  */
 async function restoreLeases(
   member: LocalMember,

@@ -9,8 +9,8 @@ export type TestHooks = { readonly beforeEach: AddHook; readonly afterEach: AddH
 );
 
 /**
- * Starts a server before the tests of a file and stops it after them. Each test finds the data that
- * were there before the first one.
+ * Starts a server before the tests of a file and stops it after them. Each test starts with the
+ * data that existed before the first test.
  *
  *     import * as vitest from 'vitest';   // or 'node:test' or '@jest/globals'
  *     const etcd = useEtcd(vitest);

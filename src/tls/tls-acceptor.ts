@@ -110,7 +110,7 @@ export class TlsAcceptor {
       ALPNProtocols: [...this.#options.protocols],
       requestCert: isMutual,
       // This makes OpenSSL refuse clients without a certificate. `#verify` checks the certificates
-      // of the others.
+      // that clients do present.
       rejectUnauthorized: isMutual,
     });
     const alert = isMutual ? new RefusalAlert(socket, raw, 'server') : undefined;
@@ -212,8 +212,8 @@ function createContext(
     minVersion,
     maxVersion,
     ciphers: ciphersForGoKeys(ciphers),
-    // Without this, OpenSSL refuses clients that try to resume a session where client certificates
-    // are required.
+    // Without this, a listener that requires client certificates would refuse clients that try to
+    // resume a session.
     sessionIdContext: createHash('sha256').update(endpoint).digest('hex').slice(0, 32),
     // Disable resumption: a resumed session does not present the certificate chain again.
     ...(clientAuthorities === undefined

@@ -37,8 +37,7 @@ export class App implements Navigation {
   }
 
   /**
-   * Opens the pages one upon the other, so that the last one is shown, and runs until the user
-   * quits.
+   * Pushes the pages onto the stack, so that the last page is shown, and runs until the user quits.
    *
    * @throws the reason of `signal` when it is aborted
    */
@@ -84,7 +83,7 @@ export class App implements Navigation {
     });
   }
 
-  /** The part of the screen that the page has. The last line is the footer. */
+  /** The area available to the page: the screen without its last line, which is the footer. */
   get #pageSize(): Size {
     const { columns, rows } = this.#screen.size;
     return { columns, rows: rows - 1 };

@@ -30,7 +30,7 @@ export class ClusterPage implements Page {
     // The first entry stands for all keys.
     const names = [allKeysText(state), ...state.prefixes.map(activityText)];
     const rows = Math.max(1, size.rows - head.length);
-    // The order of the prefixes changes all the time.
+    // Find the selected prefix by its name, because the order of the prefixes keeps changing.
     const place = state.prefixes.findIndex(({ name }) => name === this.#selected);
     this.#cursor.moveTo(place + 1, names.length, rows);
     const { top, position } = this.#cursor;

@@ -11,7 +11,7 @@ import type { Navigation, Page } from './page.js';
 import { TextPage } from './text-page.js';
 import { countText } from './view/numbers.js';
 
-/** At most this many changes of a file are shown: the latest ones. */
+/** For a file, only this many of the latest changes are shown. */
 const MAX_CHANGES = 1_000;
 
 /** What the pages about keys need. */
@@ -90,7 +90,7 @@ export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
 }
 
 /**
- * Shows the changes of a range: those of a cluster as they come, or the latest ones of a file.
+ * Shows the changes in a range: live changes for a cluster, or the latest changes for a file.
  * @param name what the range contains, for the title
  */
 export function changesPage(context: KeyPagesContext, range: SourceRange, name: string): Page {

@@ -20,7 +20,7 @@ export class ListCursor {
     this.#top = Math.max(highest, Math.min(this.#top, this.#position));
   }
 
-  /** Handles a key that moves. Returns false for other keys. */
+  /** Handles a navigation key. Returns false for other keys. */
   press(key: string, length: number, rows: number): boolean {
     const target = targetOf(key, this.#position, length, rows);
     if (target === undefined) return false;
@@ -29,7 +29,7 @@ export class ListCursor {
   }
 }
 
-/** Returns where a key moves to, or undefined if it does not move. */
+/** Returns the position that a navigation key moves to, or undefined for any other key. */
 export function targetOf(
   key: string,
   position: number,

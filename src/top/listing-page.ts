@@ -12,7 +12,7 @@ import { entryText, listingHeadings } from './view/listing-view.js';
 import { countText } from './view/numbers.js';
 import { Work } from './work.js';
 
-/** Lines of the page that are no entries: the title, the state and the headings. */
+/** Lines of the page that are not entries: the title, the state and the headings. */
 const HEADING_ROWS = 3;
 
 export interface ListingContext extends KeyPagesContext {
@@ -125,7 +125,7 @@ export class ListingPage implements Page {
     return this.#isEarly ? this.#early[position] : this.#listing.at(position);
   }
 
-  /** Reads the entries on the screen and those after them, unless they are in memory. */
+  /** Loads the visible entries and the entries that follow, unless they are already in memory. */
   #read(): void {
     const listing = this.#listing;
     if (this.#work.failure !== undefined) return;

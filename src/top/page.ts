@@ -2,11 +2,11 @@ import type { Line, Size } from './view/line.js';
 
 /** One of the pages between which the user moves. It has the whole terminal while it is shown. */
 export interface Page {
-  /** The footer, which explains the keys of the keyboard. */
+  /** The footer, which lists the keyboard shortcuts. */
   readonly help: string;
   /** Draws the page. */
   lines(size: Size): readonly Line[];
-  /** Handles a key, see FullScreen. Returns false if the page does not know it. */
+  /** Handles a key, see FullScreen. Returns false if the page does not use the key. */
   press(key: string, size: Size): boolean;
   /** Called every few seconds to read what may have changed. */
   refresh(): void;

@@ -10,7 +10,7 @@ import { entryText, listingHeadings } from './view/listing-view.js';
 /** Number of entries that are printed at a time. */
 const CHUNK_ENTRIES = 1_000;
 
-/** Describes a cluster for an output that is no terminal. */
+/** Describes a cluster for an output that is not a terminal. */
 export function clusterReport(state: ClusterState): string {
   const lines = [
     ...clusterLines(state, { columns: Number.POSITIVE_INFINITY }),
@@ -23,8 +23,8 @@ export function clusterReport(state: ClusterState): string {
 }
 
 /**
- * Describes a cluster as one line of JSON. Figures of members that are not known are missing; an
- * unknown rate of revisions is null.
+ * Describes a cluster as one line of JSON. A member's unknown figures are omitted, but an unknown
+ * rate of revisions is null.
  */
 export function clusterRecord(state: ClusterState): string {
   const record = plainObject([
@@ -67,7 +67,7 @@ function memberRecord({ id, name, endpoint, role, failure, problems, figures }: 
   ]);
 }
 
-/** Yields all entries of a listing as text, or as one JSON object a line. */
+/** Yields all entries of a listing as text, or as one JSON object per line. */
 export async function* listingReport(
   listing: KeyListing,
   format: 'simple' | 'json',

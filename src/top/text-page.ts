@@ -17,11 +17,11 @@ export interface TextPageOptions {
   readonly progress: () => string | undefined;
   /** Whether the end of the text stays on the screen until the user scrolls up. Default: false. */
   readonly follows?: boolean | undefined;
-  /** Reads the text, or what was added to it, with the methods of the page. */
+  /** Loads the text, or its new lines, and passes them to the page's `show` or `append`. */
   readonly load: (page: TextPage) => Promise<void>;
   /** When `load` is called again. Default: only after a failure. */
   readonly reload?: 'regularly' | 'at-end' | undefined;
-  /** Handles the keys that do not scroll. Returns false if it does not know them. */
+  /** Handles the keys that do not scroll. Returns false for a key that it does not use. */
   readonly onKey?: ((key: string) => boolean) | undefined;
   readonly onClose?: (() => void) | undefined;
 }
@@ -32,7 +32,7 @@ export class TextPage implements Page {
   readonly #options: TextPageOptions;
   readonly #work: Work;
   #text: readonly string[] = [];
-  /** The text in lines that fit the screen, and the width for which it was broken. */
+  /** The text wrapped to fit the screen, and the width at which it was wrapped. */
   #broken: { readonly columns: number; readonly lines: readonly string[] } | undefined;
   #top = 0;
   #isAtEnd = true;
@@ -51,14 +51,14 @@ export class TextPage implements Page {
     this.#broken = undefined;
   }
 
-  /** Adds lines at the end. With `follows`, a long text loses its first lines. */
+  /** Adds lines at the end. With `follows`, the oldest lines of a long text are dropped. */
   append(lines: readonly string[]): void {
     const text = [...this.#text, ...lines];
     this.show(this.#options.follows === true ? text.slice(-MAX_LINES) : text);
     this.#options.navigation.redraw();
   }
 
-  /** Tells that there is no more text. */
+  /** Marks the text as complete. */
   complete(): void {
     this.#isComplete = true;
   }

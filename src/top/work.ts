@@ -1,6 +1,6 @@
 import { failureText } from './model/member-probe.js';
 
-/** Does the slow work of a page, one thing at a time, and remembers why the last one failed. */
+/** Runs the slow tasks of a page, one at a time, and remembers why the last task failed. */
 export class Work {
   readonly #onEnd: () => void;
   #isRunning = false;

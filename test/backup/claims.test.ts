@@ -20,7 +20,7 @@ function storeAt(path: string, fs: Fs = nodeFs, laterMillis = 0): DirectoryStore
   return new DirectoryStore({ fs, clock, random: nodeRandom, path });
 }
 
-/** Makes a backup with `keys` keys, as if it were this day of January 2026. */
+/** Makes a backup with `keys` keys, dated on the given `day` of January 2026. */
 function backUp(store: DirectoryStore, keys: number, day: number): Promise<Manifest> {
   return runBackup({
     fs: nodeFs,
@@ -43,7 +43,7 @@ describe('a store', () => {
     expect(catalog.map(({ manifest }) => manifest)).toEqual(byName);
   });
 
-  it('lists no remains of a backup whose removal was interrupted, and removes them later', async () => {
+  it('does not list the leftovers of an interrupted removal, and removes them later', async () => {
     const path = await tempDir();
     const store = storeAt(path);
     for (const day of [1, 2]) await backUp(store, day, day);
@@ -64,7 +64,7 @@ describe('a store', () => {
       );
       expect(problems).toEqual([]);
     }
-    // The claims that killed processes left do not prevent the removal.
+    // Claims left behind by killed processes do not prevent the removal.
     await removeExpired(store, rules, latest);
     expect((await readCatalog(store)).map(({ name }) => name)).toEqual([latest.name]);
     await storeAt(path, nodeFs, 2 * DAY).prepare();

@@ -45,7 +45,7 @@ function opened(content: Buffer, keys: Partial<DecryptionKeys>): Promise<Buffer>
 }
 
 describe('encryption for recipients', () => {
-  it('gives the content to each of them and to nobody else', async () => {
+  it('can be decrypted by each recipient and by nobody else', async () => {
     const other = await generateIdentity();
     const recipients = [recipient, await identityToRecipient(other)];
     const file = await collected(encrypted(inPieces(CONTENT), { recipients }));
@@ -57,7 +57,7 @@ describe('encryption for recipients', () => {
     await expect(opened(file, { passphrase: 'x' })).rejects.toThrow('no identity was given');
   });
 
-  it('notices cuts and changed bytes', async () => {
+  it('detects truncation and changed bytes', async () => {
     for (const at of [0, 30, 150, 230, 300, 70_000, sealed.length - 1]) {
       const changed = Buffer.from(sealed);
       changed[at] = (changed[at] ?? 0) ^ 1;
@@ -81,7 +81,7 @@ describe('encryption for recipients', () => {
 });
 
 describe('encryption with a passphrase', () => {
-  it('gives the content only to somebody who knows it', async () => {
+  it('can be decrypted only with that passphrase', async () => {
     const file = await collected(
       encrypted(inPieces(CONTENT), { passphrase: 'right', workFactor: 10 }),
     );

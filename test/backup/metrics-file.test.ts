@@ -15,7 +15,7 @@ const FAILURE: Outcome = {
   bytes: undefined,
 };
 
-it('the metrics file keeps the last success and the drills after a failed backup', async () => {
+it('a failed backup keeps the last success and the drill results in the metrics file', async () => {
   const directory = await tempDir();
   const options = { fs: nodeFs, random: nodeRandom, path: join(directory, 'etcd.prom') };
   await updateMetricsFile(options, 'drill', SUCCESS);

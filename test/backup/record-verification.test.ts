@@ -10,7 +10,7 @@ import { nodeClock } from '../../src/platform/node-clock.js';
 import { nodeRandom } from '../../src/platform/node-random.js';
 import { snapshotImage, sourceOf } from './support.js';
 
-it('keeps the problem of a drill until a drill passes', async () => {
+it('keeps the problem that a drill found until a later drill passes', async () => {
   const fs = new MemoryFs({ tracked: false });
   const store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
   await store.prepare();

@@ -7,7 +7,7 @@ const MINUTE = 60 * 1000;
 const DAY = 24 * 60 * MINUTE;
 const START = Date.UTC(2026, 0, 1);
 
-/** Only the fields that count for the rules. */
+/** Returns an entry with only the fields that the retention rules use. */
 function entry(millis: number, verification: Manifest['verification'] = {}): CatalogEntry {
   const name = backupName(millis);
   const startedAt = new Date(millis).toISOString();
@@ -44,7 +44,7 @@ describe('expiredBackups', () => {
     expect(names[0]).toBe('2026-01-31T23-50-00.000Z');
   });
 
-  it('keeps the same backups when it runs after each of them', () => {
+  it('keeps the same backups whether it runs after each backup or once at the end', () => {
     const text = '10m:3,1h:4,1d:3';
     const all = Array.from({ length: 1000 }, (_, at) => entry(START + at * 10 * MINUTE));
     let catalog: CatalogEntry[] = [];
@@ -71,7 +71,7 @@ describe('expiredBackups', () => {
     expect(kept(catalog, '1d:1')).toEqual([0, 1, 3].map((at) => catalog[at]?.name));
   });
 
-  it('leaves damaged backups alone and gives their place to others', () => {
+  it('keeps damaged backups, and does not count them towards the limits', () => {
     const catalog = [
       entry(START),
       entry(START + DAY, { problem: 'cut' }),

@@ -53,7 +53,7 @@ describe('runBackup', () => {
     let failures = 0;
     for (let skip = 0; skip < MAX_SKIPPED; skip++) {
       fs.failNext({ operation, code: 'ENOSPC', skip, pathContains: '/backups' });
-      // Unchanged data would need fewer operations.
+      // Use new data each time, because a backup of unchanged data needs fewer operations.
       const error = await backUp(sourceOf(snapshotImage(101 + skip))).then(
         () => undefined,
         (reason: unknown) => reason,
@@ -67,7 +67,7 @@ describe('runBackup', () => {
     expect(failures).toBeLessThan(MAX_SKIPPED);
   });
 
-  it('refuses a snapshot that is cut short or changed on the way', async () => {
+  it('refuses a snapshot that is truncated or corrupted in transit', async () => {
     const image = snapshotImage(100);
     await expect(backUp(sourceOf(image.subarray(0, 8192)))).rejects.toThrow('sha256');
     const changed = Buffer.from(image);

@@ -57,21 +57,21 @@ class Run {
 }
 
 describe('runOnSchedule', () => {
-  it('works at once if the last time was missed, and then at each time', async () => {
+  it('runs at once if the last scheduled time was missed, and then on schedule', async () => {
     const run = new Run('0 * * * *');
     await run.pass(3 * HOUR);
     expect(run.times).toEqual([1, 60, 120, 180]);
     await run.stop();
   });
 
-  it('leaves out the times for which another process did the work', async () => {
+  it('skips scheduled times for which another process did the work', async () => {
     const run = new Run('0 * * * *', [0, 60.001]);
     await run.pass(2 * HOUR);
     expect(run.times).toEqual([60, 120]);
     await run.stop();
   });
 
-  it('repeats a failure until the next time, with shorter pauses at the end', async () => {
+  it('retries failed work until the next scheduled time, with shorter pauses at the end', async () => {
     const run = new Run('*/10 * * * *');
     run.failures = 18;
     await run.pass(30 * MINUTE);
@@ -82,7 +82,7 @@ describe('runOnSchedule', () => {
     await run.stop();
   });
 
-  it('works once for all times that passed during the previous work', async () => {
+  it('runs only once for all scheduled times that passed during the previous run', async () => {
     const run = new Run('*/10 * * * *');
     run.workMillis = 35 * MINUTE;
     await run.pass(80 * MINUTE);
@@ -92,7 +92,7 @@ describe('runOnSchedule', () => {
     await run.stop();
   });
 
-  it('neither floods nor stops when the clock is set', async () => {
+  it('neither runs in a burst nor stalls when the clock jumps', async () => {
     const run = new Run('0 * * * *', [0]);
     await run.pass(HOUR);
     run.clock.skewWall(100 * HOUR);

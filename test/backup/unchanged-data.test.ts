@@ -52,7 +52,7 @@ async function check(manifest: Manifest): Promise<void> {
 }
 
 describe('the file of a backup', () => {
-  it('is that of the latest backup if the data is unchanged, and stays when that backup is removed', async () => {
+  it('is shared with the latest backup if the data is unchanged, and survives the removal of that backup', async () => {
     const first = await backUp({ key: KEYS, meta: logPosition(10) });
     const second = await backUp({ key: KEYS, meta: logPosition(20) });
     // The file has the log position of the first backup.

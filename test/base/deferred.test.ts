@@ -47,7 +47,7 @@ describe('Deferred', () => {
     await expect(bad.promise()).rejects.toThrow('late');
   });
 
-  it('does not pass the result of a promise to a subclass again', async () => {
+  it('does not call an overridden resolve a second time with the result of a promise', async () => {
     class Doubled extends Deferred<unknown> {
       override resolve(value: unknown): void {
         super.resolve(Promise.resolve(2 * (value as number)));

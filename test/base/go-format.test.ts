@@ -85,7 +85,7 @@ describe('parseGoDuration', () => {
     ['12μs', 12000],
     ['0.3333333333333333333h', 20 * 60e9],
   ])('%s', (text, nanoseconds) => {
-    // The text of the last case has too few digits for 20 minutes exactly.
+    // Allow an error of 1 ns: the last case has too few digits to express exactly 20 minutes.
     expect(Math.abs(parseGoDuration(text) - nanoseconds)).toBeLessThanOrEqual(1);
   });
 

@@ -79,7 +79,7 @@ describe('KeyRangeSet', () => {
         const isEmpty =
           asked.rangeEnd !== '' && asked.rangeEnd !== OPEN && asked.rangeEnd <= asked.key;
         // A gap can begin only at the requested key, at the end of a range, or directly after a
-        // single key. A request without an end also needs a range without one.
+        // single key. A request without an end also needs a range without an end.
         const candidates = [
           ...keys,
           ...keys.map((key) => `${key}\0`),

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { TraceLimit } from '../../src/base/request-trace.js';
 
-it('logs the first 100 traces of a second, and then one in 100', () => {
+it('logs the first 100 traces in each second, and then one in 100', () => {
   const limit = new TraceLimit();
   const logged = (from: number, count: number): number => {
     return Array.from({ length: count }, () => limit.allows(from)).filter(Boolean).length;

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { SharedWait } from '../../src/base/shared-wait.js';
 
-it('passes the outcome of each promise to its own waiters, also to late ones', async () => {
+it('passes the outcome of each promise to its own waiters, including those that arrive late', async () => {
   const wait = new SharedWait();
   const seen: string[] = [];
   const add = (promise: Promise<void>, name: string) =>

@@ -13,7 +13,10 @@ import { listenOnLoopback } from '../support/loopback.js';
 import { runBinary } from '../support/run-binary.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
-/** Keys that a shell would change or execute without quotes, each with its own first letter. */
+/**
+ * Keys that a shell would expand or execute unless they are quoted. Each has a different first
+ * letter.
+ */
 const KEYS = [
   'a with  spaces ',
   "b'quotes'",
@@ -125,7 +128,7 @@ describe.each(SHELLS)('in %s', (name) => {
     expect((await shell.completed('etcdctl get --cacert=etc')).toString()).toBe('--cacert=etcdctl');
   });
 
-  it('Tab executes nothing that stands on the line', async () => {
+  it('Tab executes nothing on the command line', async () => {
     // No line has a finished substitution directly before the cursor: zsh itself executes those.
     await shell.pressTab("etcdctl get '$(touch executed)' \"`touch executed");
     await shell.pressTab('etcdctl get \\$(touch executed');
@@ -187,7 +190,7 @@ describe('the hidden command __complete', () => {
     return (await runBinary(program, words, { environment })).stdout.toString();
   };
 
-  it('prints only keys that scripts of cobra can insert without quotes', async () => {
+  it('prints only keys that the completion scripts of cobra can insert without quotes', async () => {
     await expect
       .poll(() => complete('etcdctl', '__complete', 'get', ''))
       .toBe('/app/\nk:colon:x\nl=equals=x\n:6\n');

@@ -38,7 +38,7 @@ it('keeps the names that an earlier release had installed globally', async () =>
   expect(existsSync(join(bin, 'etcdutl'))).toBe(false);
 });
 
-it('links all names that are free in a project', async () => {
+it('links all unused names when it is installed in a project', async () => {
   const { prefix, root } = await installation();
   const bin = join(prefix, 'node_modules/.bin');
   mkdirSync(bin);

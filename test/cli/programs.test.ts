@@ -120,7 +120,7 @@ Global Flags:
     expect(exitCode).toBe(0);
   });
 
-  it('of the global flags is printed by options', async () => {
+  it('of the global flags is printed by the options command', async () => {
     const { stdout } = await output('etcdctl', 'options');
     const lines = stdout.split('\n');
     expect(lines[0]).toBe('The following options can be passed to any command:');

@@ -68,7 +68,7 @@ describe('CodeLoader', () => {
     return result;
   };
 
-  it('loads files that others require, also those that consist of a function', () => {
+  it('loads required files too, including files that are wrapped in a function', () => {
     const other = '/*0123456789abcdef*/(function(exports){exports.answer = 44})';
     writeFileSync(join(directory, 'other.cjs'), other);
     const own = "exports.answer = () => require('./other.cjs').answer;";
@@ -104,7 +104,7 @@ describe('CodeLoader', () => {
     }
   });
 
-  it('ignores compiled code that others can write', () => {
+  it('ignores compiled code that other users can write to', () => {
     answer();
     const cache = join(directory, caches()[0] ?? '');
     chmodSync(cache, 0o666);
@@ -112,7 +112,7 @@ describe('CodeLoader', () => {
     expect(caches()).toHaveLength(1);
   });
 
-  it('works without a place for the compiled code', () => {
+  it('works if the compiled code cannot be saved', () => {
     // A directory takes the place of the file.
     answer();
     const cache = join(directory, caches()[0] ?? '');

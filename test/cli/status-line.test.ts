@@ -10,7 +10,7 @@ function terminal(stdoutIsTTY: boolean) {
   return { writer, shown: () => shown };
 }
 
-it('replaces the status line by other text, and writes the next one below', () => {
+it('overwrites the status line with other output, and writes the next status line below it', () => {
   const { writer, shown } = terminal(true);
   writer.error(`${WIPE_LINE}10%`);
   writer.error('a log line\n');

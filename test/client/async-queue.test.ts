@@ -40,7 +40,7 @@ describe('AsyncQueue', () => {
     expect(events).toEqual(['full', 'drained']);
   });
 
-  it('releases its producer when the reader leaves a full queue', async () => {
+  it('releases its producer when the reader stops iterating over a full queue', async () => {
     const events: string[] = [];
     const queue = new AsyncQueue<number>(1, {
       onFull: () => events.push('full'),

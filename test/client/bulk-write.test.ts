@@ -38,7 +38,7 @@ async function outcomesOf(
   return results;
 }
 
-it('writes the keys that differ, except those that were changed since', async () => {
+it('writes the keys that differ, except keys that were changed after the given revision', async () => {
   await fc.assert(
     fc.asyncProperty(
       anyHistory,

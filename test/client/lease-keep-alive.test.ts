@@ -16,7 +16,7 @@ describe.skipIf(!hasRealEtcd)('keeping leases of a real etcd alive', () => {
     await etcd?.stop();
   });
 
-  it('renews a lease every third of its TTL until the reader leaves', async () => {
+  it('renews a lease every third of its TTL until the caller stops iterating', async () => {
     const { ID } = await client.lease.grant({ TTL: 2 });
     const start = performance.now();
     let answers = 0;

@@ -101,7 +101,7 @@ describe('time limits', () => {
     await expect(patient.get('a', { timeoutMillis: 50 })).rejects.toMatchObject(late);
     await expect(hasty.get('a')).rejects.toMatchObject(late);
     const signal = AbortSignal.timeout(100);
-    // Its own limit counts, not the shorter one of the client.
+    // The call's own time limit applies, not the client's shorter limit.
     const longer = hasty.get('a', { timeoutMillis: 10_000, signal });
     await expect(longer).rejects.toMatchObject({ code: GrpcCode.Canceled });
     patient.close();

@@ -26,7 +26,7 @@ describe('retry policy', () => {
     expect(isSafeRetry(put, learner, 2)).toBe(true);
   });
 
-  it('waits about 25 ms after each round over a quorum', () => {
+  it('waits about 25 ms each time a quorum of the endpoints has been tried', () => {
     const random = seededRandom(1);
     const waits = [0, 1, 2, 3, 4].map((attempt) => backoffMillis(attempt, 3, random) > 0);
     expect(waits).toEqual([false, false, true, false, true]);
@@ -44,7 +44,7 @@ describe('errorText', () => {
     expect(errorText(errorFromStatus(GrpcCode.Canceled, 'etcdserver: watch canceled'))).toBe(
       'rpc error: code = Canceled desc = etcdserver: watch canceled',
     );
-    // The server's own deadline is not the one of the caller.
+    // This status reports the server's own deadline, not the caller's, so it keeps grpc's format.
     expect(errorText(errorFromStatus(GrpcCode.DeadlineExceeded, 'context deadline exceeded'))).toBe(
       'rpc error: code = DeadlineExceeded desc = context deadline exceeded',
     );

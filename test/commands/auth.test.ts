@@ -165,7 +165,7 @@ describe('auth commands', () => {
     });
   });
 
-  it('answer users about themselves when authentication is enabled', async () => {
+  it('let users query their own permissions when authentication is enabled', async () => {
     expect((await run(AuthEnable, [])).stdout).toBe('Authentication Enabled\n');
     const argv = ['read', 'b', '--user=alice:pw'];
     expect(await run(AuthCanI, ['alice', ...argv])).toMatchObject({ exitCode: 0, stderr: '' });

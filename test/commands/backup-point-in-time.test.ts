@@ -98,7 +98,7 @@ describe('backup follow', () => {
     expect((await runCommand(BackupVerify, [backups])).stdout).toContain(`(revision ${last})`);
   });
 
-  it('writes segments whose damage is reported, with what can be restored without them', async () => {
+  it('reports a damaged segment, and the last revision that can be restored without it', async () => {
     const [, second = ''] = (await readdir(backups)).filter((name) => /_.*_/.test(name));
     const content = await readFile(join(backups, second));
     const damaged = Buffer.from(content);
@@ -130,7 +130,7 @@ describe('backup restore', () => {
     expect(await readdir(join(root.path, 'members'))).toEqual(['a.etcd', 'b.etcd']);
   });
 
-  it('puts some keys back into a running cluster, but no conflicting ones unless asked', async () => {
+  it('restores selected keys to a running cluster, and skips conflicting keys by default', async () => {
     await client.kv.deleteRange({ key: Buffer.from('/app/gone') });
     await put('/app/key', 'newer');
     await put('/app/new', 'value');

@@ -34,7 +34,7 @@ describe('etcdutl bbolt', () => {
     expect(await output('info', path)).toBe('Page Size: 4096\n');
   });
 
-  it('accepts a valid file, and lists all damage of another', async () => {
+  it('accepts a valid file, and lists all faults of a damaged file', async () => {
     expect(await bbolt('check', path)).toEqual({ stdout: 'OK\n', stderr: '', exitCode: 0 });
     const damaged = join(directory.path, 'damaged');
     const bytes = await readFile(path);

@@ -27,7 +27,7 @@ async function countKeys(prefix: string): Promise<number> {
   return (await client.kv.range({ ...range, countOnly: true })).count;
 }
 
-it('check perf gives a verdict for the time until it is interrupted, and deletes its keys', async () => {
+it('an interrupted check perf gives a verdict for the time that it ran, and deletes its keys', async () => {
   const argv = [`--endpoints=${server.endpoint}`, 'check', 'perf', '--auto-compact'];
   const { child, done } = startBinary('etcdctl', argv);
   await until('it writes', async () => (await countKeys('/etcdctl-check-perf/')) > 100);

@@ -75,7 +75,7 @@ describe('conformance', () => {
     const interrupt = new AbortController();
     const run = checkServer(etcd.endpoint, { signal: interrupt.signal });
     const watcher = client.watch.watch({ key: ALL, rangeEnd: ALL });
-    // The check of locks is in the middle of its work when it has created the first key.
+    // Once the lock check has created its first key, it is in the middle of its work.
     for await (const { events } of watcher) {
       if (events.some(({ kv }) => kv?.key.includes('/lock/'))) break;
     }

@@ -59,8 +59,8 @@ describe('downgrade', () => {
       expect((await run('downgrade', 'validate', '3.6')).stdout).toBe(
         'Downgrade validate success, cluster version 3.7\n',
       );
-      // One process runs these quickly: after the leader has updated the cluster version, the
-      // second `enable` would be refused for another reason.
+      // Run these commands in one process so that they follow each other quickly. Once the leader
+      // has updated the cluster version, the second `enable` would be refused for another reason.
       const commands = join(await tempDir(), 'commands');
       const lines = ['enable 3.6.5 -w json', 'enable 3.6'].map((line) => `downgrade ${line}`);
       writeFileSync(commands, [...lines, 'endpoint status -w fields'].join('\n'));
@@ -87,7 +87,7 @@ describe('downgrade', () => {
     TEST_MILLIS,
   );
 
-  it('can be cancelled when there is none', async () => {
+  it('cancel succeeds even if no downgrade is in progress', async () => {
     expect((await run('downgrade', 'cancel', 'whatever')).stdout).toBe(
       'Downgrade cancel success, cluster version 3.7\n',
     );

@@ -25,7 +25,7 @@ describe('etcdkit exec', () => {
 
   it('starts several members', async () => {
     const script = 'console.log(process.env.ETCDCTL_ENDPOINTS)';
-    // Flags after the program are those of the program, also without `--`.
+    // Flags after the program's name are passed to the program, even without `--`.
     const { stdout } = await exec('--members=3', process.execPath, '-e', script);
     expect(stdout.toString()).toMatch(/^127\.0\.0\.1:\d+(,127\.0\.0\.1:\d+){2}\n$/);
   });

@@ -68,7 +68,7 @@ revision ${first + 2} h/ab: created, 5 bytes
 `;
   for (const source of [[], [join(directory.path, 'history.db')], [etcd.dataDirectory ?? '']]) {
     const known = await run(['history', 'h/a', '--summary', '--limit', '1', ...source]);
-    // Only a data directory has a log, and so the time.
+    // Ignore the time of the change: it comes from the log, which only a data directory has.
     expect(known.stdout.replace(/, not before .*/, '')).toBe(
       `revision ${first + 4}: created, 0 bytes
 3 changes up to revision ${first + 4}; those before revision ${first + 1} are compacted
@@ -134,7 +134,7 @@ it('history of a data directory takes the time of each change from the log', asy
   }
 });
 
-it('the command that del prints undoes the deletion and overwrites nothing newer', async () => {
+it('del prints a command that undoes the deletion without overwriting newer values', async () => {
   for (const name of ['1', '2', "it's", '\u0001']) await run(['put', `u/${name}`, name]);
   const preview = await run(['del', '--prefix', 'u/', '--dry-run']);
   expect(preview.stdout).toBe(`4 keys would be deleted

@@ -93,7 +93,7 @@ describe.skipIf(!hasRealEtcd)('TLS', () => {
   });
 
   const get = (...flags: string[]) => runBinary('etcdctl', [...flags, 'get', 'k', '-w', 'json']);
-  /** For calls that fail, but only when their time is over. */
+  /** A short timeout for calls that fail only at their deadline. */
   const SOON = '--command-timeout=1s';
 
   it('trusts the given authority', async () => {

@@ -117,7 +117,7 @@ describe('the log of a running member', () => {
   });
 });
 
-it('wal grep and wal stat say where a log is if the source has none', async () => {
+it('wal grep and wal stat say where to find a log if they are given a snapshot or an endpoint', async () => {
   const path = await tempDir();
   const snapshot = join(path, 'backup.db');
   await writeFile(snapshot, 'a snapshot');

@@ -101,7 +101,7 @@ function pass(
     const changed = fault?.response === undefined ? message : fault.response(message);
     if (changed !== undefined) call.write(changed);
   });
-  // The status follows in another event.
+  // Ignore `error`: the `status` event reports the same failure.
   forwarded.on('error', () => undefined);
   forwarded.on('status', end);
 }

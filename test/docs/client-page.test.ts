@@ -14,7 +14,7 @@ const text = readDocument('docs/client.md').replace(/^```.*?^```/gms, '');
 const spans = codeSpans(text);
 const words = new Set(spans.flatMap((span) => span.match(/[\w$]+/g) ?? []));
 
-/** The classes by the expression with which users reach them. */
+/** The client's classes, keyed by the expression through which users access them. */
 const CLASSES = {
   client: Client,
   'client.kv': KvClient,
@@ -48,7 +48,7 @@ describe('docs/client.md', () => {
     expect(names.length).toBeGreaterThan(1);
     const isNamed = (name: string): boolean =>
       spans.some((span) => span.includes(`${expression}.${name}`)) ||
-      // The accessors of locks and elections have a sentence of their own.
+      // The page lists the accessors of locks and elections in a sentence, without a prefix.
       (['lock', 'election'].includes(expression) && spans.includes(name));
     expect(names.filter((name) => !isNamed(name))).toEqual([]);
   });

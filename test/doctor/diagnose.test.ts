@@ -79,7 +79,7 @@ describe('members that do not run', () => {
     expect(ids(cluster([...known, foreign], { members }))).toEqual(['member-down', 'not-a-member']);
   });
 
-  it('are distinguished from one without a connection to the others', () => {
+  it('are distinguished from a running member that cannot reach its peers', () => {
     const lonely = server(3, { status: { leaderId: '' }, last: { etcd_server_has_leader: 0 } });
     const [verdict] = diagnose(cluster([server(1), server(2), lonely]));
     expect(verdict).toMatchObject({
@@ -140,7 +140,7 @@ describe('data directories without a cluster', () => {
     [{ alarms: ['NOSPACE'] }, 'quota-full'],
   ] as const)('with %j', (more, id) => expect(ids(offline(more))).toEqual([id]));
 
-  it('get the data from the other members, if there are any', () => {
+  it('are rebuilt from the other members if they are damaged, or else from a backup', () => {
     const damage = ['the log is damaged'];
     expect(commands(offline({ damage }))[0]).toBe(
       'etcdkit member remove a3 --endpoints=http://10.0.0.1:2379,http://10.0.0.2:2379',
@@ -223,7 +223,7 @@ describe('the database', () => {
   });
 });
 
-it('a clock that most others contradict is the wrong one', () => {
+it('the clock that disagrees with the majority is reported as wrong', () => {
   const ahead = { more: { clock: { min: 59_500, max: 60_400 } } };
   const titles = (...clocks: object[]): string[] =>
     diagnose(cluster(clocks.map((more, at) => server(at + 1, more)))).map(({ title }) => title);
@@ -255,7 +255,7 @@ it('a client on another machine is named by its address', () => {
   expect(commands(facts)).toEqual(["ss -tnp state established '( sport = :40000 )'"]);
 });
 
-it('a certificate of several servers is reported once, and one of a peer separately', () => {
+it('a certificate shared by several servers is reported once, and a peer certificate separately', () => {
   const certificate = (fingerprint: string) => ({
     subject: 'CN=s',
     issuer: 'CN=etcd-ca',

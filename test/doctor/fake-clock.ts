@@ -5,9 +5,8 @@ export const hasFaketime: boolean =
   spawnSync('faketime', ['--version']).status === 0 || process.env.CI === 'true';
 
 /**
- * Returns the environment variables that give a process the time of day of this machine plus what a
- * file contains, such as `+90s`. The file may change while the process runs. Programs in Go ignore
- * these variables.
+ * Returns the environment variables that shift the clock of a process by the offset in `file`, such
+ * as `+90s`. The file may change while the process runs. Programs in Go ignore these variables.
  */
 export function fakeClock(file: string): Readonly<Record<string, string>> {
   return {

@@ -23,7 +23,7 @@ describe('the report', () => {
   });
 });
 
-it('a bundle names keys only if it may', () => {
+it('a bundle contains key prefixes only on request', () => {
   const status = { alarms: [{ memberId: 'a1', kind: 'NOSPACE' as const }] };
   const ranges = [{ prefix: '/secret/plan/', keys: 3, bytes: 9 }];
   const facts = cluster([server(1, { status })], { ranges });
@@ -61,7 +61,7 @@ function ssOutput(received: number): string {
 `;
 }
 
-it('clients are found in the output of ss, on this machine with their process', () => {
+it('clients are found in the output of ss, and local clients have their process', () => {
   const [before, after] = [137, 1137].map((bytes) => parseConnections(ssOutput(bytes), ['2379']));
   expect(before && after && busiestClients('2379', before, after)).toEqual([
     {

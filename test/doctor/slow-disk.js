@@ -1,6 +1,6 @@
 /**
- * Preloaded into a server, delays its writes to the log while a file exists: the path in the
- * environment variable SLOW_DISK, followed by the server's name.
+ * This module is preloaded into a server. It delays the server's writes to the log as long as the
+ * file `$SLOW_DISK-<name of the server>` exists.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -21,7 +21,10 @@ const START_MILLIS = 150;
 /** Longest time for each part of a round, even on a busy machine. */
 const STAGE_MILLIS = 20_000;
 
-/** Starts the server. Sometimes kills it during one or more starts first. */
+/**
+ * Starts the server. Sometimes it first starts the server one or more times and kills it during
+ * startup.
+ */
 async function start(directory: string, random: Random): Promise<EtcdProcess> {
   while (random.integer(KILLED_START_EVERY) === 0) {
     const early = spawnEtcd(directory, FLAGS);

@@ -13,7 +13,7 @@ import { stablePort } from '../support/stable-port.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 
-/** Set ETCDKIT_DOCTOR_REAL to make the same faults with a real etcd. */
+/** Set ETCDKIT_DOCTOR_REAL to cause the same faults in a real etcd. */
 const isReal = (process.env.ETCDKIT_DOCTOR_REAL ?? '') !== '';
 const SERVER = isReal ? 'etcd' : 'etcdkit serve';
 const QUOTA_BYTES = 8_000_000;
@@ -97,7 +97,7 @@ describe('a cluster of three', () => {
     await writes;
   });
 
-  it('has a member with other keys', async () => {
+  it('has a member whose data differs', async () => {
     const odd = memberAt(1);
     await fill(m0().client, 'greeting', 1, 50);
     await cluster.requireEqualHashes();
@@ -155,7 +155,7 @@ describe('a cluster of three', () => {
     });
   }
 
-  /** etcd refuses a member for some seconds after the last change. */
+  /** Retries, because etcd refuses to add a member for some seconds after a membership change. */
   async function addMember(command: string): Promise<string> {
     let output = '';
     await until('the member is added', async () => {
@@ -250,7 +250,7 @@ describe('a greedy client', () => {
   });
 });
 
-// The clock of a real etcd cannot be changed alone.
+// A real etcd ignores faketime, so its clock cannot be shifted.
 it.skipIf(isReal || !hasFaketime)('a server has a clock that is ahead', async () => {
   const clock = join(temporary.path, 'clock');
   await writeFile(clock, '+95s');

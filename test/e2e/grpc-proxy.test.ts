@@ -102,7 +102,7 @@ describe.runIf(hasRealEtcd)('in front of a real etcd', () => {
     await etcd.stop();
   });
 
-  it('keeps clients to the namespace', async () => {
+  it('confines clients to the namespace', async () => {
     expect(await ctl(proxy, 'put', 'k', 'v')).toBe('OK');
     expect(await ctl(proxy, 'get', '--prefix', '')).toBe('k\nv');
     expect(etcd.ctl(['get', '--prefix', '']).toString()).toBe('app/k\nv\n');

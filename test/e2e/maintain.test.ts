@@ -50,7 +50,7 @@ describe('a cluster without space', () => {
     await cluster?.stop();
   });
 
-  it('accepts writes again after the printed plan, with a login and one endpoint', async () => {
+  it('accepts writes again after the printed plan is carried out, with a login and one endpoint', async () => {
     const { auth, kv } = client;
     await auth.userAdd({ name: 'root', password: 'secret' });
     await auth.userGrantRole('root', 'root');

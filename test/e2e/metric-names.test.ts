@@ -8,7 +8,7 @@ import { tempDir } from '../support/temp-dir.js';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** Metrics of Go's runtime, in whose place etcdkit has those of Node.js. */
+/** Metrics of Go's runtime, which etcdkit replaces with metrics of Node.js. */
 const OF_GO = /^go_/;
 
 /** Returns the metrics in a file of `scripts/record-metrics.js`, except those of Go. */
@@ -19,7 +19,7 @@ function metricsIn(path: string): string[] {
     .sort();
 }
 
-it('one member and three show the metrics of etcd 3.7.1, with its types, labels and buckets', async () => {
+it('clusters of one and of three members show the metrics of etcd 3.7.1, with its types, labels and buckets', async () => {
   const directory = await tempDir();
   symlinkSync(binaryPath('etcd'), join(directory, 'etcd'));
   const output = join(directory, 'metrics.txt');

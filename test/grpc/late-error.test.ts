@@ -28,7 +28,7 @@ const REPEATABLE = [
   health.list,
 ];
 
-it('a late call that changes something gets an error after which clients do not repeat it', () => {
+it('a call that times out and has side effects gets an error that clients do not retry', () => {
   const unary = [...METHODS_BY_PATH.values()].filter(({ kind }) => kind === 'unary');
   const repeated = unary.filter(({ path }) => lateError(path).reason !== 'Timeout');
   expect(repeated.map(({ path }) => path).sort()).toEqual(

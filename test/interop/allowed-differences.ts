@@ -2,9 +2,9 @@ import type { Outcome } from './command-runner.js';
 import { DIAGNOSIS, statusTableRow, tableCells, withBoxes } from './old-layouts.js';
 
 /**
- * Known differences between etcd 3.7, which etcdkit follows, and etcd 3.4, to which the tests can
- * compare it. An invocation lists the differences that it expects. Its test also fails if the
- * outcomes are equal nevertheless.
+ * A known difference between etcd 3.7, which etcdkit follows, and etcd 3.4, which the tests can use
+ * as the reference. An invocation lists the differences that it expects, and its test also fails if
+ * an expected difference does not occur.
  */
 export interface Difference {
   /** What differs between the programs. */

@@ -85,8 +85,8 @@ function membersInOrder(text: string): string {
 }
 
 /**
- * Replaces output that differs between runs, and removes log lines. If the verdict varies, the exit
- * code 1 becomes 0.
+ * Replaces output that differs between runs, and removes log lines. If `varies` includes `verdict`,
+ * the exit code 1 is replaced by 0.
  */
 export function cleanOutcome(
   { stdout, stderr, exit }: Outcome,

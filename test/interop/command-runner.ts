@@ -131,8 +131,8 @@ export async function level(runners: readonly CommandRunner[]): Promise<void> {
 }
 
 /**
- * Starts a program. If its arguments have no characters above U+00FF, those from U+0080 on stand
- * for single bytes.
+ * Starts a program. Characters from U+0080 to U+00FF in the arguments are passed as single bytes,
+ * unless any argument contains a character above U+00FF.
  */
 function start(argv: readonly string[], environment: Record<string, string>): ChildProcess {
   const env = { PATH: process.env.PATH ?? '', ...environment };

@@ -192,7 +192,7 @@ describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use
     await expectSame(second.endpoint, before);
   });
 
-  it('of a cluster member keep the members', async () => {
+  it('of a cluster member keep the member list', async () => {
     const root = await tempDir();
     const dataDir = join(root, 'theirs');
     const first = await real(dataDir);
@@ -211,7 +211,7 @@ describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use
     await expectSame(second.endpoint, before);
   });
 
-  it('of an etcdkit that was killed right after writes lose nothing in an export', async () => {
+  it('lose nothing in an export if etcdkit was killed right after writes', async () => {
     const root = await tempDir();
     const dataDir = join(root, 'ours');
     const child = await startEtcdProcess(dataDir);

@@ -25,8 +25,8 @@ const HASHED_REVISIONS = 4;
 const LEASES = [1n, 2n];
 
 /**
- * If several checks of a transaction fail, etcd before 3.6 may report another failure than etcdkit,
- * because it checked all puts before all ranges.
+ * If several checks of a transaction fail, etcd before 3.6 may report a different failure than
+ * etcdkit, because it checked all puts before all ranges.
  */
 const CHECKS_IN_ANOTHER_ORDER: readonly string[] = [
   'etcdserver: key not found',
@@ -36,8 +36,8 @@ const CHECKS_IN_ANOTHER_ORDER: readonly string[] = [
 ];
 
 /**
- * A response in hexadecimal, without the ids and the term in its header, or the text of an error
- * with the revision 0.
+ * A response in hexadecimal, without the ids and the term in its header. For an error, `text` is
+ * the error's text and `revision` is 0.
  */
 interface Answer {
   readonly text: string;

@@ -15,11 +15,14 @@ export interface Invocation {
    * The command line. These placeholders are replaced in it, in stdin and in variables: `{rev}` by
    * the revision after the setup, `{rev-1}` and the like by revisions around it, `{endpoint}` by
    * the server's address, `{learner}` by the id of the learner that the setup added, and
-   * `{refusing}` by an address that refuses connections; `{refusing3}` and the like are others.
-   * `--endpoints` is added unless the flag or its variable is given.
+   * `{refusing}` by an address that refuses connections; `{refusing3}` and the like stand for
+   * further such addresses. `--endpoints` is added unless the flag or its variable is given.
    */
   readonly argv: readonly string[];
-  /** The contents of stdin, which stays open if only `endWhen` ends the program. Default: empty. */
+  /**
+   * The contents of stdin. Stdin stays open if the program can be ended only by `endWhen`. Default:
+   * empty.
+   */
   readonly stdin?: string | Buffer;
   /** Environment variables in addition to PATH. */
   readonly environment?: Readonly<Record<string, string>>;

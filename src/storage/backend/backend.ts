@@ -44,8 +44,8 @@ export function mapBuckets<T>(make: (bucket: Bucket) => T): Record<Bucket, T> {
 }
 
 /**
- * The database cannot be opened: no permission, a damaged file or one of another program, or the
- * native module is missing.
+ * The database cannot be opened: permission is denied, the file is damaged or belongs to another
+ * program, or the native module is missing.
  */
 export class BackendOpenError extends Error {
   readonly path: string;
@@ -159,8 +159,8 @@ export interface Backend {
    */
   commit(): Promise<void>;
   /**
-   * Keeps the writes of this turn and all following ones in one batch until {@link release}. Calls
-   * of `commit`, `snapshot` and `close` wait until then.
+   * Keeps the writes of this turn of the event loop and of all following turns in one batch until
+   * {@link release}. Calls of `commit`, `snapshot` and `close` wait until then.
    */
   hold(): void;
   release(): void;

@@ -46,8 +46,8 @@ export interface CommitQueueParts {
  * Collects writes into batches and commits them one after another.
  *
  * New writes go to the pending batch. It is sealed, which means that it takes no more writes, when
- * its commit begins or when a snapshot is requested. At most one batch is being committed, so after
- * several requests for snapshots, sealed batches wait for their turn.
+ * its commit begins or when a snapshot is requested. Only one batch is committed at a time, so
+ * sealed batches queue up if several snapshots are requested in quick succession.
  */
 export class CommitQueue {
   readonly #parts: CommitQueueParts;

@@ -11,9 +11,8 @@ const PROBE_NAME = 'db.tmp.probe';
 const PROBE_BYTES = 4 * 1024 * 1024;
 
 /**
- * Finds the reason why LMDB failed to write. LMDB reports "Input/output error" for a full disk too,
- * because the system accepted a part of the bytes. A test write next to the file gets the real
- * error.
+ * Finds out why LMDB failed to write. On a full disk the system accepts only part of a write, and
+ * LMDB reports that as "Input/output error". A test write next to the file gets the real error.
  *
  * @param path the LMDB file
  * @returns the error of the test write, or `error` itself if the system did not refuse that write

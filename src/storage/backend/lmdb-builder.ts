@@ -50,7 +50,8 @@ export async function removeLmdbDatabase(fs: Fs, path: string): Promise<void> {
 
 /**
  * Writes all rows of `source` to a new file, replacing any existing one, and syncs it. LMDB writes
- * in its own thread, so the event loop is blocked only while it passes the rows of one transaction.
+ * in its own thread, so the event loop is blocked only while the rows of one transaction are passed
+ * to LMDB.
  */
 export async function buildLmdbFile(fs: Fs, path: string, source: RowSource): Promise<void> {
   await removeLmdbFile(fs, path);

@@ -85,10 +85,11 @@ class LmdbFileChecker {
   #used = new PageSet(0);
   /** Leaf pages still to be checked. */
   #leaves = new PageSet(0);
-  /** Those of `#leaves` that contain lists of free pages. */
+  /** The pages in `#leaves` that contain lists of free pages. */
   #freeLeaves = new PageSet(0);
   /**
-   * Values with their own pages that are still to be checked: the number of pages by first page.
+   * Large values that are still to be checked. Maps the first page of each value to its number of
+   * pages.
    */
   readonly #values = new Map<number, number>();
   /** Total number of rows according to the records of the trees. */
@@ -247,8 +248,8 @@ class LmdbFileChecker {
   }
 
   /**
-   * Reads the pages of a set in file order, one window at a time. Each page is valid until the next
-   * one.
+   * Reads the pages of a set in file order, one window at a time. Each page is valid only until the
+   * next page is requested.
    */
   async *#pagesOf(set: PageSet): AsyncGenerator<LmdbPage, void> {
     let memory = EMPTY_BYTES;
@@ -304,7 +305,8 @@ class LmdbFileChecker {
 
 /**
  * Whether the bytes are a valid list of free pages: a count, then entries of 8 bytes each. An entry
- * is a page number, zero, or a negative number of pages followed by the first of them.
+ * is a page number, zero, or a negative number of pages followed by the number of the first page of
+ * that run.
  */
 function isFreePageList(list: Buffer, lastPage: number): boolean {
   if (list.length < 8) return false;
@@ -344,7 +346,7 @@ class PageSet {
     this.#bits[number >> 3] = (this.#bits[number >> 3] ?? 0) | (1 << (number & 7));
   }
 
-  /** Returns the members from `start` to before `end` in ascending order. */
+  /** Returns the pages with `start` <= page < `end` in ascending order. */
   within(start: number, end: number): number[] {
     const found: number[] = [];
     for (let number = start; number < end; number++) if (this.has(number)) found.push(number);

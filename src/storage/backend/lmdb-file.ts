@@ -22,11 +22,11 @@ import {
 } from './lmdb-page.js';
 
 const WINDOW_BYTES = 256 * 1024;
-/** Longest value that is read, in bytes. etcd's limits are far below. */
+/** Longest value that is read, in bytes. etcd's own limits are much lower. */
 const MAX_VALUE_BYTES = 1024 * 1024 * 1024;
 /**
- * Maximum number of readings of the meta pages. A commit may change them during a reading, so they
- * are read until two readings agree.
+ * Maximum number of times that the meta pages are read. A commit may change them during a read, so
+ * they are read until two reads return the same bytes.
  */
 const META_READS = 16;
 
@@ -84,8 +84,8 @@ interface KeyBounds {
  * on the file's size.
  *
  * A file that a server is writing to stays readable as long as a process holds a read transaction
- * of LMDB (see {@link pinLmdbFile}). Without one, pages that were overwritten in the meantime are
- * reported as an error.
+ * of LMDB (see {@link pinLmdbFile}). Without such a transaction, pages that were overwritten in the
+ * meantime are reported as an error.
  */
 export class LmdbFile {
   readonly path: string;
@@ -157,7 +157,8 @@ export class LmdbFile {
         let rows: Row[] = [];
         for (const node of nodes) {
           rows.push([node.key, await this.#valueOf(node, page, scan)]);
-          // Each large value may be in another window.
+          // Each large value may use a different window, so yield before the first window is
+          // reused.
           if (!reuses || node.kind === 'value' || rows.length < KEPT_WINDOWS) continue;
           yield rows;
           rows = [];
@@ -226,7 +227,7 @@ export class LmdbFile {
     options.visit?.(number, 1, 'page');
     if (level <= 1) {
       let nodes = decodeLmdbLeaf(page);
-      // The values are read into the same windows, while the leaf is still needed.
+      // Reading a large value may overwrite the window that holds this leaf, so copy the leaf.
       const isInDanger = options.reuses === true && nodes.some(({ kind }) => kind === 'overflow');
       if (isInDanger) nodes = decodeLmdbLeaf({ ...page, bytes: Buffer.from(page.bytes) });
       requireOrder(page, nodes, bounds);
@@ -346,8 +347,8 @@ function requireOrder(
 }
 
 /**
- * Decodes the meta page of the last commit. Reads both pages until two readings agree, because a
- * server may be writing them.
+ * Decodes the meta page of the last commit. Reads both pages until two reads return the same bytes,
+ * because a server may be writing them.
  */
 async function readNewestMeta(file: FileHandle): Promise<NewestMeta> {
   let before = await file.read(0, META_PAGES * LMDB_PAGE_BYTES);

@@ -287,7 +287,7 @@ export function visitLmdbRows(
   }
 }
 
-/** Like `readUInt16LE`, but without its checks, which take as long as the rest of a visit. */
+/** Like `readUInt16LE`, but without its checks, which would double the time to visit a row. */
 function wordAt(bytes: Buffer, at: number): number {
   return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
 }

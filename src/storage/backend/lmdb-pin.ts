@@ -1,7 +1,7 @@
 import type { Fs } from '../../platform/fs.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
 
-/** Prevents LMDB from overwriting the pages of a commit until it is released. */
+/** Prevents LMDB from overwriting the pages of a commit until the pin is released. */
 export interface LmdbPin {
   release(): Promise<void>;
 }

@@ -160,7 +160,7 @@ export class LmdbRowPages {
       return Buffer.allocUnsafeSlow(WINDOW_BYTES);
     }
     this.#windows.delete(oldest[0]);
-    // The last window of the file is shorter than its memory.
+    // Return the whole buffer: the last window of the file is a view of only part of it.
     return Buffer.from(oldest[1].buffer);
   }
 }

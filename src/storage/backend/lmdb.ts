@@ -322,8 +322,8 @@ export class LmdbBackend implements Backend {
   async #replaceFile(newPath: string, adopt: () => void): Promise<void> {
     const { directory } = this.#options;
     const path = join(directory, LMDB_FILE_NAME);
-    // Opened before the rename, because the old file's reader table is still in use under the final
-    // name.
+    // Open the new file before the rename, because the reader table under the final name is still
+    // in use by the old file.
     const next = await LmdbEnvironment.open(newPath, this.#environmentOptions);
     try {
       await this.#fs.rename(newPath + LOCK_SUFFIX, path + LOCK_SUFFIX);

@@ -4,8 +4,8 @@ import { LMDB_PAGE_BYTES, PAGE_HEADER_BYTES } from './lmdb-page.js';
 /** LMDB stores a value longer than this many bytes on pages of its own. */
 const LONGEST_IN_LEAF = 2009;
 /**
- * Bytes of a leaf that the row of such a value takes: node header 8, key 17, reference to the pages
- * 24, padding 1, node offset 2.
+ * Bytes that the row of such a large value takes in its leaf page: node header 8, key 17, reference
+ * to the pages 24, padding 1, node offset 2.
  */
 const LEAF_ENTRY_BYTES = 52;
 /**
@@ -15,7 +15,7 @@ const LEAF_ENTRY_BYTES = 52;
 const BBOLT_EXTRA_BYTES = 17 + 16 + 8;
 /** bbolt packs two large rows into neighbouring pages, so each takes a multiple of half a page. */
 const HALF_PAGE_BYTES = LMDB_PAGE_BYTES / 2;
-/** By about how much LMDB's size can exceed bbolt's for each page of a large value, in bytes. */
+/** The most by which LMDB's size exceeds bbolt's, roughly, in bytes per page of a large value. */
 const MAX_EXCESS_OF_PAGE = HALF_PAGE_BYTES / 2;
 
 /**
@@ -25,8 +25,8 @@ const MAX_EXCESS_OF_PAGE = HALF_PAGE_BYTES / 2;
  * many keys as in etcd.
  *
  * For deleted values only the number of pages is known; they are assumed to have had the average
- * excess. The part subtracted for free pages is kept until the file is rewritten, so that deleting
- * keys never makes the reported size grow.
+ * excess. The excess of the freed pages continues to be subtracted until the file is rewritten, so
+ * that deleting keys never makes the reported size grow.
  */
 export class SizeMeter {
   /** Pages of large values as of the last commit, and the total excess of their values in bytes. */

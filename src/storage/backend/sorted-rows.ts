@@ -1,7 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import { lowerBound } from '../../base/sorted-keys.js';
 
-/** Number of rows in a full chunk. Copying one before a write takes about a microsecond. */
+/** Number of rows in a full chunk. Copying a chunk before a write takes about a microsecond. */
 const CHUNK_ROWS = 256;
 
 /** Rows in the order of their keys. */
@@ -57,7 +57,7 @@ export class SortedRows<V> {
 
   /**
    * A counter that grows when a key is added or deleted, or when a chunk is replaced by its copy. A
-   * cursor then searches its position again.
+   * cursor then looks up its position again.
    */
   get changes(): number {
     return this.#changes;

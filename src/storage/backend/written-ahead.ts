@@ -25,8 +25,8 @@ export const WRITTEN_AHEAD_KEY = Buffer.from('etcdkitWrittenAhead');
  */
 export const MAX_WHOLE_ROWS = 12_000;
 /**
- * Rows of a larger batch that are passed to LMDB in one turn of the event loop. The last transaction
- * of a batch may have more.
+ * Number of rows passed to LMDB in one turn of the event loop when a batch is split. The last
+ * transaction of the batch may have more.
  */
 export const MAX_FED_ROWS = 2048;
 

@@ -14,8 +14,8 @@ export interface ReadProgress {
   /** Rows read so far. */
   readonly rows: number;
   /**
-   * Bytes of the pages read so far. They stay below {@link BboltFile.bytes}, which includes free
-   * pages.
+   * Bytes of the pages read so far. This number stays below {@link BboltFile.bytes}, which includes
+   * free pages.
    */
   readonly bytes: number;
 }

@@ -95,7 +95,7 @@ export class LeafCursor {
 
   #enterBranch(page: StoredPage): void {
     if (this.#branches.length === MAX_DEPTH) throw new BboltError(page.site, 'the tree has a loop');
-    // The children are needed longer than the memory of a page may be valid.
+    // Copy the page, because its memory may be reused while the children are still needed.
     const children = decodeBranch(Buffer.from(page.bytes), page.site);
     requireWithin(children[0]?.key, children.at(-1)?.key, this.#bounds, page);
     this.#branches.push({ children, below: this.#bounds.below, done: 0 });

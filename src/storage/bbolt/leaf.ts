@@ -8,8 +8,8 @@ export const BUCKET_FLAG = 1;
 export const BUCKET_HEADER_BYTES = 16;
 
 /**
- * A row, or a nested bucket whose `value` is the bucket's header and, if it has one, its inline
- * page.
+ * A row or a nested bucket. For a bucket, `value` is the bucket's header, followed by its inline
+ * page if it has one.
  */
 export interface LeafElement {
   readonly key: Uint8Array;

@@ -24,8 +24,8 @@ export interface OpenLeaf {
 }
 
 /**
- * Computes the length of a leaf page. Of the contents it stores only the first key, so the value
- * that {@link inlineBucket} returns has the right length but no contents.
+ * Computes the length of a leaf page. It stores no contents except the first key, so the value that
+ * {@link inlineBucket} returns has the right length but no contents.
  */
 export class CountedLeaf implements OpenLeaf {
   count = 0;
@@ -97,7 +97,10 @@ export class PackedLeaf implements OpenLeaf {
     this.#data.set(this.#sourceBytes.subarray(keyAt, end), at);
   }
 
-  /** Writes the page at `at`, without the unused bytes at its end. Returns where these begin. */
+  /**
+   * Writes the page at `at`, without the unused bytes at its end. Returns the offset at which the
+   * unused bytes begin.
+   */
   encode(
     target: Buffer,
     at: number,

@@ -18,7 +18,10 @@ import {
  * together.
  */
 const WINDOW_BYTES = 256 * 1024;
-/** Longest page, including overflow pages, that is read. etcd's limits are far below. */
+/**
+ * Maximum length of a page that is read, including its overflow pages. etcd's own limits are much
+ * lower.
+ */
 const MAX_PAGE_GROUP_BYTES = 1024 * 1024 * 1024;
 
 /** A page including its overflow pages. */
@@ -61,8 +64,8 @@ export class PageReader {
   }
 
   /**
-   * Returns a reader for one scan of a tree. Its pages are valid until several others were read.
-   * Wait until it is {@link settled} before the file is closed.
+   * Returns a reader for one scan of a tree. A page that it returns is valid only until several
+   * more pages have been read. Wait until the reader is {@link settled} before the file is closed.
    */
   forScan(): PageReader {
     return new PageReader(this.#file, this.meta, true);
@@ -123,7 +126,7 @@ export class PageReader {
     return bytes?.length === length ? { header, bytes, site } : undefined;
   }
 
-  /** Resolves when no read in advance is in progress. */
+  /** Resolves when no read-ahead is in progress. */
   settled(): Promise<void> {
     return this.#windows.settled();
   }
@@ -148,7 +151,8 @@ export class PageReader {
    * the last element ends. The number of overflow pages in the header is only an upper limit,
    * because in a damaged header it could cover the whole file.
    *
-   * @param start the beginning of the page. Returns undefined if the last element is not in it
+   * @param start the first bytes of the page. If they do not include the last element, the result
+   *   is undefined
    */
   #groupBytes({ flags, count, overflow }: PageHeader, start: Buffer): number | undefined {
     const { pageBytes } = this.meta;

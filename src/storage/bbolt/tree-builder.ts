@@ -32,7 +32,8 @@ const INLINE_FRACTION = 1 / 4;
  * buffers may be reused afterwards. Pages are built from the bottom up; only the current leaf page
  * and two branch pages per level are kept in memory.
  *
- * Throws an Error if the first key of a leaf page does not sort after that of the page before.
+ * Throws an Error if the first key of a leaf page does not sort after the first key of the previous
+ * leaf page.
  */
 export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
   readonly #sink: PageSink<Leaf>;
@@ -146,10 +147,7 @@ class BranchLevel {
     this.#openBytes += bytes;
   }
 
-  /**
-   * Returns the single child of a level that needs no page of its own because it has only this
-   * child.
-   */
+  /** Returns the child if the level has exactly one. Such a level needs no page of its own. */
   onlyChild(): BranchElement | undefined {
     const isAlone = !this.#hasEmitted && this.#held.length === 0 && this.#open.length === 1;
     return isAlone ? this.#open[0] : undefined;
@@ -158,8 +156,8 @@ class BranchLevel {
   finish(): void {
     const last = [...this.#held, ...this.#open];
     if (this.#held.length === 0 || last.length < 2 * LEAST_CHILDREN) {
-      // There is only one page, or too few children for two. Make one, with overflow pages if
-      // necessary.
+      // There is only one page, or too few children for two. Make a single page, with overflow
+      // pages if necessary.
       this.#emitPage(last);
       return;
     }

@@ -20,7 +20,7 @@ import type { MvccState } from './state.js';
 /** Index keys compacted in one turn of the event loop, which takes about a millisecond. */
 const INDEX_CHUNK_KEYS = 500;
 
-/** Rows examined in one turn of the event loop, and the bytes of their values. */
+/** Maximum number of rows, and of bytes of values, examined in one turn of the event loop. */
 const TURN_ROWS = 1000;
 const TURN_BYTES = 4 * 1024 * 1024;
 
@@ -50,8 +50,8 @@ export interface CompactionJob {
   /** The revision compacted before this one. */
   readonly previousRevision: number;
   /**
-   * Whether the previous compaction was finished when this one was requested. Only then is the hash
-   * that this one computes valid.
+   * Whether the previous compaction had finished when this job was requested. Only then is the hash
+   * that this job computes valid.
    */
   readonly isPreviousFinished: boolean;
   /**

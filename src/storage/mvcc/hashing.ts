@@ -43,7 +43,7 @@ export async function hashKeyValues(
   revision: number,
   clock: Clock,
 ): Promise<KeyValueHash> {
-  // Of the rows at or below the compacted revision, the hash covers only those that are visible at
+  // The hash covers a row at or below the compacted revision only if the row is visible at
   // `revision`. Looking up each row in the index avoids building a set of them.
   const keep = (key: Buffer, value: Buffer): boolean => {
     const visible = index.get(keyText(keyOf(value)), revision);

@@ -26,7 +26,10 @@ export class MvccReader implements RowFetcher {
     this.metrics = metrics;
   }
 
-  /** Counts a request that read this many keys or ranges, including those that it compared. */
+  /**
+   * Counts a read request in the metrics. `ranges` is the number of keys or ranges that it read,
+   * including the reads for its comparisons.
+   */
   countRead(ranges: number): void {
     this.metrics.ranges.inc(ranges);
     if (ranges > 1) this.metrics.transactions.inc();

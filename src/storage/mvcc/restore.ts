@@ -87,7 +87,10 @@ export class StateRestorer {
     this.#rows++;
   }
 
-  /** Whether to call {@link settle} before adding more rows. Without that, `add` may take long. */
+  /**
+   * Whether to call {@link settle} before adding more rows. If it is not called, `add` may block
+   * for a long time.
+   */
   get isFull(): boolean {
     return this.#added.isFull;
   }

@@ -12,15 +12,16 @@ const STEP_ROWS = 16_384;
 const TOMBSTONE = -1;
 
 /**
- * Rows of the bucket `key`, collected in the order of their revisions and then added to the index in
- * the order of their keys. This takes a fraction of the time, because neighbouring keys are in the
- * same part of the index. If the index is empty, most of the work is even left until a key is used.
+ * Rows of the bucket `key`, collected in the order of their revisions and then added to the index
+ * in the order of their keys. Inserting in key order is several times as fast, because neighbouring
+ * keys are in the same part of the index. If the index is empty, most of the work is deferred until
+ * a key is used.
  */
 export class RestoredRows {
   readonly #batch = new KeyBatch();
   /**
-   * The main revision of each row that is the first change of its revision and the first put of its
-   * key. For other rows `-1 - at`, where `at` is their position in `#others`.
+   * One number for each row. If the row creates its key and has sub revision 0, the number is its
+   * main revision. Otherwise it is `-1 - at`, where `at` is the row's position in `#others`.
    */
   readonly #mains = new NumberTable(1);
   /** Main revision, sub revision, create_revision and version. */
@@ -28,7 +29,7 @@ export class RestoredRows {
   /** The leases of keys, by the position of the row. */
   readonly #leases = new Map<number, bigint>();
 
-  /** Whether the rows should be added to the index before there are more. */
+  /** Whether the rows should be added to the index before more rows are collected. */
   get isFull(): boolean {
     return this.#batch.isFull;
   }

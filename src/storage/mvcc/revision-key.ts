@@ -48,8 +48,8 @@ export function writeRevisionKey(key: Buffer, main: number, sub: number): void {
 }
 
 /**
- * Returns the first 8 bytes of a revision's keys, which sort before all of them. Used as a bound of
- * ranges.
+ * Returns the 8-byte prefix that all keys of a revision share. It sorts before all of these keys,
+ * so it is used as a bound of ranges.
  */
 export function encodeMainRevision(main: number): Buffer {
   const key = Buffer.allocUnsafe(SEPARATOR_OFFSET);

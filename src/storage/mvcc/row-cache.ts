@@ -15,20 +15,20 @@ const TABLE_SHARE = 1 / 16;
 /** Larger rows are not copied into slabs, because that takes longer than finding them. */
 export const MAX_CACHED_ROW_BYTES: number = 16 * 1024;
 
-/** After this many misses the cache decides again whether new rows are worth their copy. */
+/** After this many misses the cache decides again whether new rows are worth copying. */
 const MISSES_PER_DECISION = 4096;
-/** While they are not, it adds only one of this many. */
+/** While new rows are not worth copying, the cache adds only one row in this many. */
 const RARELY = 16;
 
 /** Result of {@link RowCache.find} for a key that was missed before. */
 export const MISSED_BEFORE = -1;
-/** Stands in the table of keys for a key that was missed once. No row has this position. */
+/** In the table of keys, marks a key that was missed once. No row has this position. */
 const MISSED_ONCE = 1;
-/** Stands in the table of keys for a key that was written after its row was cached. */
+/** In the table of keys, marks a key that was written after its row was cached. */
 const OUTDATED = 2;
 
 class RowSlab extends Slab {
-  /** Total size of its rows that are up to date. */
+  /** Total size of the slab's up-to-date rows. */
   liveBytes = 0;
 }
 
@@ -42,7 +42,8 @@ class RowSlab extends Slab {
  * response may refer to them until it is sent.
  *
  * If the keys that are read do not fit into the cache, most new rows would be replaced before they
- * are read again. A full cache with more misses than hits therefore adds only a few of them.
+ * are read again. A full cache with more misses than hits therefore adds only a few of the new
+ * rows.
  */
 export class RowCache {
   /** Rows of single keys that are longer than {@link MAX_CACHED_ROW_BYTES}. */
@@ -84,8 +85,8 @@ export class RowCache {
   }
 
   /**
-   * Adds the newest row of a key, which was missing, and returns its position. Returns 0 if the row
-   * is too large, or if the cache does not help at the moment.
+   * Adds the newest row of a key after a cache miss, and returns the row's position. Returns 0 if
+   * the row is too large, or if the cache does not help at the moment.
    * @param keyValue an encoded KeyValue that begins with its key
    */
   add(keyValue: Uint8Array): number {
@@ -111,8 +112,8 @@ export class RowCache {
   }
 
   /**
-   * Moves the row at a position, which the cache must hold, behind the row that was added last.
-   * Returns its new position.
+   * Moves the row at a position, which the cache must hold, to directly after the row that was
+   * added last. Returns its new position.
    */
   move(position: number): number {
     const row = this.view(position, this.endOf(position));
@@ -164,8 +165,8 @@ export class RowCache {
   }
 
   /**
-   * Returns rows that lie next to each other. The cache must have held them before the last call of
-   * {@link add}, or hold them now. The caller may keep the bytes.
+   * Returns rows that lie next to each other. The cache must either hold them now or have held them
+   * just before the last call of {@link add}. The caller may keep the bytes.
    */
   view(start: number, end: number): Buffer {
     return this.#slabAt(start).view(offsetOf(start), end - start);
@@ -174,7 +175,8 @@ export class RowCache {
   /**
    * Returns the position of the row whose key is `bytes[start, end)`, if it was passed to
    * {@link remember} and is still cached. Returns {@link MISSED_BEFORE} if {@link rememberMiss} was
-   * called for the key, as far as known, and otherwise 0.
+   * called for the key (or for a key with the same hash) and the table still records that.
+   * Otherwise returns 0.
    */
   find(bytes: Buffer, start: number, end: number): number {
     const slot = this.#slots.find(KeySlots.hash(bytes, start, end));

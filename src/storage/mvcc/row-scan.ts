@@ -16,11 +16,11 @@ export interface RowSink {
 }
 
 /**
- * The rows of a step are moved next to each other if they lie in runs of at most this many rows on
- * average.
+ * A run is a sequence of rows that are adjacent in the cache. The rows of a step are moved next to
+ * each other if their runs have at most this many rows on average.
  */
 const MIN_RUN_ROWS = 4;
-/** Fewer rows are not moved. */
+/** The rows of a step are not moved if there are fewer than this many. */
 const MIN_MOVED_ROWS = 32;
 
 /** Where a step of a {@link RowScan} ends. */
@@ -60,7 +60,7 @@ export class RowScan {
   #runRows = 0;
   /** Number of runs in this step. */
   #runs = 0;
-  /** The first key of this step, and the numbers of rows before it. */
+  /** The first key of this step, and the values of `rows` and `fetched` when the step began. */
   #firstKey: KeyText = '';
   #firstRow = 0;
   #firstFetched = 0;
@@ -122,7 +122,7 @@ export class RowScan {
   gather(): void {
     const rows = this.rows - this.#firstRow;
     if (rows < MIN_MOVED_ROWS || this.#runs * MIN_RUN_ROWS < rows) return;
-    // Do not arrange rows of which many are missing.
+    // Do not move the rows if more than half of them were not in the cache.
     if (2 * (this.fetched - this.#firstFetched) > rows) return;
     const cache = this.#cache;
     this.#state.index.scanLeaves(this.#firstKey, this.next ?? this.#end, (leaf, from, to) => {
@@ -141,7 +141,8 @@ export class RowScan {
     for (let entry = from; entry < to; entry++) {
       if (this.#isFull) return entry;
       let position = leaf.notes?.[entry] ?? 0;
-      // The note of a key is 0 as soon as a write transaction has changed the key.
+      // A leaf's note for a key is the position of its cached row. The note becomes 0 as soon as a
+      // write transaction changes the key.
       if (!cache.holds(position) || !(isCurrent || this.#isNewest(leaf, entry))) {
         position = this.#load(leaf, entry);
         if (position === 0) continue;
@@ -167,7 +168,7 @@ export class RowScan {
     if (!lookUp(leaf.values[entry] as KeyRecord, this.#atRevision, this.#found)) return 0;
     const keyValue = this.#rows.fetch(this.#found);
     this.fetched++;
-    // Like single keys, the rows of a leaf are cached when it is read for the second time.
+    // As with single keys, rows are cached only when their leaf is read for the second time.
     const mayAdd = leaf !== this.#newLeaf && this.#isNewest(leaf, entry);
     const position = mayAdd ? this.#cache.add(keyValue) : 0;
     if (position !== 0) {

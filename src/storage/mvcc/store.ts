@@ -228,8 +228,8 @@ export class MvccStore implements MvccHistory {
 
   /**
    * Computes the hash of all keys at `revision` (0: the current one). If a compaction at that
-   * revision has stored a hash, returns it instead. Its `compactRevision` is that of the compaction
-   * before.
+   * revision has stored a hash, returns that hash instead. The `compactRevision` of a stored hash
+   * is the revision of the preceding compaction.
    *
    * @throws EtcdError Compacted or FutureRev
    */

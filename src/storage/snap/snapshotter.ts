@@ -19,7 +19,7 @@ export interface SnapshotterOptions {
   readonly metrics?: SnapshotterMetrics | undefined;
 }
 
-/** Durations of each saved `.snap` file in seconds. */
+/** How long it takes to save each `.snap` file, in seconds. */
 export interface SnapshotterMetrics {
   /** etcd_debugging_snap_save_marshalling_duration_seconds */
   readonly encodeSeconds: Histogram;

@@ -33,7 +33,10 @@ export class NextSegment {
     this.#options = options;
   }
 
-  /** Starts to create a segment unless there is one already. {@link take} reports an error. */
+  /**
+   * Starts to create a segment unless there is one already. If that fails, {@link take} throws the
+   * error.
+   */
   prepare(): void {
     if (this.#pending !== undefined) return;
     this.#pending = this.#make(`${this.#count++ % 2}.tmp`);

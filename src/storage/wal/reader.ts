@@ -149,7 +149,7 @@ export async function validSnapshots(
 
 /**
  * Returns the last one of the {@link validSnapshots}. Reads the segments from the end of the log
- * and stops at the first that shows it, which usually is the last segment.
+ * and stops as soon as the result is certain, usually after one segment.
  */
 export async function newestSnapshot(
   fs: Fs,
@@ -163,7 +163,7 @@ export async function newestSnapshot(
     const found = await readSnapshots(fs, directory, [segment]);
     candidates.push(...found.snapshots);
     commit ??= found.commit;
-    // The segments before this one record no snapshot with an index at or above that in its name.
+    // Earlier segments record only snapshots whose index is below the index in this segment's name.
     const newest = candidates
       .filter(({ index }) => commit !== undefined && index <= commit && index + 1 >= segment.index)
       .sort((one, other) => one.index - other.index)
@@ -278,16 +278,16 @@ class EntryCollector {
       );
     }
     this.#entries.length = place;
-    // The memory of the record is reused.
+    // Copy the data, because the memory of the record is reused.
     const data = entry.index > this.#dataAfter ? Buffer.from(entry.data) : EMPTY_BYTES;
     this.#entries.push({ ...entry, data });
     this.#lastIndex = entry.index;
   }
 
   /**
-   * Handles an entry that does not follow the start snapshot. It still replaces all entries with
-   * higher indexes. If they were kept, they would follow entries of a later term, and the member
-   * could vote for a leader without all committed entries.
+   * Handles an entry at or before the index of the start snapshot. It still replaces all entries
+   * with higher indexes. If those entries were kept, they would follow entries of a later term, and
+   * the member could vote for a leader without all committed entries.
    */
   #takeBeforeStart({ index, term }: EntryFields): void {
     this.#clear();

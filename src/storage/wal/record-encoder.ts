@@ -23,7 +23,7 @@ const TYPE_FIELD_BYTES = 2;
 const MAX_CRC_FIELD_BYTES = 6;
 const MAX_PADDING = 7;
 
-/** Data that follow the first `at` bytes of the buffer. */
+/** Data that is not copied into the buffer. It is written after the buffer's first `at` bytes. */
 interface Reference {
   readonly at: number;
   readonly data: Buffer;
@@ -31,8 +31,8 @@ interface Reference {
 
 /**
  * Encodes the records of a batch with their frames into one buffer, which is reused for the next
- * batch, and refers to the data of large entries. Also computes the CRC, which runs over all records
- * of the log.
+ * batch. The data of large entries is referenced instead of copied. Also computes the CRC, which
+ * runs over all records of the log.
  */
 export class RecordEncoder {
   #buffer = Buffer.allocUnsafe(INITIAL_CAPACITY);
@@ -119,7 +119,10 @@ export class RecordEncoder {
     this.#finish(RecordType.State, start, size);
   }
 
-  /** The data are the last field of an entry, so a reference to them can follow the others. */
+  /**
+   * Copies all fields of the entry except `data`. Because `data` is the last field, it can be
+   * written from its own buffer right after them.
+   */
   #largeEntry(entry: EntryFields, size: number): void {
     const { data } = entry;
     const start = this.#reserve(size - data.length, size);
@@ -171,7 +174,9 @@ export class RecordEncoder {
   }
 }
 
-/** Length of the tag and the length before the data. A record without data has neither. */
+/**
+ * Size of the tag and the length prefix that precede the data. A record without data has neither.
+ */
 function dataHeadBytes(size: number): number {
   return size === 0 ? 0 : 1 + varintSize(size);
 }

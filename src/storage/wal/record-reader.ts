@@ -42,7 +42,7 @@ export interface WalEnd {
   readonly crc: number;
 }
 
-/** Where to start reading in the first segment: the end of an earlier {@link WalEnd}. */
+/** Where to start reading in the first segment: the position at which an earlier read ended. */
 export type WalStart = Pick<WalEnd, 'offset' | 'crc'>;
 
 export const SEGMENT_START: WalStart = { offset: 0, crc: 0 };

@@ -83,7 +83,7 @@ export class SegmentDecoder {
 
   /**
    * Returns the record of the current frame as a view of the chunk. The chunk's memory is reused
-   * only if the constructor was told so.
+   * only with `reusesMemory`.
    */
   record(): Buffer {
     const start = this.#offset - this.#chunkStart + LENGTH_FIELD_BYTES;

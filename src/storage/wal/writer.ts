@@ -54,7 +54,7 @@ export interface WalMetrics {
  * Appends records to a log in etcd's format.
  *
  * Calls are carried out one at a time, in the order in which they were made. To write many entries
- * with one sync, collect them while a `save` is running and pass them to the next one.
+ * with one sync, collect them while a `save` is running and pass them to the next `save`.
  *
  * After a failed write, sync or change of segment, every later call rejects with the first error.
  * The state of the disk is then unknown, and a retry is not safe: a second fdatasync may report

@@ -26,9 +26,9 @@ export interface ClusterMonitorOptions {
 }
 
 /**
- * Watches the members of a cluster. Each is asked at the URL that it advertises, or else at an
- * endpoint that the user named. That can be a load balancer, which leads to one member after
- * another.
+ * Monitors the members of a cluster. Each member is queried at its advertised URL, or else at an
+ * endpoint that the user named. Such an endpoint can be a load balancer, so different members may
+ * answer there over time.
  */
 export class ClusterMonitor {
   readonly #options: ClusterMonitorOptions;
@@ -66,7 +66,7 @@ export class ClusterMonitor {
   async #listMembers(): Promise<void> {
     const { client, callOptions } = this.#options;
     try {
-      // Any member answers, also without a leader.
+      // Any member answers this request, even without a leader.
       const { members } = await client.cluster.memberList(false, callOptions());
       this.#members = members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
       this.#failure = undefined;
@@ -75,14 +75,14 @@ export class ClusterMonitor {
     }
   }
 
-  /** Whether a member that answered at this endpoint also answers at its own URL. */
+  /** Whether the member that answered this probe also answers at its advertised URL. */
   #isReplaced({ memberId = 0n }: MemberProbe): boolean {
     return this.#others.get(memberId)?.isAnswering === true;
   }
 
   /**
    * Returns the probe at the URL that a member advertises. Undefined if the member has never been
-   * started, or certainly answers at a named endpoint.
+   * started, or if it is known to be reachable at an endpoint that the user named.
    */
   #ownProbeOf({ ID: id, clientURLs: [url] }: Member): MemberProbe | undefined {
     const isNamed = this.#members.length === 1 || this.#named.some((probe) => probe.isAt(url));

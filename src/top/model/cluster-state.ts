@@ -1,16 +1,16 @@
-/** What is known of a member. Rates and latencies are those of the last seconds. */
+/** What is known of a member. Rates and latencies cover the last few seconds. */
 export interface MemberState {
   readonly id: bigint;
   readonly name: string;
-  /** The address under which the member is asked. */
+  /** The address at which the member is queried. */
   readonly endpoint: string;
   readonly role: 'leader' | 'follower' | 'learner' | 'unknown';
   /**
-   * Undefined if the member answers. Otherwise why it does not; the other fields are the last
-   * known.
+   * Why the member does not answer; undefined if it answers. If this is set, the other fields
+   * contain the last known values.
    */
   readonly failure: string | undefined;
-  /** Alarms, and what else the member reports. */
+  /** Alarms and other problems that the member reports. */
   readonly problems: readonly string[];
   readonly figures: MemberFigures;
 }

@@ -8,11 +8,11 @@ import { failureText } from './member-probe.js';
 
 /** Number of periods that are remembered. */
 const PERIODS = 15;
-/** A watch ends for the rest of the period when it has received this many events or bytes. */
+/** After this many events or bytes, the watch is closed for the rest of the period. */
 const MAX_EVENTS = 1_000;
 const MAX_BYTES = 1024 * 1024;
 
-/** Rates are computed as if at least this time had passed; over less, they would be random. */
+/** Minimum duration used to compute a rate. A rate over a shorter time would be mostly noise. */
 const MIN_OBSERVED_MILLIS = 100;
 
 /** The changes that were seen in one period. */
@@ -43,14 +43,14 @@ export interface KeyActivityOptions {
 }
 
 /**
- * Counts the changes of keys with a watch. On a busy cluster it sees only a part of each period, so
- * that the cluster sends at most about a thousand events or a megabyte in each.
+ * Counts the changes of keys with a watch. On a busy cluster it watches for only part of each
+ * period, so that the cluster sends at most about a thousand events or a megabyte per period.
  */
 export class KeyActivity {
   readonly #options: KeyActivityOptions;
   readonly #periods: Period[] = [];
   #watcher: Watcher | undefined;
-  /** Since when the watch has seen the changes of the current period; undefined without a watch. */
+  /** The time at which the watch began to observe the current period; undefined without a watch. */
   #since: number | undefined;
   #failure: string | undefined;
 
@@ -85,7 +85,7 @@ export class KeyActivity {
       });
   }
 
-  /** Counts events until the current period has had enough of them. */
+  /** Counts events until the limit for the current period is reached. */
   async #observe(watcher: Watcher): Promise<void> {
     const { clock, nameOf } = this.#options;
     await watcher.established;

@@ -8,7 +8,10 @@ import {
   type SourceRange,
 } from '../../sources/source.js';
 
-/** Keys requested by the first read and by a read after a directory. Other reads request more. */
+/**
+ * Number of keys requested by the first read, and by the first read after a skipped directory.
+ * Other reads request more.
+ */
 const FIRST_KEYS = 50;
 const MAX_KEYS = 5_000;
 /** A block ends after this many entries or reads. */
@@ -31,29 +34,29 @@ interface Block {
   readonly range: SourceRange;
   /** Number of entries. */
   size: number;
-  /** Undefined if they were dropped to save memory. */
+  /** Undefined if the entries were dropped to save memory. */
   entries: readonly ListingEntry[] | undefined;
 }
 
 export interface KeyListingOptions {
   readonly source: KeySource;
-  /** All entries begin with it; in Latin-1. */
+  /** The common prefix of all entries, in Latin-1. */
   readonly prefix: KeyText;
   /** In Latin-1, not empty. */
   readonly separator: string;
 }
 
 /**
- * The directories and keys below a prefix. They are read when they are needed, and the keys inside
- * of a directory are skipped. Keeps a few thousand entries in memory, and one key for about every
- * thousand entries that were passed.
+ * The directories and keys below a prefix. They are read on demand, and the keys inside a directory
+ * are skipped. Only a few thousand entries are kept in memory. For the other entries read so far,
+ * it keeps one start key per block of about a thousand.
  */
 export class KeyListing {
   readonly prefix: KeyText;
   readonly #source: KeySource;
   readonly #separator: string;
   readonly #blocks: Block[] = [];
-  /** The blocks whose entries are kept, the last used one at the end. */
+  /** The blocks whose entries are kept, least recently used first. */
   #recent: Block[] = [];
   /** Number of keys of the next read. */
   #limit = FIRST_KEYS;
@@ -115,8 +118,8 @@ export class KeyListing {
   }
 
   /**
-   * Reads the entries at `start` to `end` again, because keys may have changed. Leaves out those
-   * that are not in the same block as the first.
+   * Reads the entries at `start` to `end` again, because keys may have changed. Only entries in the
+   * same block as the entry at `start` are read.
    */
   async refresh(start: number, end: number): Promise<void> {
     const found = this.#find(start);

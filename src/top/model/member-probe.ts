@@ -27,7 +27,7 @@ export interface MemberConnection {
 
 export type ConnectMember = (endpoint: string) => Promise<MemberConnection>;
 
-/** Asks a member for its status and metrics, and remembers those of the last seconds. */
+/** Asks a member for its status and metrics, and keeps the samples of the last few seconds. */
 export class MemberProbe {
   readonly endpoint: string;
   readonly #connect: ConnectMember;
@@ -61,7 +61,10 @@ export class MemberProbe {
     return this.#status?.header?.memberId;
   }
 
-  /** Resolves when the member has answered or failed. Does nothing while it is being asked. */
+  /**
+   * Resolves when the member has answered or failed. Does nothing if a request is already in
+   * progress.
+   */
   async ask(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -79,7 +82,7 @@ export class MemberProbe {
     } catch (error) {
       this.#failure = failureText(error);
       this.#samples = [];
-      // Of a member that is down, only what does not change by itself is still true.
+      // The member is down, so keep only the figures that stay valid while it is not running.
       const { version, revision, term, databaseBytes } = this.#figures;
       this.#figures = { version, revision, term, databaseBytes };
     } finally {
@@ -172,7 +175,10 @@ function roleOf({ header, leader, isLearner }: StatusResponse): MemberState['rol
   return leader !== 0n && leader === header?.memberId ? 'leader' : 'follower';
 }
 
-/** Returns what is wrong with the connection, or else the error, without its code. */
+/**
+ * Returns the diagnosis of the connection if there is one, or else the error message without its
+ * status code.
+ */
 export function failureText(error: unknown): string {
   const problem = diagnosesOf(error)[0]?.problem;
   return problem ?? (error instanceof RpcError ? error.message : errorText(error));

@@ -19,7 +19,7 @@ export function ratePerSecond(
 ): number | undefined {
   const after = total(newer.samples, metric, label);
   if (after === undefined || newer.millis <= older.millis) return undefined;
-  // A counter with labels appears when it counts for the first time.
+  // A counter with labels is missing from the metrics until it is first incremented.
   const growth = after - (total(older.samples, metric, label) ?? 0);
   return growth < 0 ? undefined : (growth * 1000) / (newer.millis - older.millis);
 }

@@ -29,7 +29,7 @@ export function ansiLine(line: Line, columns: number, hasColour: boolean): strin
   return shown;
 }
 
-/** Returns a line for an output that is no terminal. */
+/** Returns a line for an output that is not a terminal. */
 export function plainLine(line: Line): string {
   return lineText(line).replace(UNPRINTABLE, '\ufffd').trimEnd();
 }

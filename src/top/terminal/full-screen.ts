@@ -10,7 +10,10 @@ const LEAVE = '\x1b[m\x1b[?7h\x1b[?25h\x1b[?1049l';
 const CLEAR = '\x1b[2J';
 /** Exit code that a shell reports for a process ended by SIGHUP: 128 + 1. */
 const EXIT_BY_HANG_UP = 129;
-/** The codes of other keys begin like that of Esc, and their rest arrives within this time. */
+/**
+ * How long to wait after an Esc byte for the rest of an escape sequence. If nothing follows, the
+ * Esc key was pressed.
+ */
 const ESCAPE_MILLIS = 100;
 const ERASE_LINE = '\x1b[K';
 
@@ -25,7 +28,7 @@ export interface FullScreenOptions {
   readonly onResize: () => void;
 }
 
-/** Takes over the whole terminal, and gives it back as it was, also if the process crashes. */
+/** Takes over the whole terminal, and restores it afterwards, even if the process crashes. */
 export class FullScreen {
   readonly #options: FullScreenOptions;
   /** The lines on the screen. */
@@ -38,12 +41,15 @@ export class FullScreen {
   readonly #onExit = (): void => this.#release();
   /** Ends the process in a way that lets the listeners of `exit` clean up. */
   readonly #onHangUp = (): void => process.exit(EXIT_BY_HANG_UP);
-  /** The process was stopped and goes on; the shell has changed the terminal meanwhile. */
+  /**
+   * Takes over the terminal again when the suspended process resumes, because the shell has changed
+   * the terminal's settings in the meantime.
+   */
   readonly #onContinue = (): void => this.#take();
 
   constructor(options: FullScreenOptions) {
     this.#options = options;
-    // Only this option of an interface is used.
+    // `emitKeypressEvents` expects a readline interface, but needs only this option of it.
     const timing = { escapeCodeTimeout: ESCAPE_MILLIS } as unknown as Interface;
     emitKeypressEvents(options.input, timing);
   }
@@ -87,7 +93,7 @@ export class FullScreen {
   /** Draws the lines that have changed. */
   draw(lines: readonly Line[]): void {
     const { output, hasColour } = this.#options;
-    // A slow connection gets the next picture when it has received this one.
+    // On a slow connection, skip drawing until the previous frame has been sent.
     if (!this.#isTaken || output.writableNeedDrain) return;
     const { columns, rows } = this.size;
     let changes = '';
@@ -95,7 +101,8 @@ export class FullScreen {
       const text = ansiLine(lines[row] ?? '', columns, hasColour);
       if (text === (this.#shown[row] ?? '')) continue;
       this.#shown[row] = text;
-      // Erased first: behind a full line, the cursor is still on its last character.
+      // Erase before writing. After a full-width line the cursor is still on the last character, so
+      // erasing afterwards would remove that character.
       changes += `\x1b[${row + 1};1H${ERASE_LINE}${text}`;
     }
     if (changes !== '') output.write(changes);
@@ -124,7 +131,7 @@ export class FullScreen {
 
 function keyName(character: string | undefined, { name, ctrl, meta, sequence }: Key): string {
   if (ctrl === true) return `ctrl-${name}`;
-  // Node reports it together with `meta`, because other keys begin with the same code.
+  // Node sets `meta` for the Esc key too, because escape sequences begin with the same byte.
   if (name === 'escape') return name;
   // Characters are passed on as typed: `name` is always in lower case.
   if (character !== undefined && /^[^\p{C}]+$/u.test(character)) return character;

@@ -9,7 +9,7 @@ interface Column {
   readonly cell: (member: MemberState) => string;
 }
 
-/** The columns of members. Those at the end are left out if the screen is too narrow. */
+/** The columns of the member table. The last columns are left out if the screen is too narrow. */
 const COLUMNS: readonly Column[] = [
   { heading: 'MEMBER', isText: true, cell: (member) => memberName(member) },
   {
@@ -53,7 +53,7 @@ export function clusterLines(state: ClusterState, { columns }: Pick<Size, 'colum
   const quota = quotaBytes === undefined ? '' : `, quota ${bytesText(quotaBytes)}`;
   const counters = `revision ${countText(revision)}, ${rateText(state.revisionsPerSecond)}/s`;
   const stored = `database ${bytesText(databaseBytes)}`;
-  // Large numbers leave no room for everything on a narrow terminal.
+  // Shorter and shorter variants, because large numbers may not fit on a narrow terminal.
   const sizes = [
     `${counters}    ${countText(keys)} keys    ${stored}${used}${quota}`,
     `${counters}  ${countText(keys)} keys  ${stored}${used}${quota}`,
@@ -142,7 +142,7 @@ function memberName({ name, id }: MemberState): string {
   return padded(name === '' ? id.toString(16) : printable(name), MAX_NAME).trimEnd();
 }
 
-/** Returns a text from a server as one that a terminal cannot interpret. */
+/** Escapes text from a server so that a terminal cannot interpret it. */
 function printable(text: string): string {
   return shownKey(Buffer.from(text));
 }

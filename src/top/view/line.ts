@@ -8,7 +8,7 @@ export interface Span {
   readonly style?: Style | undefined;
 }
 
-/** A line of the screen. A text is a line in the usual style. */
+/** A line of the screen. A plain string is drawn in the default style. */
 export type Line = string | readonly Span[];
 
 /** The size of the area in which a view is drawn. */
@@ -18,7 +18,7 @@ export interface Size {
 }
 
 const ASCII = /^[ -~]*$/;
-/** Characters that are drawn over the one before. */
+/** Combining characters, which are drawn over the preceding character. */
 const COMBINING = /[\p{Mn}\p{Me}\u1160-\u11ff]/u;
 const ELLIPSIS = '…';
 
@@ -36,7 +36,7 @@ export function textWidth(text: string): number {
   return width;
 }
 
-/** Returns the beginning of a text that fits into `columns`. */
+/** Returns the longest prefix of a text that fits into `columns`. */
 function beginning(text: string, columns: number): string {
   if (ASCII.test(text)) return text.slice(0, Math.max(0, columns));
   let width = 0;
@@ -55,7 +55,10 @@ export function clipped(text: string, columns: number): string {
   return columns < 1 ? '' : `${beginning(text, columns - 1)}${ELLIPSIS}`;
 }
 
-/** Brings a text to exactly `columns`. A negative number aligns it to the right. */
+/**
+ * Pads or shortens a text to a width of exactly `columns`. If `columns` is negative, the text is
+ * right-aligned.
+ */
 export function padded(text: string, columns: number): string {
   const width = Math.abs(columns);
   const shown = clipped(text, width);
@@ -90,7 +93,7 @@ export function lineText(line: Line): string {
 
 /** Puts texts at the two ends of a line. The left one is shortened if they do not fit. */
 export function spread(left: string, right: string, columns: number): string {
-  // Without a limit there is no right end.
+  // A line of unlimited width has no right edge to align to.
   if (!Number.isFinite(columns)) return `${left}   ${right}`;
   return `${padded(left, columns - textWidth(right) - 1)} ${right}`;
 }

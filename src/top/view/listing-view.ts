@@ -13,7 +13,7 @@ export function listingHeadings(rates?: ChangeRates): string {
 
 /**
  * Returns a line about a key or directory.
- * @param directory the beginning of its name that is not shown
+ * @param directory the prefix that is omitted from the entry's name
  */
 export function entryText(
   { name, keyValue }: ListingEntry,

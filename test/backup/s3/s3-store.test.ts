@@ -122,7 +122,7 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
     expect((await contentOf(reader, 'large.db')).equals(content)).toBe(true);
   });
 
-  it('removes what killed processes left', async () => {
+  it('removes the leftovers of killed processes', async () => {
     const location = server.location('killed');
     const store = await open(location);
     const killed = await claimName(store, Date.parse('2026-01-31'));
@@ -141,7 +141,7 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
     await expect(upload.publish()).rejects.toMatchObject({ code: 'NoSuchUpload' });
   });
 
-  it('gives each name to one of several processes', async () => {
+  it('lets only one of several processes claim each name', async () => {
     const location = server.location('claims');
     const stores = await Promise.all(Array.from({ length: 8 }, () => open(location)));
     const claims = await Promise.all(stores.map((store) => claimName(store, 0)));

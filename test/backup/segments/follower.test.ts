@@ -25,7 +25,7 @@ async function put(bytes = 10): Promise<number> {
   return (await client.kv.put({ key: Buffer.from('key'), value })).header?.revision ?? 0;
 }
 
-it('goes on after a failure of the store', async () => {
+it('continues after a failure of the backup store', async () => {
   await cluster.start();
   await cluster.stored(await put());
   cluster.fs.failNext({ operation: 'write', code: 'ENOSPC', pathContains: '/backups' });
@@ -39,7 +39,7 @@ it('goes on after a failure of the store', async () => {
   expect((await cluster.plan({})).revision).toBe(revision);
 });
 
-it('makes a new backup when the changes are larger than the last one, and loses no revision', async () => {
+it('makes a new backup when the changes outgrow the last backup, and loses no revision', async () => {
   await cluster.start();
   const backups = () => cluster.events.filter(({ kind }) => kind === 'backup').length;
   const hashes = new Map<number, number>();

@@ -27,7 +27,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-it('restores the keys at 10 times and 10 random revisions like a model of all writes', async () => {
+it('restores the keys that a model predicts, at 10 points in time and 10 random revisions', async () => {
   const random = seededRandom(SEED);
   const model = new Model(client, random);
   const cluster = new FollowedCluster(client);

@@ -34,7 +34,7 @@ beforeEach(async () => {
 
 /**
  * Stores a segment in which each revision was received a second after the one before.
- * @param missedSeconds how long nobody had followed the cluster before this segment
+ * @param missedSeconds length of the gap before this segment, during which no follower was running
  */
 async function segment(
   first: number,
@@ -92,7 +92,7 @@ describe('planRecovery', () => {
     expect((await plan({ revision: 12 })).segments).toHaveLength(1);
   });
 
-  it('finds the revision at a time, unless nobody followed the cluster then', async () => {
+  it('finds the revision at a time, unless no follower was running at that time', async () => {
     await segment(11, 13, 1);
     await segment(14, 16, 100, { missedSeconds: 90 });
     expect((await plan(at(0))).revision).toBe(10);
@@ -105,7 +105,7 @@ describe('planRecovery', () => {
     await expect(plan(at(200))).rejects.toThrow('the backups do not have the changes between');
   });
 
-  it('refuses a time that the clock passed twice', async () => {
+  it('refuses a time that occurred twice because the clock was set back', async () => {
     await segment(11, 13, 100);
     await segment(14, 16, 50);
     await expect(plan(at(51))).rejects.toThrow('the clock was set back');
@@ -118,7 +118,7 @@ describe('planRecovery', () => {
 });
 
 describe('verifyChanges', () => {
-  it('notices segments of another history', async () => {
+  it('detects segments that belong to a different history', async () => {
     await segment(11, 12, 1);
     await segment(13, 14, 3);
     const [, second] = await listSegments(store);

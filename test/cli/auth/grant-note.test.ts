@@ -28,7 +28,7 @@ describe('prefixWarning', () => {
     ['app', 'app2', 'app/2', 'app/'],
     ['users:7', 'users:72', 'users:7:2', 'users:7:'],
     ['straße', 'straße2', 'straße/2', 'straße/'],
-  ])('names another key that %j covers', (prefix, other, meant, better) => {
+  ])('names an unintended key that the prefix %j also covers', (prefix, other, meant, better) => {
     expect(prefixWarning(prefix)).toBe(
       `Warning: the prefix has no separator at its end, so it covers "${other}" as well as "${meant}"; ` +
         `to cover only the latter, revoke this permission and grant --prefix "${better}"\n`,

@@ -58,7 +58,7 @@ describe('the Kubernetes objects of an entry', () => {
     );
   });
 
-  it('are nothing if the entry stores no value', () => {
+  it('are undefined if the entry stores no value', () => {
     const deletion = entryOf({ deleteRange: DeleteRangeRequest.create({ key: Buffer.from('a') }) });
     expect(kubernetesEntryText(false)(...deletion)).toBeUndefined();
   });

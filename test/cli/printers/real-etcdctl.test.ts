@@ -286,8 +286,8 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
     const ask = async () => [
       { endpoint: etcd.endpoint, status: await client.maintenance.status() },
     ];
-    // A commit of the backend between two requests changes the sizes, so repeat until there was
-    // none.
+    // A commit of the backend between two requests changes the sizes, so repeat until no commit
+    // falls between them.
     await expect
       .poll(async () => {
         const before = await ask();

@@ -47,7 +47,7 @@ async function shown(format: OutputFormat, kvs: readonly KeyValue[], encoding?: 
 }
 
 describe('jsonl', () => {
-  it('has one object a line, text as text and leases as commands take them', async () => {
+  it('has one object per line, with text unencoded and lease ids in hexadecimal', async () => {
     expect(await shown('jsonl', [stored('a', 'b', LEASE), stored('ü', BINARY)])).toBe(
       '{"key":"a","value":"b","create_revision":2,"mod_revision":3,"version":2,"lease":"0123456789abcdef"}\n' +
         '{"key":"ü","value":"AP8b","value_encoding":"base64","create_revision":2,"mod_revision":3,"version":2}\n',
@@ -92,7 +92,7 @@ describe('jsonl', () => {
     );
   });
 
-  it('has other results with the structure of etcd, readable keys and exact ids', async () => {
+  it('keeps the structure of other etcd responses, with readable keys and exact ids', async () => {
     const range = { $case: 'responseRange' as const, value: found(stored('a', 'b', LEASE)) };
     const response = TxnResponse.create({
       header: ResponseHeader.create({ clusterId: 2n ** 64n - 1n, revision: 5 }),
@@ -199,7 +199,7 @@ describe('raw', () => {
   });
 });
 
-it('simple prints bytes as they are, but not to a terminal', async () => {
+it('the simple format prints bytes unchanged, except to a terminal', async () => {
   const response = found(stored('a\u001b', 'x\ty\n'), stored('b', 'x\u001b[31m'), stored('c', 'ü'));
   const plain = await createPrinter('simple', false);
   expect(plain.get(response).toString()).toBe('a\u001b\nx\ty\n\nb\nx\u001b[31m\nc\nü\n');
@@ -227,7 +227,7 @@ describe('k8s', () => {
   });
 });
 
-it('simple prints bytes as they are, unless an encoding was chosen', async () => {
+it('the simple format prints bytes unchanged, unless an encoding was chosen', async () => {
   expect(await shown('simple', [stored('a\x1b', BINARY)])).toBe(`a\x1b\n${BINARY.toString()}\n`);
   expect(await shown('simple', [stored('a\x1b', BINARY)], 'auto')).toBe('"a\\x1b"\nAP8b\n');
 });

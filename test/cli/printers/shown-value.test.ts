@@ -21,11 +21,11 @@ describe('a shown key', () => {
 describe('a shown value', () => {
   const key = Buffer.from('/registry/x');
 
-  it('is text with its lines', () => {
+  it('is shown as text, with its line breaks', () => {
     expect(shownValue(key, Buffer.from('a\n\tb'))).toBe('a\n\tb');
   });
 
-  it('is base64, or quoted on request, if it is no text', () => {
+  it('is base64, or quoted on request, if it is not text', () => {
     expect(shownValue(key, Buffer.from('\x1b[2J'))).toBe('G1sySg==');
     expect(shownValue(key, Buffer.from('\x1b[2J'), 'text')).toBe('"\\x1b[2J"');
   });

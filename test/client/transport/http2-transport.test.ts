@@ -181,7 +181,7 @@ describe('endpoints', () => {
     expect(server.sessions.length).toBe(2);
   });
 
-  it('are used without one that is down, and with it when it is back', async () => {
+  it('are skipped while they are down, and used again when they are back', async () => {
     const [first, second] = [await counting(), await counting()];
     const client = new Client({ endpoints: [first.server.endpoint, second.server.endpoint] });
     onTestFinished(() => client.close());

@@ -30,8 +30,8 @@ export async function serve(
 }
 
 /**
- * Starts a server that handles the n-th call with the n-th function, and further ones with the
- * last.
+ * Starts a server that handles the n-th call with the n-th function, and all further calls with the
+ * last function.
  */
 export async function serveInTurn(
   ...handlers: FakeHandler[]

@@ -343,7 +343,7 @@ describe.each([
     await expect(stdout).toMatchFileSnapshot(`golden/v${version}.txt`);
   });
 
-  it('reads a log that wal verify finds sound', async () => {
+  it('has a log that passes wal verify', async () => {
     const { stdout, exitCode } = await runCommand(WalVerify, [data]);
     expect(exitCode).toBe(0);
     expect(stdout).toContain(

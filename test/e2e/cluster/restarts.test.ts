@@ -24,7 +24,7 @@ function patientLoad(cluster: ClusterProcesses): AcknowledgedLoad {
 
 /**
  * Codes after which a client may retry. Like etcd, a member that finds no leader keeps a request
- * until its timeout; it has not proposed the request then.
+ * until its timeout, without ever proposing it.
  */
 const PASSING: ReadonlySet<GrpcCode> = new Set([GrpcCode.Unavailable, GrpcCode.DeadlineExceeded]);
 /** The same errors as etcdctl prints them. */

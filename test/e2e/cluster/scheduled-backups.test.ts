@@ -21,7 +21,10 @@ import { until } from '../../support/until.js';
 const SECONDS = Number(process.env.ETCDKIT_BACKUP_SECONDS ?? 2);
 /** Time between two backups, in seconds. */
 const INTERVAL = SECONDS < 60 ? 2 : 5;
-/** Time between two kills, in seconds: long enough for the next leader to make up for a backup. */
+/**
+ * Time between two kills, in seconds: long enough for the next leader to make up for a missed
+ * backup.
+ */
 const KILL_INTERVAL = SECONDS < 60 ? 2 : 10;
 /** In a thorough run, each backup must begin before the next one is due. */
 const MAX_DELAY_MILLIS = SECONDS < 60 ? 15_000 : INTERVAL * 1000;
@@ -90,7 +93,8 @@ it.skipIf(!hasS3Server)(
     onTestFinished(() => server.stop());
     const directory = join(await tempDir(), 'backups');
     const bucket = server.location(`cluster-${Date.now()}`);
-    // The members back themselves up to the bucket, and a command does it to the directory.
+    // The members back themselves up to the bucket, and a separate command makes backups in the
+    // directory.
     const cluster = await testCluster({
       kinds: 'ooo',
       flags: [`--backup-to=${bucket}`, `--backup-schedule=${SCHEDULE}`, `--backup-keep=${KEEP}`],

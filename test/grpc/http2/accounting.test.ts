@@ -291,7 +291,7 @@ describe('a plain HTTP response', () => {
   });
 });
 
-describe('the rest of an answered request', () => {
+describe('the rest of a request that was already answered', () => {
   const POST = Buffer.of(0x83, 0x87, 0x84);
 
   function answering(clock: Clock): RawPeer {
@@ -322,7 +322,7 @@ describe('the rest of an answered request', () => {
     clock.advance(1);
     await client.settle();
     expect(client.answer(1).resetCode).toBe(0);
-    // With this clock the transport would wait for ever for open calls.
+    // Close the socket: with this clock, the transport would wait forever for the open calls.
     client.socket.destroy();
     await client.settle();
   });

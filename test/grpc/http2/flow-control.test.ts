@@ -158,7 +158,7 @@ describe('a client that does not read', () => {
     expect(client.answer(1).body).toHaveLength(sent * (part.length + 5));
   });
 
-  it('is not read from, but gets all responses in the end', async () => {
+  it('makes the server stop reading too, but gets all responses in the end', async () => {
     const client = peer().open();
     await client.settle();
     client.isReading = false;

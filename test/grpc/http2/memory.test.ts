@@ -20,8 +20,8 @@ import {
 import { CHAT, peer, SAY } from './support.js';
 
 /**
- * Message lengths around two limits: the server copies messages below about 4 KiB, and sends those
- * up to about 16 KiB in one frame.
+ * Message lengths around two limits: the server copies messages below about 4 KiB, and sends
+ * messages of up to about 16 KiB in one frame.
  */
 const LENGTHS = [0, 1, 7, 2000, 4086, 4095, 4096, 4097, 8191, 16_379, 16_380, 40_000, 150_000];
 const LONGEST_CHUNKS = [40, 400, 4000, 65_536];

@@ -77,7 +77,7 @@ it('keeps a small part of a buffer as a copy, so that the buffer can be freed', 
   expect(keepPart(batch, 10, 20)).toEqual(batch.subarray(10, 20));
 });
 
-it('sends a text once, and again after it was replaced', () => {
+it('sends a text only once, unless it was evicted from the table of known texts', () => {
   const { writer, batches } = recordedWriter();
   const texts = new KnownTexts<{ readonly text: string }>(2, 2, writer, ({ text }) => text);
   const numbers = ['a', 'b', 'a', 'c', 'a', 'c'].map((text) => texts.numberOf({ text }));

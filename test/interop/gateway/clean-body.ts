@@ -62,7 +62,7 @@ function cleanText(text: string): string {
     text
       // Go's protobuf library sometimes writes a no-break space.
       .replaceAll('\u00a0', ' ')
-      // The client and the server of gRPC report the end of a time limit with different texts.
+      // gRPC's client and server report an exceeded deadline with different texts.
       .replace(
         'stream terminated by RST_STREAM with error code: CANCEL',
         'context deadline exceeded',

@@ -108,7 +108,7 @@ const as = (credentials: string): { headers: Record<string, string> } => ({
   headers: { Authorization: credentials },
 });
 
-/** Requests while authentication is enabled. The last but one disables it. */
+/** Requests while authentication is enabled. The second-to-last request disables it. */
 export const LOGIN_REQUESTS: readonly GatewayRequest[] = [
   ask(
     'log-in',

@@ -67,8 +67,8 @@ export const RECIPE_REQUESTS: readonly GatewayRequest[] = [
 ];
 
 /**
- * Puts a key with a random name. This changes the hash of the keys, so these requests come after
- * those that compare it.
+ * These requests create keys with random names, which changes the hash of the keys. So they come
+ * after the requests that compare the hash.
  */
 export const SESSION_REQUESTS: readonly GatewayRequest[] = [
   ask(

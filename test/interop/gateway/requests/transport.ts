@@ -60,7 +60,7 @@ export const HTTP_REQUESTS: readonly GatewayRequest[] = [
 const json = (title: string, body: string | Buffer): GatewayRequest =>
   ask(`JSON: ${title}`, 'kv/range', body);
 
-/** Bodies that are no message, or an unusual one. */
+/** Bodies that are not a valid message, or are an unusual message. */
 export const JSON_REQUESTS: readonly GatewayRequest[] = [
   json('nothing', ''),
   json('white space', ' \n\t'),
