@@ -15,7 +15,10 @@ const TEST_MILLIS = 60_000;
 const FLAGS = ['--unsafe-no-fsync', '--strict-reconfig-check=false'];
 const KINDS: readonly MemberKind[] = ['ours', 'real'];
 
-/** Returns the error that ended a member. Placeholders replace what differs between members. */
+/**
+ * Returns the error that ended a member. Text that differs between members is replaced by
+ * placeholders.
+ */
 function causeOf(member: ClusterMember): string {
   const fatal = logLines(member.log).findLast(({ level }) => level === 'fatal');
   return String(fatal?.error)

@@ -10,7 +10,7 @@ import { until } from '../support/until.js';
 
 const TEST_MILLIS = 120_000;
 /**
- * How much later than the others a member starts, ms. The others wait longer than that for its
+ * Delay before the late member starts, in ms. The other members wait longer than this for its
  * version before they raise the cluster version.
  */
 const LATE_MILLIS = 2500;

@@ -31,9 +31,9 @@ export class RequestGenerator {
   readonly #random: Random;
   readonly #store: { readonly currentRevision: number };
   /**
-   * Whether the current request may delete all keys from a given one on. It then has no puts with
-   * ignore_value or ignore_lease, because etcd panics if such a put follows the deletion of its key
-   * by such a range.
+   * Whether the current request may contain an open-ended delete (all keys from a given key on). If
+   * so, it contains no puts with ignore_value or ignore_lease, because etcd panics if such a put
+   * follows an open-ended delete of its key.
    */
   #deletesFromKey = false;
 
@@ -115,7 +115,7 @@ export class RequestGenerator {
     }
   }
 
-  /** The value to compare with often has another type than the target requires. */
+  /** Returns a random comparison. The type of its value often does not match its target. */
   #compare(): Compare {
     const targetUnion = this.#pick<() => Compare['targetUnion']>([
       () => undefined,
@@ -134,7 +134,7 @@ export class RequestGenerator {
     });
   }
 
-  /** Returns the next revision or one of the last `count - 1`. */
+  /** Returns either the next revision or one of the latest `count - 1` revisions. */
   #revision(count: number): number {
     return Math.max(0, this.#store.currentRevision + 1 - this.#random.integer(count));
   }

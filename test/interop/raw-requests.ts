@@ -245,7 +245,8 @@ const OTHERS = [
   requests('Cluster/MemberList', MemberListRequest)('all', {}, { compare: 'status' }),
   hashKv('a future revision', { revision: 1_000_000 }),
   hashKv('a compacted revision', { revision: 1 }, { setup: [...LETTERS, del('a'), compact()] }),
-  // Activating an alarm without a type and unknown actions make a real 3.4 panic.
+  // Two cases are omitted because they make a real 3.4 panic: activating an alarm without a type,
+  // and sending an unknown action.
   alarm(
     'deactivate what is not active',
     { action: 2, alarm: AlarmType.NOSPACE },

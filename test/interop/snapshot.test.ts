@@ -130,7 +130,7 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
     expect(totalPairs).toBeGreaterThan(keys.length);
   });
 
-  // Of all releases only 3.6 refuses the database of a 3.7 cluster, even that of a real etcd.
+  // Only etcd 3.6 refuses the database of a 3.7 cluster. It does so even if a real etcd wrote it.
   it.skipIf(realMinor === 6)(
     'can be restored and served by a real etcd with every key, the lease, the user and the same hash',
     async () => {

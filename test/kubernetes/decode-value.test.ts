@@ -78,7 +78,7 @@ describe('a custom resource', () => {
     expect(decoded?.object.a).toEqual([1.5]);
   });
 
-  it('is shown up to its damage', () => {
+  it('is shown up to the point where it is damaged', () => {
     const text = '{"apiVersion":"example.com/v1","kind":"Widget","ü":[{"a":"cut';
     const decoded = decodeValue(KEY, Buffer.from(text));
     expect(decoded?.object.ü).toEqual([{ a: 'cut' }]);
@@ -96,7 +96,7 @@ it('JSON with too many levels is shown as far as possible', () => {
 it.each([
   ['text', 'text'],
   ['JSON without a kind', '{"apiVersion":"v1"}'],
-])('%s is no object of Kubernetes', (_name, text) => {
+])('%s is not a Kubernetes object', (_name, text) => {
   expect(decodeValue(KEY, Buffer.from(text))).toBeUndefined();
 });
 
@@ -151,7 +151,7 @@ describe('a Secret', () => {
     return yaml.includes(password) || yaml.includes(copy.slice(21, 40));
   };
 
-  it('has sizes in place of its contents, and so have copies in its annotations', () => {
+  it('shows sizes instead of its contents, also in the copies in its annotations', () => {
     expect(decodeValue(KEY, Buffer.from(json('Secret')))?.object).toEqual({
       kind: 'Secret',
       apiVersion: 'v1',

@@ -22,7 +22,7 @@ it.each([
   expect(resourceOf(key)).toBe(resource);
 });
 
-it('another prefix is recognized by its directories', () => {
+it('a non-default prefix is recognized by its directories', () => {
   const learnt = ['/kubernetes.io/namespaces/default', '/kubernetes.io/pods/default/a'];
   expect(resourceOf('/kubernetes.io/events/default/a', learnt)).toBe('events');
   expect(resourceOf('/kubernetes.io/example.com/widgets/a', learnt)).toBe('widgets.example.com');

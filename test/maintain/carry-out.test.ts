@@ -74,7 +74,7 @@ describe('the steps of a plan', () => {
     expect(cluster.defragmented).toEqual([2n, 1n]);
   });
 
-  it('wait until a member has caught up, and end if it does not', async () => {
+  it('wait until a member has caught up, and abort if it does not', async () => {
     const cluster = new FakeCluster();
     cluster.onDefragment = (id) => {
       cluster.behind.set(id, 300);
@@ -85,7 +85,7 @@ describe('the steps of a plan', () => {
     expect(error).toContain('m1 does not catch up');
   });
 
-  it('end if another member becomes the leader', async () => {
+  it('abort if another member becomes the leader', async () => {
     const cluster = new FakeCluster();
     cluster.onDefragment = () => {
       cluster.leader = 3n;
@@ -95,7 +95,7 @@ describe('the steps of a plan', () => {
     expect(error).toContain('the leader changed from m1 to m3');
   });
 
-  it('end at the alarm CORRUPT, but not at NOSPACE', async () => {
+  it('abort on a CORRUPT alarm, but not on a NOSPACE alarm', async () => {
     const cluster = new FakeCluster();
     cluster.alarms.push({ memberID: 1n, alarm: AlarmType.NOSPACE });
     cluster.onDefragment = (id) => {
@@ -106,7 +106,7 @@ describe('the steps of a plan', () => {
     expect(error).toContain('m3 has the alarm CORRUPT');
   });
 
-  it('end after the current one when the user interrupts', async () => {
+  it('abort after the current step when the user interrupts', async () => {
     const cluster = new FakeCluster();
     const controller = new AbortController();
     cluster.onDefragment = () => controller.abort();

@@ -55,7 +55,8 @@ describe('a member of a changing cluster', () => {
     expect(await admin.remove(added.id)).toHaveLength(1);
     await expect(admin.remove(added.id)).rejects.toThrow('member not found');
     const again = await admin.add(['http://127.0.0.1:3'], true).catch((error: Error) => error);
-    // Within the same second the new member would get the id of the removed one, which is refused.
+    // If it is added within the same second, the new member gets the id of the removed member, and
+    // that id is refused.
     if (again instanceof Error) expect(again.message).toBe('etcdserver: member not found');
     else expect(again.member.id).not.toBe(added.id);
   });

@@ -23,7 +23,10 @@ const START_OPERATIONS = 60;
 /** One in this many starts is interrupted by a power loss. */
 const LOST_START_EVERY = 5;
 
-/** Small enough for new segments, snapshots and compactions to be under way during a power loss. */
+/**
+ * These limits are low, so that a power loss often interrupts a segment rotation, a snapshot or a
+ * compaction.
+ */
 const SETTINGS = {
   snapshotCount: 50,
   snapshotCatchUpEntries: 20,
@@ -65,8 +68,8 @@ class Machine {
     const failed = new Promise<never>((_, reject) => {
       this.#onFailure = reject;
     });
-    // Awaited only during the start. Later the error reaches the clients, so don't report it as
-    // unhandled.
+    // This promise is awaited only during the start. A later error reaches the clients instead, so
+    // don't report it as an unhandled rejection.
     failed.catch(() => {});
     try {
       this.#opened = await this.#open();
@@ -103,8 +106,8 @@ class Machine {
       },
       onFatal: (error) => {
         this.#onFailure(error);
-        // Stop the member so that waiting calls end. If there was no power loss, the error is a
-        // real one.
+        // Stop the member so that waiting calls end. If there was no power loss, the error is
+        // unexpected and is rethrown.
         if (this.#survivor === undefined) throw error;
         this.#opened?.member.stop().catch(() => {});
       },

@@ -79,7 +79,7 @@ describe('the version monitor', () => {
     expect(cluster.version).toBe('3.4.0');
   });
 
-  it('continues without a member after a timeout, and raises the version when it is back', async () => {
+  it('continues after a timeout if a member does not answer, and raises the version when it is back', async () => {
     const { monitor, answer, pass, cluster, entries } = setUp();
     answer('3.7.1', undefined);
     monitor.start();
@@ -93,7 +93,7 @@ describe('the version monitor', () => {
     monitor.stop();
   });
 
-  it('writes entries that a 3.4 member can read if it stops before the cluster has a version', async () => {
+  it('writes entries that 3.4 can read if a 3.4 member stops before the cluster has a version', async () => {
     const { monitor, answer, pass, cluster, entries } = setUp();
     answer('3.7.1', '3.4.23');
     expect(await monitor.entryForm()).toBe('v2');

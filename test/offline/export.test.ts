@@ -136,7 +136,7 @@ describe('exportDataDirectory', () => {
     await exportTo(data, output);
   });
 
-  it('rejects an existing output, an invalid source, and a log in another place', async () => {
+  it('rejects an existing output, an invalid source, and a wrong --wal-dir', async () => {
     const { directory, data, output } = await filledDirectory();
     await mkdir(output);
     await writeFile(join(output, 'mine'), '');

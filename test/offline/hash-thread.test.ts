@@ -52,7 +52,7 @@ describe('the thread that checks the hash of a snapshot', () => {
     expect(await provesTrailingHash(none, path, never)).toBe(false);
   });
 
-  it('leaves it to the reader of the snapshot to report the error', async () => {
+  it('leaves it to the snapshot reader to report a wrong hash', async () => {
     const provesHash = (path: string, _bytes: number, signal: AbortSignal) =>
       provesTrailingHash(program, path, signal);
     const sound = await snapshot();

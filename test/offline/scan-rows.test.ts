@@ -12,7 +12,7 @@ import { tempDir } from '../support/temp-dir.js';
 /** These rows take 16 MiB of a file. A scan keeps only 8 MiB in memory. */
 const ROWS = 2_000;
 
-it('a scan that uses its memory again returns the same rows', async () => {
+it('a scan that reuses its memory returns the same rows', async () => {
   const directory = await tempDir();
   const member = join(directory, 'member');
   await mkdir(member);

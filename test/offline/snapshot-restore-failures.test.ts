@@ -73,7 +73,8 @@ describe('a failed restore', () => {
         ),
       );
       expect(await readdir(directory)).toEqual(['s.db']);
-      // Without the check the hash is removed but not compared, and it may be missing.
+      // If the hash check is skipped, the hash is removed without being compared, and a file
+      // without a hash is accepted.
       await restore(nodeFs, { ...options, skipsHashCheck: true });
       await writeFile(path, sound.subarray(0, -32));
       const other = join(directory, 'other');

@@ -121,7 +121,7 @@ describe('a restore', () => {
     expect(await fs.readDirectory('/out/data/member')).toEqual(['snap', 'wal']);
   });
 
-  it('creates missing parent directories and a log in another place', async () => {
+  it('creates missing parent directories and a separate WAL directory', async () => {
     const fs = await diskWithSnapshot();
     await restore(fs, { dataDirectory: '/out/a/b/', walDirectory: '/fast/log' });
     expect(await treeOf(fs, '/out')).toEqual([

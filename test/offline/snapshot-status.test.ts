@@ -45,8 +45,8 @@ describe('the status of a snapshot of a real etcd', () => {
     const recorded = JSON.parse(fixture(`${version}.snapshot-status.json`).toString());
     const keys = JSON.parse(fixture(`${version}.all-keys.json`).toString());
     expect(summaryBefore36(status)).toEqual(recorded);
-    // The total of these versions is the number of rows in all buckets. Since 3.6 it is the number
-    // of existing keys.
+    // In these versions, `totalKey` is the number of rows in all buckets. Since 3.6 it is the
+    // number of existing keys.
     const { totalKey: totalPairs } = recorded;
     expect(status).toEqual({ ...recorded, totalPairs, totalKey: keys.count, version: '' });
   });
@@ -84,7 +84,7 @@ describe('the status of a snapshot of a real etcd', () => {
     },
   );
 
-  it('is a result, or an error that names the file, for any flipped bit', async () => {
+  it('is either returned or fails with an error that names the file, for any flipped bit', async () => {
     // Without the hash, like a copy of a member's db.
     const sound = gunzipSync(fixture('v3.5.30.snapshot.db.gz')).subarray(0, -32);
     const random = seededRandom(7);

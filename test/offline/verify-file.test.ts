@@ -24,7 +24,10 @@ const rows = Array.from({ length: 2000 }, (_, index) =>
   keyRow({ main: index + 2, key: `key-${index % 300}`, value: 'x'.repeat(50 + (index % 90)) }),
 );
 
-/** Returns `sound` and the hash of a valid file, or where the damage is: in a `row` or a `page`. */
+/**
+ * For a valid file, returns `sound` followed by its hash. For a damaged file, returns where the
+ * damage is: `row` or `page`.
+ */
 async function outcome(bytes: Buffer): Promise<string> {
   const verdict = await verifyFile(await withFile(bytes), '/db');
   if (verdict.isSound) return `sound ${verdict.checked.hash}`;

@@ -81,7 +81,7 @@ describe('the stream endpoint', () => {
     });
   });
 
-  it('uses the latest request for the stream, and closes the previous one', async () => {
+  it('uses the latest request for the stream, and closes the previous request', async () => {
     member.transport.addPeer(SENDER, [`http://${await refusingEndpoint()}`]);
     const first = ask('/raft/stream/message/ab').catch((error: Error) => error.message);
     await until('the stream is open', () => member.transport.activeSince(SENDER) !== undefined);

@@ -53,9 +53,7 @@ class Follower {
     member.receiver.onMessage = (message) => this.#answer(message);
   }
 
-  /**
-   * Deletes the log, and makes the leader start a new term, in which it asks where our log ends.
-   */
+  /** Deletes our log and forces a new term, in which the leader probes where our log ends. */
   forget(leader: bigint): void {
     this.entries.length = 0;
     this.#member.transport.send([
@@ -304,7 +302,7 @@ describe.skipIf(!hasRealEtcd)('with a real etcd as the other member, the transpo
     ours.receiver.onMessage = undefined;
     ours.transport.sendSnapshot(
       messageOf(MessageType.Snap, ours.id, realId, {
-        // An old term: Raft ignores the snapshot after it has been stored.
+        // The term is outdated, so etcd stores the snapshot but Raft then ignores it.
         term: 1,
         snapshot: {
           data: Buffer.from('{}'),

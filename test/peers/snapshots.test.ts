@@ -206,7 +206,7 @@ describe('a sender that stops sending', () => {
     expect(stored).toBe(10);
   });
 
-  it('is distinguished from one whose snapshot is stored slowly', async () => {
+  it('is distinguished from a sender that waits because the receiver stores its snapshot slowly', async () => {
     const [a, b] = await startPair(1100);
     b.receiver.saveSnapshotDatabase = async (_index, blocks) => {
       let waits = 0;

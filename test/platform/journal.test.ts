@@ -72,7 +72,7 @@ it('the journal gets each line with its priority', async () => {
   ]);
 });
 
-it('the log goes to stderr when the journal has ended', async () => {
+it('the log goes to stderr after the journal has stopped', async () => {
   const journal = await startJournal();
   const stderr: string[] = [];
   const log = await openLog(journal.path, stderr);

@@ -110,7 +110,7 @@ describe('MemoryFs power loss', () => {
 });
 
 describe('MemoryFs faults', () => {
-  it('limitSpace lets a write fail after a part of it', async () => {
+  it('limitSpace makes a write fail partway through', async () => {
     const fs = new MemoryFs();
     const file = await openFile(fs, '/f');
     await file.write([Buffer.alloc(10)], 0);
@@ -124,7 +124,7 @@ describe('MemoryFs faults', () => {
     await (await openFile(fs, '/g')).write([Buffer.alloc(4096)], 0);
   });
 
-  it('failNext lets the chosen operation fail once', async () => {
+  it('failNext makes the chosen operation fail once', async () => {
     const fs = new MemoryFs();
     const file = await openFile(fs, '/f');
     fs.failNext({ operation: 'sync', code: 'EIO', skip: 1, pathContains: 'f' });
@@ -133,7 +133,7 @@ describe('MemoryFs faults', () => {
     await file.datasync();
   });
 
-  it('pace gets each operation and its path', async () => {
+  it('the pace callback receives each operation and its path', async () => {
     const seen: string[] = [];
     const fs = new MemoryFs({ pace: async (operation, path) => void seen.push(operation + path) });
     const file = await fs.open('/f', { write: true, create: true, durableWrites: true });

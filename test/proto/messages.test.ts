@@ -130,7 +130,7 @@ describe('proto2 messages', () => {
     expect(raftpb.ConfState.decode(bytes('0a0301ac022800'))).toEqual(state);
   });
 
-  it('accept the constant at the end of every raft message of etcd 3.4', () => {
+  it('accept the empty snapshot that etcd 3.4 appends to every raft message', () => {
     const message = raftpb.Message.decode(bytes('08084a0a12080a02280010001800'));
     expect(message.type).toBe(raftpb.MessageType.MsgHeartbeat);
     expect(message.snapshot?.metadata).toEqual({

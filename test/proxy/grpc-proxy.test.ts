@@ -158,7 +158,7 @@ describe('watchers', () => {
     expect(await proxy.metric('etcd_grpc_proxy_watchers_coalescing_total')).toBe(0);
   });
 
-  it('get each event from their start revision on exactly once, and apply their own filters', async () => {
+  it('get each event since their start revision exactly once, and apply their own filters', async () => {
     const { client } = await start();
     const range = { key: bytes('k'), rangeEnd: bytes('l') };
     const current = collect(client.watch.watch(range));
@@ -348,9 +348,9 @@ it('logs requests and responses with --experimental-enable-grpc-logging', async 
   expect(log).not.toContain('hidden');
 });
 
-it('returns no data older than at its start with --experimental-serializable-ordering', async () => {
+it('returns no revision older than the one seen at startup with --experimental-serializable-ordering', async () => {
   const revisions = [7, 5, 6, 8];
-  // Answers as a cluster of which one member is behind.
+  // The fake server answers like a cluster in which one member is behind.
   const cluster = await startFakeServer((stream) => {
     const header = { clusterId: 1n, memberId: 1n, revision: revisions.shift() ?? 9 };
     const response = RangeResponse.create({ header: ResponseHeader.create(header) });

@@ -223,7 +223,7 @@ describe('reads', () => {
     expect(cluster.member(1n).readStates).toHaveLength(MAX_PENDING_READS);
   });
 
-  it('need no confirmation with a lease', () => {
+  it('need no quorum confirmation if they are lease-based', () => {
     const cluster = elected({ readOnlyOption: 'lease-based' });
     const leader = cluster.member(1n);
     leader.node.readIndex(CONTEXT);

@@ -179,7 +179,7 @@ describe('the log', () => {
 });
 
 describe('entry sizes', () => {
-  it('are those of an encoding that also writes fields that are zero', () => {
+  it('are computed as if the encoding also wrote fields that are zero', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeNat(), fc.nat(300), (term, index, length) => {
         const made = entry(index, term, length);
@@ -194,7 +194,7 @@ describe('entry sizes', () => {
     );
   });
 
-  it('limit a batch, but to no less than one entry', () => {
+  it('limit the size of a batch, but at least one entry is kept', () => {
     const batch = [entry(1, 1, 100), entry(2, 1, 100)];
     expect(limitSize(batch, 0)).toEqual(batch.slice(0, 1));
     expect(limitSize(batch, entriesSize(batch))).toEqual(batch);

@@ -81,7 +81,7 @@ describe('a lock whose wait fails', () => {
 });
 
 describe('an election', () => {
-  it('keeps the key of a candidate whose wait failed, and deletes that of one that gave up', async () => {
+  it('keeps the key of a candidate whose wait failed, and deletes the key of a candidate that gave up', async () => {
     const store = new OccupiedStore();
     store.updates = failing;
     const election = new LeaseElection(store, 1n, NAME);

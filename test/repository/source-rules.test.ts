@@ -46,7 +46,7 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   ],
   offline: ['base', 'platform', 'proto', 'storage', 'kubernetes'],
   client: ['base', 'platform', 'proto', 'grpc', 'recipes'],
-  // The server may use it, so it must not import the server.
+  // The server may import `backup`, so `backup` must not import the server.
   backup: ['base', 'platform', 'proto', 'metrics', 'storage', 'offline', 'client', 'sources'],
   // Keys and their history, from clusters and files alike.
   sources: ['base', 'platform', 'proto', 'storage', 'offline', 'client', 'member'],
@@ -127,8 +127,8 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 const SERVER_FOLDERS = ['tls', 'grpc', 'raft', 'member', 'peers', 'services', 'server', 'proxy'];
 
 /**
- * Folders whose own files hold both what their subfolders share, such as errors and types, and the
- * code that uses the subfolders. A subfolder may import from such a parent.
+ * Folders whose top-level files contain both shared code for their subfolders (such as errors and
+ * types) and code that uses the subfolders. A subfolder may import from such a parent.
  */
 const SHARING_FOLDERS = [
   'src/backup',

@@ -33,7 +33,7 @@ export function sourceFiles(): SourceFile[] {
 }
 
 /**
- * Returns the paths from the root of all files with code that are not generated: also those of
+ * Returns the paths, relative to the root, of all code files that are not generated. This includes
  * tests, benchmarks and scripts.
  */
 export function codeFiles(): string[] {

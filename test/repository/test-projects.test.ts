@@ -36,7 +36,7 @@ it('unit tests start no program', () => {
   expect(files.filter(starts), 'list them in test/projects.ts').toEqual([]);
 });
 
-it('tests do not mock modules, because they share the loaded ones', () => {
+it('tests do not mock modules, because test files share the loaded modules', () => {
   const mocks = /\bvi\.(do)?[mM]ock\(/;
   const files = globSync('test/**/*.test.ts');
   expect(files.filter((file) => mocks.test(readFileSync(file, 'utf8')))).toEqual([]);

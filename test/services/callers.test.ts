@@ -79,7 +79,7 @@ describe('Callers', () => {
     expect(callers.of(context({ token: 'nonsense' }))).toEqual(ANONYMOUS);
   });
 
-  it('wait until the log-in of a token is applied', async () => {
+  it('wait until the log-in that created a token is applied', async () => {
     const { callers, tokens, applied, pass } = setUp();
     const found = callers.of(context({ token: 'abc.12' }));
     expect(found).toBeInstanceOf(Promise);

@@ -76,7 +76,7 @@ describe('a required leader', () => {
     return () => requireLeaderCheck({ leaderId })(context);
   };
 
-  it('refuses calls if there is none', () => {
+  it('causes calls to be refused if there is no leader', () => {
     let refusal: unknown;
     try {
       check(0n, 'true')();

@@ -62,7 +62,10 @@ export class SimulatedClient {
     return record;
   }
 
-  /** Chooses a member: usually the previous one, otherwise usually one that serves clients. */
+  /**
+   * Chooses a member. Usually keeps the previous member. Otherwise picks a random member,
+   * preferring those that serve clients.
+   */
   #choose(): SimulatedMember {
     const { random, members } = this.#options;
     const all = members();
@@ -110,8 +113,8 @@ export class SimulatedClient {
     const { random, profile } = this.#options;
     if (random.integer(2) === 0) return { kind: 'delete', key: 'l/', end: 'l0' };
     const lease = random.integer(2) === 0 ? (this.#leases.at(-1) ?? 0n) : 0n;
-    // Keys below `lease/all/` are deleted only by the end of their lease, so their deletion shows
-    // when it ended.
+    // Keys below `lease/all/` are deleted only when their lease ends, so their deletion shows when
+    // the lease ended.
     const prefix = lease === 0n ? 'l/' : 'lease/all/';
     const success = Array.from({ length: profile.keysAtOnce }, (_, at) =>
       this.#put(prefix + at, lease),

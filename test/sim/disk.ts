@@ -42,7 +42,7 @@ const FAILING: readonly FsOperation[] = [
   'truncate',
   'remove',
 ];
-/** Fewer than this number of operations succeed before the one that fails. */
+/** Exclusive upper bound for the number of operations that succeed before the injected failure. */
 const MOST_SKIPPED = 20;
 
 type Tables = Parameters<MemoryDisk['store']>[0];

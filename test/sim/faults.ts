@@ -17,7 +17,9 @@ const STALL_MILLIS = 1500;
 /** Maximum free space that is left on a disk that fills up, in bytes. */
 const FREE_BYTES = 20_000;
 
-/** Messages around which a crash is most likely to reveal bugs. */
+/**
+ * Message types for which a crash just after sending or receiving is most likely to reveal bugs.
+ */
 const TRAPS = [
   MessageType.Vote,
   MessageType.VoteResp,
@@ -35,10 +37,7 @@ const TRAPS = [
  */
 const TRAP_MILLIS = [0, 20, 1000] as const;
 
-/**
- * A crash that waits for a message: it hits the next member that sends or receives one of this
- * type.
- */
+/** A pending crash. It hits the next member that sends or receives a message of this type. */
 interface Trap {
   readonly type: MessageType;
   readonly side: 'sent' | 'arrived';

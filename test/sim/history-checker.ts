@@ -171,7 +171,10 @@ class HistoryCheck {
     this.#model.apply(entry.events.map(({ key }) => ({ kind: 'delete', key })));
   }
 
-  /** Checks the reads and the writes without an effect that saw the current state of the model. */
+  /**
+   * Checks the operations that saw the current state of the model: reads, and writes that had no
+   * effect.
+   */
   #checkReads(): void {
     for (const record of this.#reads.get(this.#model.currentRevision) ?? []) {
       this.#requireContent(record);
@@ -279,8 +282,8 @@ ${showRecord(record)}`,
 }
 
 /**
- * Checks that an operation that was answered before another one started also comes before it in the
- * order, unless the other one is a read that may return an old state.
+ * Checks real-time order: if operation A was answered before operation B started, A must come
+ * before B in the total order, unless B is a read that may return an old state.
  */
 function checkRealTime(placed: readonly Placed[]): void {
   const byStart = [...placed].sort((a, b) => a.record.start - b.record.start);

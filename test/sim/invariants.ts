@@ -44,7 +44,7 @@ interface Committed {
   readonly inTerm: number;
 }
 
-/** The votes and entries that a member has confirmed in messages, so they must be on its disk. */
+/** The votes and entries that a member has confirmed in messages. They must be on its disk. */
 interface Vouched {
   /** The highest term in which it voted or acknowledged entries. */
   term: number;
@@ -259,7 +259,7 @@ export class Invariants {
 
   /**
    * Checks that the commit index never decreases, that each index has one committed entry, and that
-   * a leader only commits entries of its own term by counting replicas.
+   * a leader uses replica counting only to commit entries of its own term.
    */
   #checkCommit({ name }: Observed, seen: Seen, term: number, role: Role, log: RaftLog): void {
     const { committed } = log;
@@ -322,8 +322,8 @@ ${log.term(committed)} in its term ${term}`,
     }
     if (currentRevision > seen.revision) {
       for (const change of store.changesFrom(seen.revision + 1)) {
-        // Compacted revisions may lack some rows. They are complete only if they were created in
-        // this step.
+        // A compacted revision may lack some rows, so skip it if it is already recorded. It is
+        // complete only if it was created in this step.
         const isCompacted = change.revision <= store.compactRevision;
         if (isCompacted && this.#chronicle.at(change.revision) !== undefined) continue;
         this.#chronicle.note(name, change, this.#scheduler.now);
@@ -334,8 +334,8 @@ ${log.term(committed)} in its term ${term}`,
   }
 
   #checkRevision(name: string, index: number, revision: number, member: LocalMember): void {
-    // Entries that were in the backend before the start are not applied again, so until the applied
-    // index has passed them the state is ahead of that index.
+    // Entries that were in the backend before the start are not applied again. Until the applied
+    // index has passed those entries, the state is ahead of the applied index.
     if (index < consistentIndexOf(member)) return;
     const known = this.#revisions[index];
     if (known === undefined) this.#revisions[index] = revision;
@@ -347,7 +347,10 @@ ${log.term(committed)} in its term ${term}`,
     }
   }
 
-  /** Checks that a member that starts has the known changes since the compacted revision. */
+  /**
+   * Checks that a starting member's changes after the compacted revision match the recorded
+   * changes.
+   */
   #checkOldRevisions({ name, member }: Observed): void {
     const { store } = member;
     const from = Math.max(1, store.compactRevision) + 1;
@@ -370,7 +373,10 @@ function consistentIndexOf({ backend }: LocalMember): number {
   return bytes === undefined ? 0 : Number(bytes.readBigUInt64BE(0));
 }
 
-/** Whether a log that ends with the first entry is behind one that ends with the second. */
+/**
+ * Whether a log that ends at `term` and `index` is behind a log that ends at `otherTerm` and
+ * `otherIndex`.
+ */
 function isBefore(term: number, index: number, otherTerm: number, otherIndex: number): boolean {
   return term < otherTerm || (term === otherTerm && index < otherIndex);
 }

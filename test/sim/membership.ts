@@ -8,7 +8,7 @@ import { NO_PROCESS } from './scheduler.js';
 
 /**
  * The operator keeps at least this number of voters, so that the cluster survives the failure of
- * one. A voter whose log may be corrupted is removed even if there are only this many.
+ * one voter. A voter whose log may be corrupted is removed even if there are only this many.
  */
 const LEAST_VOTERS = 3;
 const MOST_MEMBERS = 6;

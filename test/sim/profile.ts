@@ -80,8 +80,8 @@ function some<Item>(random: Random, items: readonly Item[]): Item[] {
 
 export function profileOf(seed: number, random: Random): Profile {
   const members = pick(random, [1, 3, 3, 3, 3, 3, 5]);
-  // In a busy simulation, a member is more likely to receive a snapshot while it saves one. Make
-  // only a few busy, because each of them takes as long as ten others.
+  // In a busy simulation, a member is more likely to receive a snapshot while it is saving its own.
+  // Only a few simulations are made busy, because a busy one takes as long as ten others.
   const isBusy = chance(random, 6);
   const isSmall = isBusy || chance(random, 50);
   return {
@@ -126,8 +126,8 @@ function faultsOf(random: Random, members: number, isBusy: boolean): readonly Fa
 }
 
 /**
- * Repeats membership changes in the list, because adding and replacing a member takes several of
- * them.
+ * Lists `member-change` several times so that it is drawn more often, because adding or replacing a
+ * member takes several membership changes.
  */
 function weighted(fault: Fault): readonly Fault[] {
   return fault === 'member-change' ? [fault, fault, fault, fault] : [fault];

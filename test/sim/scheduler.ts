@@ -11,7 +11,10 @@ interface PendingEvent {
 export interface Owner {
   /** Events of an owner that is dead are dropped. */
   readonly isDead: boolean;
-  /** Virtual ms. Events that are due earlier are postponed until then. */
+  /**
+   * The virtual time, in ms, until which the owner is paused. Events that are due earlier are
+   * postponed until then.
+   */
   readonly pausedUntil: number;
 }
 

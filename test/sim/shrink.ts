@@ -38,7 +38,7 @@ export async function shrink(seed: number, found: SimulationError): Promise<Shru
   return error === undefined ? best : { ...best, error };
 }
 
-/** Returns the new simplification without the faults that earlier ones removed. */
+/** Returns the new simplification without the faults that earlier simplifications removed. */
 function intersected(before: Partial<Profile>, { faults, ...rest }: Partial<Profile>) {
   if (faults === undefined) return rest;
   const left = before.faults;

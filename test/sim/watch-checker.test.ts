@@ -64,7 +64,7 @@ describe('a watch stream', () => {
     expect(check([{ kind: 'compacted', revision: 5 }, ...all.slice(3)])).toBe('watch streams');
   });
 
-  it('contains no event twice, out of order or without a change', () => {
+  it('contains no duplicate events, no events out of order and no events that never happened', () => {
     const [first, second, ...others] = all as [WatchNote, WatchNote, ...WatchNote[]];
     expect(check([first, first, second, ...others])).toBe('watch streams');
     expect(check([second, first, ...others])).toBe('watch streams');

@@ -8,7 +8,7 @@ import { anyHistory, World } from './world.js';
 
 const latin1 = (bytes: Buffer): string => bytes.toString('latin1');
 
-it('reads keys, counts and changes of any history as a model has them', async () => {
+it('reads the same keys, counts and changes as the model, for any history', async () => {
   await fc.assert(
     fc.asyncProperty(
       anyHistory,
@@ -104,7 +104,7 @@ it('stores an index in a file if it does not fit into memory', async () => {
     for await (const _row of index.from('')) early++;
   }
   await index.fill(batches());
-  // Most rows can be read before the last ones are there.
+  // Most rows can be read while the index is still being filled.
   expect(early).toBeGreaterThan(7000);
   expect(await fs.readDirectory('/temporary')).toEqual(['runs']);
   const all = Array.from({ length: 9000 }, (_, at) => rowOf(at)).sort(

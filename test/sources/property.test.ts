@@ -120,7 +120,7 @@ it('diff finds the keys that differ between two revisions and between two cluste
   );
 });
 
-it('undelete restores deleted keys, on request also changed ones, unless others write them meanwhile', async () => {
+it('undelete restores deleted keys, and changed keys on request, unless others write them meanwhile', async () => {
   await fc.assert(
     fc.asyncProperty(
       anyHistory,

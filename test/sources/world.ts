@@ -27,8 +27,8 @@ import { openTestStore, TestLeases, type TestStore } from '../storage/mvcc/suppo
 import { KeyspaceModel, type ModelChange, type ModelEvent } from '../support/keyspace-model.js';
 
 /**
- * One step of a random history: a transaction, or a compaction at the revision that is `kept` lower
- * than the current one.
+ * One step of a random history: a transaction, or a compaction at the current revision minus
+ * `kept`.
  */
 export type Step = { readonly changes: readonly ModelChange[] } | { readonly kept: number };
 

@@ -35,8 +35,8 @@ const ANCHOR = 'anchor';
 /**
  * The expected state of an etcd that is killed repeatedly: what was sent, what was acknowledged,
  * and therefore what must exist after a restart. An operation without a response may have been
- * applied. The server's state after the restart shows whether it was, and this must not change
- * later.
+ * applied. The server's state after the restart shows whether it was applied, and that outcome must
+ * not change later.
  */
 export class CrashHistory {
   readonly #model = new KeyspaceModel();
@@ -221,7 +221,7 @@ export class CrashHistory {
   }
 }
 
-/** Checks an acknowledged operation to which no revision belongs: it must have had no effect. */
+/** Checks an acknowledged operation that created no revision. It must have had no effect. */
 function requireNoEffect(operation: Operation, answer: Acknowledgement): void {
   const { kind, id } = operation;
   if (kind === 'put' || kind === 'txn' || (kind === 'delete' && answer.deleted !== 0)) {

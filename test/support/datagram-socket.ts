@@ -19,7 +19,8 @@ export interface Datagram {
  * `@` is an abstract socket name.
  */
 export async function datagramSocket(name: string): Promise<{ next(): Promise<Datagram> }> {
-  // The package is optional. A variable name keeps TypeScript from requiring its types.
+  // The package is optional. Importing it through a variable keeps TypeScript from requiring its
+  // types.
   const optionalPackage = 'koffi';
   const { default: koffi } = await import(optionalPackage);
   const library = koffi.load(null);

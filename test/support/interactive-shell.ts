@@ -56,8 +56,8 @@ export class InteractiveShell {
   async run(line: string): Promise<string> {
     const end = `line ${++this.#lines} ended`;
     const before = this.#output.length;
-    // The terminal also shows the typed command. Because of its quotes, the command does not
-    // contain `end`, only its output does.
+    // The terminal also echoes the typed command. The quotes in the command keep the echo from
+    // matching `end`, so only the command's output matches.
     this.#child.stdin?.write(`${line}\necho line ${this.#lines} 'en'ded\n`);
     await until(`the shell has run ${line}`, () => this.#output.includes(end, before));
     return this.#output.slice(before);
@@ -79,7 +79,8 @@ export class InteractiveShell {
 
   async stop(): Promise<void> {
     const ended = once(this.#child, 'exit');
-    // Ctrl-C leaves an unfinished line, and the shell may drop the character after it.
+    // Ctrl-C discards an unfinished line. The shell may drop the character after Ctrl-C, so a
+    // newline comes before `exit`.
     this.#child.stdin?.end('\x03\nexit\n');
     await ended;
   }

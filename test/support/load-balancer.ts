@@ -8,7 +8,7 @@ export interface LoadBalancer {
   close(): void;
 }
 
-/** Starts a proxy that leads each connection to the next server. */
+/** Starts a proxy that forwards connections to the servers in round-robin order. */
 export async function startLoadBalancer(endpoints: readonly string[]): Promise<LoadBalancer> {
   const sockets = new Set<Socket>();
   let connections = 0;

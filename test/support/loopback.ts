@@ -32,7 +32,7 @@ export interface RefusingAddress {
 export async function refusingAddress(): Promise<RefusingAddress> {
   const server = createServer((socket) => socket.destroy());
   const port = await listenOnLoopback(server);
-  // A test that does not release the address can end nevertheless.
+  // Lets the process exit even if a test does not release the address.
   server.unref();
   const host = '127.0.0.2';
   return { host, port, text: `${host}:${port}`, release: () => server.close() };

@@ -64,7 +64,7 @@ async function build(): Promise<void> {
     await until('.ci/run has built the S3 server', isBuilt, S3_START_MILLIS);
     return;
   }
-  // Other test files may look for the program meanwhile.
+  // Build under a temporary name, because other test files may look for the program meanwhile.
   const unfinished = `${PROGRAM}.${process.pid}`;
   await promisify(execFile)('go', ['build', '-C', SOURCE, '-o', unfinished]);
   await rename(unfinished, PROGRAM);

@@ -15,7 +15,7 @@ export async function stablePort(): Promise<number> {
   for (;;) {
     const port = lowest + Math.floor(Math.random() * PORTS.count);
     if (taken.has(port) || !(await isFree(port))) continue;
-    // The first ones are no longer used by then.
+    // Forget the ports handed out so far. By this point the earliest are no longer in use.
     if (taken.size > PORTS.count / 2) taken.clear();
     taken.add(port);
     return port;

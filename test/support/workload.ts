@@ -12,7 +12,8 @@ import {
 import type { KeyspaceModel, ModelChange } from './keyspace-model.js';
 
 /**
- * Number of keys in the section of a client. Only that client deletes them outside of transactions.
+ * Number of keys in each client's section of the keyspace. Outside of transactions, only that
+ * client deletes these keys.
  */
 const KEYS_PER_SECTION = 12;
 const LEASE_TTL_SECONDS = 100_000;
@@ -171,8 +172,8 @@ export interface WorkloadState {
 }
 
 /**
- * Generates the operations of one client, which sends them one at a time. A key without a lease
- * is deleted only by the client of its section, or in a transaction that also puts a key. This
+ * Generates the operations of one client, which sends them one at a time. A key without a lease is
+ * deleted only by the client that owns its section, or in a transaction that also puts a key. This
  * shows which client caused each deletion.
  */
 export class WorkloadClient {

@@ -1,14 +1,18 @@
 /**
- * Writes a database file of etcd with many keys: `k/000000`, `k/000001` and so on. They were not
- * written in this order. Runs in its own process (see `buildChildProgram`), because Vitest makes
- * the same code many times slower. Its arguments are the path of the file and the number of keys.
+ * Writes a database file of etcd with many keys: `k/000000`, `k/000001` and so on. Their revision
+ * order differs from their key order. Runs in its own process (see `buildChildProgram`), because
+ * Vitest makes the same code many times slower. Its arguments are the path of the file and the
+ * number of keys.
  */
 import { nodeFs } from '../../src/platform/node-fs.js';
 import { encodeKeyValue } from '../../src/proto/hot/key-value.js';
 import { writeBboltFile } from '../../src/storage/bbolt/write-file.js';
 import { encodeRevisionKey } from '../../src/storage/mvcc/revision-key.js';
 
-/** A prime number: its multiples reach every key, unless it divides the number of keys. */
+/**
+ * A prime number. Its multiples, modulo the number of keys, reach every key, unless it divides the
+ * number of keys.
+ */
 const STEP = 7919;
 
 const [, , file = '', count = '0'] = process.argv;

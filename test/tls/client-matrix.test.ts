@@ -73,7 +73,10 @@ interface Case {
   readonly server?: () => LeafFiles;
   readonly flags?: () => string[];
   readonly visitor: () => Visitor;
-  /** The server’s reason to reject all clients; undefined: it has none, but they may reject it. */
+  /**
+   * Why the server rejects all clients. If undefined, the server has no reason to reject them, but
+   * the clients may still reject the server.
+   */
   readonly rejected?: string;
   /** Part of the error that our etcdctl prints; undefined: all clients succeed. */
   readonly refused?: string;

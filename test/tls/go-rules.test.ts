@@ -29,7 +29,7 @@ beforeAll(async () => {
   directory = await makeTempDir();
   root = new TestAuthority(directory.path);
   middle = new TestAuthority(directory.path, 'middle', root);
-  // The same name with another key.
+  // A CA with the same name as the intermediate CA, but with a different key.
   const elsewhere = join(directory.path, 'elsewhere');
   mkdirSync(elsewhere);
   impostor = new TestAuthority(elsewhere, 'middle');
@@ -40,7 +40,7 @@ interface Case {
   readonly name: string;
   readonly server: () => LeafFiles;
   readonly client: () => LeafFiles;
-  /** Why the server or the client refuses the other one; undefined: neither does. */
+  /** Which side refuses the connection, and why. Undefined if neither side does. */
   readonly refused?: { readonly by: 'server' | 'client'; readonly error: string };
 }
 

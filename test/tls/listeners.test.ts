@@ -233,7 +233,7 @@ describe('certificates', () => {
       `--trusted-ca-file=${authority.caFile}`,
       `--client-crl-file=${crl}`,
     ]);
-    // A call that is refused fails only when its time is over.
+    // A refused call fails only when its deadline passes.
     const put = async (patienceMillis = 1000): Promise<unknown> => {
       const own = await client(etcd.endpoint, alice);
       return own.kv

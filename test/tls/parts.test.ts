@@ -68,7 +68,7 @@ describe('a revocation list', () => {
     ['a truncated list', Buffer.from('30820100', 'hex')],
     ['an indefinite length', Buffer.from('3080', 'hex')],
     ['something else', Buffer.from('3003020101', 'hex')],
-  ])('is not %s', (_name, bytes) => {
+  ])('is rejected if it is %s', (_name, bytes) => {
     expect(() => revokedSerials(bytes)).toThrow(/^x509: malformed crl: /);
   });
 });

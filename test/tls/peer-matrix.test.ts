@@ -151,7 +151,7 @@ it('generates a separate certificate with --peer-auto-tls', async () => {
     expect(await shakeHands(etcd.peerEndpoint, { trusts: { caFile } })).toMatchObject({
       isSecure: true,
     });
-    // The certificate for clients is another one.
+    // The client port uses a different certificate.
     expect(await shakeHands(etcd.endpoint, { trusts: { caFile } })).toMatchObject({
       isSecure: false,
     });

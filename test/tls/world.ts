@@ -128,7 +128,7 @@ async function run(program: string, argv: readonly string[], input = ''): Promis
   return { ok: exitCode === 0, stdout, stderr };
 }
 
-/** Calls that fail do so after this timeout, so it is short. */
+/** A call that is expected to fail waits for this whole timeout, so the timeout is short. */
 const CTL_TIMEOUT = '--command-timeout=3s';
 /** For calls that should succeed, even on a busy machine. */
 const CTL_PATIENCE = '--command-timeout=10s';

@@ -26,7 +26,7 @@ class FakeWatch extends AsyncQueue<WatchUpdate> {
 /** Resolves when the events have been counted. */
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-it('counts changes, and rests when it has received enough of them', async () => {
+it('counts changes, and stops watching for the rest of the period once it has received enough', async () => {
   const clock = new ManualClock();
   const watches: FakeWatch[] = [];
   const activity = new KeyActivity({

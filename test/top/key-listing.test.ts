@@ -43,7 +43,10 @@ function namesOf(listing: KeyListing): (string | undefined)[] {
   return Array.from({ length: listing.length }, (_, at) => listing.at(at)?.name);
 }
 
-/** What a listing must have: each key, or the directory that hides it. */
+/**
+ * Returns the expected entries of a listing: for each key, the key itself or the subdirectory that
+ * contains it.
+ */
 function expected(keys: readonly string[], prefix: string): string[] {
   const directory = prefix.slice(0, prefix.lastIndexOf('/') + 1);
   const names = keys

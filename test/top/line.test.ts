@@ -6,7 +6,7 @@ it('counts the columns of wide and combining characters', () => {
   expect(['abc', '日本', 'e\u0301', '😀', 'ｱ', ''].map(textWidth)).toEqual([3, 4, 1, 2, 1, 0]);
 });
 
-it('brings texts to a width without cutting a wide character in half', () => {
+it('fits texts to a width without cutting a wide character in half', () => {
   expect(clipped('日本語', 6)).toBe('日本語');
   expect(clipped('日本語', 5)).toBe('日本…');
   expect(clipped('日本語', 4)).toBe('日…');
@@ -20,7 +20,7 @@ it('breaks long texts into lines', () => {
   expect(wrapped('', 3)).toEqual(['']);
   expect(wrapped('abcdefg', 3)).toEqual(['abc', 'def', 'g']);
   expect(wrapped('a日本語', 4)).toEqual(['a日', '本語']);
-  // A character that is wider than the screen does not stop the rest.
+  // Wrapping continues after a character that is wider than the screen.
   expect(wrapped('日本', 1)).toEqual(['日', '本']);
   expect(wrapped('x'.repeat(1_000_000), 80)).toHaveLength(12_500);
 });

@@ -32,7 +32,7 @@ it('returns rates, but none after a restart', () => {
   expect(ratePerSecond(OLDER, OLDER, 'calls')).toBeUndefined();
 });
 
-it('returns quantiles of what was observed in between', () => {
+it('returns quantiles of the observations made between two samples', () => {
   expect(quantileBetween(OLDER, NEWER, 'took', 0.5)).toBeCloseTo(0.001 + (0.001 * 5) / 9);
   expect(quantileBetween(OLDER, NEWER, 'took', 0.99)).toBe(0.002);
   expect(quantileBetween(NEWER, NEWER, 'took', 0.5)).toBeUndefined();

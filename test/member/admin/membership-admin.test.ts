@@ -152,7 +152,7 @@ describe('MembershipAdmin', () => {
       );
     });
 
-    it('leaves the check whether the member is a learner to the apply step', async () => {
+    it('leaves it to the apply step to check that the member is a learner', async () => {
       const { admin, changes } = setUp();
       await admin.promote(2n, undefined, NEVER);
       expect(changes[0]).toMatchObject({ type: ConfChangeType.AddNode, nodeId: 2n });

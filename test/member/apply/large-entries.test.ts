@@ -123,7 +123,7 @@ describe('a large entry', () => {
     expect(count()).toBe(0);
   });
 
-  it('is completed when the member stops, and not on disk before', async () => {
+  it('is completed when the member stops, and no part of it is on disk before it is complete', async () => {
     await put(KEYS);
     await member.backend.commit();
     const { currentRevision } = member.store;

@@ -19,14 +19,15 @@ import {
 
 /**
  * The users that the client certificates name. The server has no user `stranger`, and the
- * certificate `unnamed` names none.
+ * certificate `unnamed` has no common name.
  */
 type Name = 'stranger' | 'limited' | 'root' | 'unnamed';
 
 /**
  * Returns the expected result for a certificate without a common name. RPCs that only check
- * permissions on keys treat the caller as an unknown user. All others treat it as a caller without
- * a certificate, also the lease RPCs, which require a user name before they check keys.
+ * permissions on keys treat the caller as an unknown user. All other RPCs treat it as a caller
+ * without a certificate. That includes the lease RPCs, because they require a user name before they
+ * check keys.
  */
 function unnamedCell([{ path }, , nobody, , , , stranger]: Row): string {
   const asksFirst = path.startsWith('/etcdserverpb.Lease/');

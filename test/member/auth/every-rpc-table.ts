@@ -26,7 +26,7 @@ const OWN_PEER_URL = 'http://localhost:2380';
 /**
  * An RPC and its result for each caller: no user, the limited user, root, root with a token from
  * before a change of the auth store, and a client whose certificate names an unknown user. The
- * result is `ok`, or the name or text of the error. If the one for root is empty, root does not
+ * result is `ok`, or the name or text of the error. If the result for root is empty, root does not
  * make the call.
  */
 export type Row = readonly [

@@ -71,7 +71,7 @@ describe('PasswordWork', () => {
     );
   });
 
-  it('verifies a substitute hash for a user without one', async () => {
+  it('verifies a substitute hash for a user who has no password hash', async () => {
     const { hasher, counts } = fakeHasher();
     const work = new PasswordWork(hasher, 4);
     expect(await work.verify('p', Buffer.from('4:p'))).toBe(true);

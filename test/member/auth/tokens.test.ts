@@ -87,7 +87,7 @@ describe('simple tokens', () => {
     expect(tokens.lookup(second, 1)).toBeUndefined();
   });
 
-  it('are stored in a limited number, and only until they expire', () => {
+  it('are limited in number, and stored only until they expire', () => {
     const { tokens, clock } = setUp();
     for (let i = 0; i <= MAX_SIMPLE_TOKENS; i++) tokens.assign('u', 1, 'p', i);
     expect(tokens.size).toBe(MAX_SIMPLE_TOKENS);

@@ -238,7 +238,7 @@ describe('authentication', () => {
     expect(header?.revision).toBe(2);
   });
 
-  it('invalidates JSON web tokens with any change, and simple tokens only with their user', async () => {
+  it('invalidates JSON web tokens on any auth change, and simple tokens only when their user changes', async () => {
     const secret = join(await tempDir(), 'secret');
     await writeFile(secret, 'secret');
     const key = bytes('k');

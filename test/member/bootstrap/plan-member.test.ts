@@ -77,7 +77,7 @@ describe('a member of a new cluster', () => {
     expect(plan.memberId).toBe(0x8e9e05c52164694dn);
   });
 
-  it('refuses to start anew if the other members know it as started', async () => {
+  it('refuses to bootstrap if the other members report that it has already started', async () => {
     const own = 'http://127.0.0.1:1';
     let clientUrls: readonly string[] = [];
     const other = await peer({ members: () => [member(ownId, [own], { clientUrls })] });
@@ -224,7 +224,7 @@ describe('a member that joins a running cluster', () => {
       [member(7n, ['http://127.0.0.1:9'])],
       'PeerURLs: no match found for existing member (7, [http://127.0.0.1:9]), last resolver error (',
     ],
-  ])('refuses a cluster with other members: %#', async (added, message) => {
+  ])('refuses a cluster with a different member list: %#', async (added, message) => {
     const error = await planMember(await running({}, added), bootstrap()).catch(
       (reason: Error) => reason,
     );

@@ -23,7 +23,8 @@ describe('a data directory of a killed etcd', () => {
   });
 
   it.each([
-    // Nothing, only the first record, and a part of the record with the member id.
+    // The lengths leave: an empty log, only the first record, and part of the record with the
+    // member id.
     [0, /the log in .*wal has no metadata with the member id/],
     [16, /the log in .*wal has no metadata with the member id/],
     [30, /unexpected EOF/],

@@ -23,7 +23,7 @@ describe('comparing the hashes of a compaction', () => {
     [{ 42: 2, 43: 3, 44: 3, 45: 3, 46: 4, 47: 2 }, undefined],
     [{ 42: 2, 43: down, 44: 3, 45: 2 }, [44n]],
     [{ 42: 3, 43: 4 }, undefined],
-  ])('with hash 2 here and %j on the others blames %s', (others, wrong) => {
+  ])('with local hash 2 and peer hashes %j, blames %s', (others, wrong) => {
     const peers = Object.entries(others).map(
       ([id, hash]): PeerAnswer => ({
         id: BigInt(id),
@@ -38,9 +38,9 @@ describe('comparing the hashes of a compaction', () => {
     [[hashOf(), hashOf()], true],
     [[undefined, hashOf()], false],
     [[undefined, undefined], false],
-    // The hash of another compaction may differ.
+    // A peer that hashed a different compact revision may report a different hash.
     [[hashOf({ compactRevision: 3, hash: 9 }), hashOf()], false],
-  ])('finds %j equal, all members compared: %s', (hashes, isComplete) => {
+  ])('finds no mismatch in %j (all members were compared: %s)', (hashes, isComplete) => {
     const peers = hashes.map((hash, at): PeerAnswer => ({ id: BigInt(42 + at), hash }));
     const verdict = compactionVerdict(LEADER, { hash: 2, compactRevision: 1 }, peers);
     expect(verdict).toEqual({ kind: 'equal', isComplete });
@@ -83,7 +83,7 @@ describe('the periodic comparison', () => {
     expect(blamed({ peers: peer(changes) })).toEqual([43n]);
   });
 
-  it('blames itself if its keys changed at the same revision', () => {
+  it('blames the local member if its own hash changed at the same revision', () => {
     expect(blamed({ after: { hash: 3, compactRevision: 1, revision: 5 } })).toEqual([LEADER]);
     expect(blamed({ after: { hash: 3, compactRevision: 1, revision: 6 } })).toEqual([]);
     expect(blamed({ after: { hash: 3, compactRevision: 4, revision: 5 } })).toEqual([]);

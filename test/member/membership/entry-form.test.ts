@@ -29,7 +29,8 @@ describe('the encoding of attributes and versions', () => {
     ['3.4.0', ['3.4.23', '3.5.30'], 'v2'],
     ['3.4.0', [undefined, undefined], 'v2'],
     ['3.4.0', ['3.5.1', undefined], 'v2'],
-    // A member that reports 3.7 in a 3.4 cluster is etcdkit; the other may be a 3.4.
+    // A member that reports 3.7 in a 3.4 cluster must be etcdkit. The member of unknown version may
+    // be etcd 3.4.
     ['3.4.0', ['3.7.1', undefined], 'v2'],
     // All members are later than 3.4.
     ['3.4.0', ['3.5.1', '3.6.0'], 'v3'],

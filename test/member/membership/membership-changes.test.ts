@@ -43,7 +43,7 @@ function addition() {
   return { type: ConfChangeType.AddNode, nodeId: 3n, context: additionContext(member) };
 }
 
-it('a change that is applied here but not yet in Raft is rejected when the member stops', async () => {
+it('a change that the member has applied but Raft has not is rejected when the member stops', async () => {
   const { changes, pending } = setUp();
   const change = addition();
   const result = changes.propose(change);

@@ -50,7 +50,8 @@ describe('adding a member', () => {
   });
 
   it('counts the new member as a disconnected voter, even if it is a learner', () => {
-    // Three of four voters are a quorum, so all existing ones must be connected.
+    // With the new member, the quorum is three of four voters, so all three existing voters must be
+    // connected.
     for (const isLearner of [true, false]) {
       const add = (since: Record<string, number | undefined>) =>
         refusalToAddMember(view(voters(3), since), isLearner)?.reason;

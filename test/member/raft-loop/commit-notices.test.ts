@@ -43,7 +43,7 @@ it('sends the first notices after the current turn', () => {
   expect(clock.pendingTimers).toBe(0);
 });
 
-it('leaves notices out while entries follow quickly', () => {
+it('omits commit notices while new entries follow in quick succession', () => {
   const { clock, sent, notices } = setUp();
   notices.send([append(2n, 4, 0)]);
   for (let commit = 5; commit < 20; commit++) {
@@ -58,7 +58,7 @@ it('leaves notices out while entries follow quickly', () => {
   expect(clock.pendingTimers).toBe(0);
 });
 
-it('stops delaying notices for a while if no entry followed a delayed one', () => {
+it('stops delaying notices for a while if no entry followed a delayed notice', () => {
   const { clock, sent, notices } = setUp();
   const write = (commit: number): void => {
     notices.send([append(2n, commit, 1)]);
@@ -96,7 +96,7 @@ it('sends notices at once during a membership change', () => {
   expect(sent).toEqual(['0 entries 5 to 2']);
 });
 
-it('continues to leave notices out if a fast client was late only once', () => {
+it('keeps omitting notices if a fast client was late only once', () => {
   const { clock, sent, notices } = setUp();
   const write = (count: number): number => {
     sent.length = 0;
@@ -108,6 +108,7 @@ it('continues to leave notices out if a fast client was late only once', () => {
     clock.advance(10);
     return sent.length - count;
   };
-  // Only the first and the last notice of a series are sent, until a short series causes a pause.
+  // Only the first and the last notice of a series of writes are sent. After a short series,
+  // delaying is suspended, so every notice is sent.
   expect([write(30), write(30), write(3), write(30)]).toEqual([2, 2, 2, 30]);
 });

@@ -65,8 +65,8 @@ export function showEvent(bytes: Uint8Array): string {
 }
 
 /**
- * Removes all responses from a stream. Returns kind, watcher, header revision and events of each in
- * one line.
+ * Removes all responses from a stream. Returns one line per response, with its kind, watcher,
+ * header revision and events.
  */
 export function drain(stream: WatchStream): string[] {
   const lines: string[] = [];

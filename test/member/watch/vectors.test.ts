@@ -51,7 +51,7 @@ describe('watchers', () => {
     ]);
   });
 
-  it('are cancelled if their revision was compacted, except for the compacted revision itself', async () => {
+  it('are cancelled if they start below the compacted revision, but not if they start at it', async () => {
     const { hub, store, settle } = await openTestHub();
     putTimes(store, 10);
     await store.compact(5);
@@ -169,7 +169,7 @@ describe('watchers', () => {
     expect(drain(stream)).toEqual(['#-1 r=3']);
   });
 
-  it('receive previous values except for the first put and compacted ones', async () => {
+  it('receive previous values, unless the put creates the key or the previous value was compacted', async () => {
     const { hub, store, settle } = await openTestHub();
     put(store, 'foo', 'bar1');
     const stream = hub.newStream(ignore);

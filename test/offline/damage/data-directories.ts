@@ -16,7 +16,7 @@ const TAIL_BYTES = 2048;
 
 /** Contents by path in the data directory. */
 export type Files = ReadonlyMap<string, Buffer>;
-/** Gets a data directory and the path for an output, where nothing exists. */
+/** An operation that receives a data directory and an output path that does not exist yet. */
 export type DirectoryOperation = (data: string, output: string) => Promise<unknown>;
 
 export async function filesOf(directory: string): Promise<Map<string, Buffer>> {

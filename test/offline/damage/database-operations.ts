@@ -46,7 +46,10 @@ async function contentsOf(fs: Fs, path: string, decodes: boolean): Promise<unkno
   });
 }
 
-/** Has a key in common with some of the damaged files, and one that all of them lack. */
+/**
+ * The database to diff against. It has one key that some of the damaged files also have, and one
+ * key that none of them has.
+ */
 const OTHER_DATABASE = bboltImage({
   cluster: [],
   key: [

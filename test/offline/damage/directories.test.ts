@@ -46,8 +46,8 @@ interface Case {
   readonly damaged: RegExp;
   readonly operation: DirectoryOperation;
   /**
-   * What the operation may change: nothing, the damaged file if it succeeds, or everything, as a
-   * server does.
+   * What the operation may change. Undefined: nothing. `file`: the damaged file, if the operation
+   * succeeds. `all`: any file, as a server may.
    */
   readonly changes?: 'file' | 'all';
   readonly share: number;
@@ -153,8 +153,8 @@ describe.each(CASES)('$name, damaged', ({ name, operation, damaged, changes, sha
 });
 
 /**
- * Returns a valid file with the contents that can correctly be read from the damaged one; undefined
- * if only the original contents are correct.
+ * Returns an undamaged file whose contents are an acceptable result of reading the damaged file.
+ * Returns undefined if only the original contents are acceptable.
  */
 async function reference(
   path: string,

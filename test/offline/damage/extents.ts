@@ -112,8 +112,8 @@ export function lmdbContent(bytes: Buffer): Extent[] {
 }
 
 /**
- * Returns a copy of the valid file with the given extents of the damaged one, or undefined if these
- * are equal.
+ * Returns a copy of the valid file in which the given extents are taken from the damaged file.
+ * Returns undefined if both files are equal in all of these extents.
  */
 export function withContentOf(
   sound: Buffer,

@@ -80,8 +80,8 @@ export function factsOf({ damage, extent, hardState, problems }: LogVerdict): un
     const { file, offset, reason } = damage;
     throw new DatabaseDamageFound(file, { offset, reason, page: undefined, row: undefined });
   }
-  // All records are valid, but they contradict each other or the `.snap` files, so the fault has no
-  // place in the log.
+  // All records are valid, but they contradict each other or the `.snap` files, so the error cannot
+  // name a position in the log.
   const [problem] = problems;
   if (problem !== undefined) {
     throw new DatabaseDamageFound('/', {
@@ -94,7 +94,10 @@ export function factsOf({ damage, extent, hardState, problems }: LogVerdict): un
   return { extent, hardState };
 }
 
-/** Does what a starting member does. It may truncate the last segment, of which it keeps a copy. */
+/**
+ * Reads the log as a starting member does. This may truncate the last segment after saving a copy
+ * of it.
+ */
 export async function boot(fs: Fs): Promise<unknown> {
   const start = (await validSnapshots(fs, WAL_DIRECTORY)).at(-1) ?? WAL_BEGINNING;
   return [start, textOf(await readWalWithRepair(fs, WAL_DIRECTORY, start))];

@@ -29,8 +29,8 @@ import {
 import { FIXTURE_VERSIONS, recordedMember } from './sound-files.js';
 import { Tally } from './tally.js';
 
-// The tools wait before they read a log again that a member may be writing. Nobody writes here, so
-// skip the wait.
+// The tools wait before they reread a log, in case a member is still writing it. Nothing writes to
+// these logs, so skip the wait.
 beforeEach(() => replaceBuiltin('timersPromises', { setTimeout: async () => {} }));
 
 const TIMEOUT = 600_000;
@@ -161,7 +161,9 @@ function describeFinding(answer: Answer): string {
 interface Case {
   readonly name: string;
   readonly sound: () => Promise<Files>;
-  /** Returns earlier states of the files; for `.snap` files, those without the newest. */
+  /**
+   * Returns earlier states of the files. For `.snap` files, an earlier state lacks the newest file.
+   */
   readonly pasts: (files: Files) => Promise<Files[]>;
   readonly operations: Readonly<Record<string, LogOperation>>;
   readonly share: number;

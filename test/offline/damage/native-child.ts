@@ -66,9 +66,9 @@ function leafPages(bytes: Buffer): number[] {
 }
 
 /**
- * Returns the parts whose damage cannot be detected. Rows start at even offsets, so a length can be
- * wrong by the one byte between two rows. The length of a value on its own pages can be wrong
- * within those pages.
+ * Returns the parts whose damage cannot be detected. Rows start at even offsets, so a length that
+ * is off by one may only reach into the padding byte between two rows. For a value on overflow
+ * pages, a wrong length is undetectable as long as it stays within those pages.
  */
 function contentWithLengths(sound: Buffer): Extent[] {
   const lengths: Extent[] = [];

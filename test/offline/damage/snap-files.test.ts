@@ -34,8 +34,8 @@ const MAX_FINDINGS = 20;
 interface Operation {
   readonly run: (files: Files, name: string) => Promise<Answer>;
   /**
-   * The expected result: the same because the file is not read, the result without the file, or an
-   * error.
+   * The expected result. `same`: unchanged, because the file is not read. `without it`: as if the
+   * file did not exist. `error`: the operation fails.
    */
   readonly expects: 'same' | 'without it' | 'error';
 }

@@ -179,8 +179,8 @@ class Judge {
   }
 
   /**
-   * Returns undamaged directories, one for each content that a server may correctly read from the
-   * damaged one.
+   * Returns one undamaged directory for each state that a server may correctly read from the
+   * damaged directory.
    */
   async #references(path: string, bytes: Buffer): Promise<[string, Files][]> {
     const original = this.#sound.get(path) ?? Buffer.alloc(0);
@@ -232,10 +232,10 @@ function isSame(one: Answer, other: Answer): boolean {
 }
 
 /**
- * Returns the files that a start changed against the rules. The database is only read, and renamed
- * once the member runs. An unreadable `.snap` file may be renamed. The end of the log may be
- * truncated if a copy is kept, and the log of a running member grows. A failed start changes
- * nothing else.
+ * Returns the files that a start changed in violation of the following rules. The database may only
+ * be read, and then renamed once the member runs. An unreadable `.snap` file may be renamed. The
+ * end of the log may be truncated if a copy is kept, and the log of a running member grows. A
+ * failed start changes nothing else.
  */
 function changes(before: Files, after: Files, isServed: boolean): string[] {
   const found: string[] = [];

@@ -1,9 +1,9 @@
 /**
  * The result of an operation on a damaged file:
- * - `same`: as for the valid file, because the damaged part has no meaning
- * - `earlier`: that of an earlier state of the file, as in etcd (the other meta page of a bbolt
- *   file, a log before its torn record, an older `.snap` file)
- * - `content`: with a changed value, in a file whose format has no checksum for it
+ * - `same`: the result for the valid file, because the damaged part has no meaning
+ * - `earlier`: the result for an earlier state of the file, as in etcd (the other meta page of a
+ *   bbolt file, a log before its torn record, an older `.snap` file)
+ * - `content`: a result with a changed value, because the file format has no checksum for values
  * - everything else: the kind of the error
  *
  * The kind ends with `after a repair` if the operation also repaired the files.

@@ -37,10 +37,11 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
 
   afterAll(() => directory.remove());
 
-  it('gives the entries before a cut, and is torn unless the cut is between two records', async () => {
+  it('yields the entries before a truncation, and is torn unless it ends at a record boundary', async () => {
     expect(boundaries.length).toBeGreaterThan(700);
     for (const [at, { offset, entries }] of boundaries.entries()) {
-      // Test both sides of every boundary, and eight bytes around every sixteenth.
+      // Test both sides of every boundary. At every sixteenth boundary, test all offsets within
+      // eight bytes.
       const reach =
         at % 16 === 0
           ? [-8, -7, -6, -5, -4, -3, -2, -1, 0, 1, 2, 3, 4, 5, 6, 7, 8]
@@ -61,7 +62,7 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
     }
   }, 60_000);
 
-  it('is reported as torn after its last whole record, unless it ends there', async () => {
+  it('is reported as torn after its last complete record, unless it ends exactly there', async () => {
     const random = seededRandom(7);
     for (let round = 0; round < 300; round++) {
       const length = 1 + random.integer(bytes.length - 1);
@@ -75,7 +76,7 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
     }
   });
 
-  it('gives an error with its place, or the first entries, for any flipped bit', async () => {
+  it('yields an error with a position, or a prefix of the entries, for any flipped bit', async () => {
     const random = seededRandom(11);
     const kinds = new Set<string>();
     for (let round = 0; round < FLIPS; round++) {

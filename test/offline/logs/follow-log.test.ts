@@ -53,7 +53,7 @@ const indexes = (from: number, to: number, term = 1) =>
   entries(from, to).map(({ index }) => `${term}/${index}`);
 
 describe('following a log', () => {
-  it('reports what is written from now on, also in new segments and in place of other entries', async () => {
+  it('reports newly written entries, including those in new segments and those that replace others', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 3));

@@ -55,7 +55,7 @@ describe('name constraints are read as in Go', () => {
     );
   });
 
-  it('an address cannot constrain URIs', () => {
+  it('an IP address is not a valid URI constraint', () => {
     expect(() => permit('URI', '10.0.0.1')).toThrow(
       new Error('x509: failed to parse URI constraint "10.0.0.1": cannot be IP address'),
     );

@@ -19,7 +19,7 @@ function picks(remotes: Remotes, count: number): Map<number | undefined, number>
 }
 
 describe('the endpoints of a gateway', () => {
-  it('take turns without weights', () => {
+  it('are used round-robin if they have no weights', () => {
     const remotes = new Remotes([remote(1), remote(2), remote(3)], seededRandom(1));
     expect([1, 2, 3, 4].map(() => remotes.pick()?.port)).toEqual([1, 2, 3, 1]);
   });
@@ -32,7 +32,7 @@ describe('the endpoints of a gateway', () => {
     expect(counts.get(3)).toBeLessThan(200);
   });
 
-  it('of a worse priority serve only when no better one is active', () => {
+  it('are used only when no endpoint with a lower priority number is active', () => {
     const [first, second] = [remote(1, 1, 5), remote(2, 2, 5)];
     const remotes = new Remotes([second, first], seededRandom(1));
     expect([...picks(remotes, 20).keys()]).toEqual([1]);

@@ -18,8 +18,8 @@ import { appendMessage, applyMessage, describeMessage, describeReady } from './d
 import { Output } from './output.js';
 
 /**
- * Storage whose snapshot always contains the current state: that after the last applied entry, or
- * that of a received snapshot.
+ * Storage whose snapshot always contains the current state: either the state after the last applied
+ * entry, or the state of a received snapshot.
  */
 class HistoryStorage extends MemoryStorage {
   readonly history: Snapshot[];
@@ -137,8 +137,9 @@ export class Environment {
   }
 
   /**
-   * Removes the messages to `to` from the list and returns them; only those of `type` if it is
-   * given. With `drop`, messages of a node to itself stay, because no network can lose them.
+   * Removes the messages addressed to `to` from the list and returns them. If `type` is given,
+   * takes only messages of that type. With `drop`, messages from a node to itself stay in the list,
+   * because no network can lose them.
    */
   #takeMessages(to: bigint, type: MessageType | undefined, drop: boolean): Message[] {
     const taken = this.messages.filter((message) => isAddressed(message, to, type, drop));

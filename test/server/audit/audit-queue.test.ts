@@ -135,7 +135,7 @@ describe('the audit queue with a slow disk', () => {
     expect(numbersOf(output.written)).toEqual([1, 2]);
   });
 
-  it('writes lines together that arrive one by one', async () => {
+  it('batches lines that arrive one by one into a single write', async () => {
     const output = new SlowOutput();
     const { clock, add } = newQueue(output, LARGE_LIMIT);
     for (const number of [1, 2, 3]) {

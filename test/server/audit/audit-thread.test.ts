@@ -104,7 +104,7 @@ it('starts the thread again after it ended', async () => {
   expect(await thread.write([chunkOf([1])], 0)).toEqual({ records: 1 });
 });
 
-it('the log has every put, in the order of the revisions, when a server has stopped', async () => {
+it('after a server has stopped, the log contains every put in revision order', async () => {
   const directory = await tempDir();
   const path = join(directory, 'audit.log');
   const server = await startEtcdProcess(join(directory, 'data'), [`--audit-log=${path}`]);

@@ -210,7 +210,7 @@ describe('a line', () => {
     );
   });
 
-  it('lists all operations of a successful transaction, and a limited number of a refused one', async () => {
+  it('lists all operations of a successful transaction, but only a limited number if it was refused', async () => {
     const success = Array.from({ length: 500 }, (_, number) => ({
       request: {
         $case: 'requestPut' as const,

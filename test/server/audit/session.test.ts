@@ -51,7 +51,10 @@ async function readLines(path: string): Promise<Line[]> {
   return existsSync(path) ? linesOf(await readFile(path, 'utf8')) : [];
 }
 
-/** Calls a server, and waits for its audit log where the order would be random otherwise. */
+/**
+ * Calls a server. Where the order of audit log lines would otherwise be random, waits for the line
+ * to be written.
+ */
 class Session {
   readonly #calls: AuthCalls;
   readonly #path: string;

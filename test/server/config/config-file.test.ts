@@ -244,7 +244,7 @@ peer-transport-security: { allowed-cn: [007, no] }
     );
   });
 
-  it('is read or refused quickly if references multiply', () => {
+  it('is read or refused quickly if its YAML aliases expand excessively', () => {
     const levels = Array.from({ length: 40 }, (_, level) =>
       level === 0 ? 'a0: &a0 {x: 1}' : `a${level}: &a${level} [${`*a${level - 1},`.repeat(10)}]`,
     );

@@ -159,7 +159,7 @@ describe('/health', () => {
     expect(logged.at(-1)).toEqual(['/health error', { output, 'status-code': 503 }]);
   });
 
-  it('can exclude alarms and the leader', async () => {
+  it('can exclude alarms and the leader check', async () => {
     Object.assign(member, { alarms: ['NOSPACE', 'CORRUPT'], leader: false });
     const path = '/health?exclude=NOSPACE&exclude=CORRUPT&serializable=true';
     expect((await ask(await client(), path)).status).toBe(200);

@@ -95,13 +95,13 @@ describe('a port with a time limit for idle connections', () => {
     return socket;
   }
 
-  it('closes a connection without a request', async () => {
+  it('closes a connection that sends no request', async () => {
     const socket = await idlePort();
     socket.resume();
     await once(socket, 'close');
   });
 
-  it('closes a connection without a further request', async () => {
+  it('closes a connection that stays idle after a request', async () => {
     const socket = await idlePort();
     socket.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
     let answer = '';

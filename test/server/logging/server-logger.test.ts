@@ -147,7 +147,7 @@ describe('other formats', () => {
     expect(stderr[2]).toMatch(/\terror\ta\/b.ts\tbad\nat .*\n/);
   });
 
-  it('a terminal gets lines for people, unless a format was set', async () => {
+  it('a terminal gets human-readable lines, unless a format was set', async () => {
     const people = await open({}, true);
     people.log.logger.named('raft').warn('slow disk', { took: '1.5s', why: 'two words' });
     expect(people.stderr[0]).toContain('\u001b[33mWARN \u001b[39m');

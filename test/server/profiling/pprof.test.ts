@@ -104,7 +104,7 @@ describe('--enable-pprof', () => {
     );
     stop.abort();
     expect(await ended).toBe('aborted');
-    // The profile of a client that has left ends early.
+    // Profiling stops early when the client disconnects, so a new profile can start.
     await expect.poll(async () => (await shortProfile(url)).status).toBe(200);
   });
 
@@ -147,7 +147,7 @@ describe('--enable-pprof', () => {
   it.each([
     { flags: [], status: 404 },
     { flags: ['--log-level=debug'], status: 200 },
-  ])('is missing: the status is $status with the flags $flags', async ({ flags, status }) => {
+  ])('is not given: the status is $status with the flags $flags', async ({ flags, status }) => {
     expect((await fetch(`${await start(...flags)}/`)).status).toBe(status);
   });
 });
@@ -156,7 +156,7 @@ function shortProfile(url: string): Promise<Response> {
   return fetch(`${url}/profile?seconds=0.01`);
 }
 
-/** Resolves when a profile is running, with the refusal of a second one. */
+/** Waits until a profile is running. Returns the response that refuses a second profile. */
 async function isProfiling(url: string): Promise<Response> {
   let answer = await shortProfile(url);
   while (answer.status === 200) answer = await shortProfile(url);

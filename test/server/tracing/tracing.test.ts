@@ -213,7 +213,7 @@ describe('distributed tracing', () => {
     ]);
   });
 
-  it('shows the requests of a lock below its call', async () => {
+  it('shows the requests of a lock as child spans of the Lock call', async () => {
     const { etcd, client, spans } = await start();
     expect(await call(client, lock.lock, { name: KEY })).toBe(0);
     await etcd.stop();

@@ -5,7 +5,7 @@ import { ManualClock } from '../../../src/platform/manual-clock.js';
 import { RangeRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
 import { ReadObserver } from '../../../src/services/reads/read-observer.js';
 
-it('counts every read, but measures only one of sixteen reads of a single key', () => {
+it('counts every read, but times only one in sixteen single-key reads', () => {
   const clock = new ManualClock();
   const observed: number[] = [];
   const observer = new ReadObserver({
@@ -65,7 +65,7 @@ it('logs the long steps of a slow range', () => {
   expect(lines).toEqual([['trace', expect.objectContaining(fields)]]);
 });
 
-it('uses the last measured duration for a get during which the request clock stands still', () => {
+it('uses the last measured duration for a get if the request clock did not advance during it', () => {
   const clock = new ManualClock();
   const requestClock = { monotonicMillis: () => 7 };
   const observed: number[] = [];

@@ -50,7 +50,7 @@ describe('memory of large responses', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
-  it('goes to the oldest response when there is too little, and the others start again', async () => {
+  it('goes to the oldest response when it runs short, and the other responses start again', async () => {
     const memory = new ResponseMemory(new HandClock(), 100);
     const oldest = await memory.begin(NEVER, false);
     const younger = await memory.begin(NEVER, false);

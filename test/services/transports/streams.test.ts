@@ -57,7 +57,7 @@ describe.each(TRANSPORTS)('streams over %s', (_name, Transport) => {
     expect(count).toBe(2);
   });
 
-  it('stop a fast sender, and call it when it can continue', async () => {
+  it('apply backpressure to a fast sender, and notify it when it can continue', async () => {
     const message = Buffer.alloc(32 * 1024);
     const total = 200;
     let sent = 0;

@@ -28,8 +28,11 @@ function update(modRevision: number, lease = 0n): TxnRequest {
   return TxnRequest.create({ compare: [compare], success });
 }
 
-describe('the writes of a log, for another cluster', () => {
-  /** Translates updates. `update` returns undefined if the other cluster decides their effect. */
+describe('logged writes, translated for another cluster', () => {
+  /**
+   * Creates a translator. Its `update` returns whether the translated update succeeds, or undefined
+   * if that depends on the state of the target cluster.
+   */
   function translator() {
     const translated = new RequestTranslator();
     return {
@@ -48,7 +51,7 @@ describe('the writes of a log, for another cluster', () => {
     };
   }
 
-  it('have no revisions of the logged cluster, and fail where they failed there', () => {
+  it('contain no revisions of the source cluster, and fail if they failed in that cluster', () => {
     const log = translator();
     expect(log.update(10)).toBe(true);
     expect(log.update(10)).toBe(false);
@@ -60,7 +63,7 @@ describe('the writes of a log, for another cluster', () => {
     expect(log.update(12)).toBe(false);
   });
 
-  it('leave it to the other cluster whether an unknown key exists', () => {
+  it('let the target cluster check whether an unknown key exists', () => {
     const log = translator();
     expect(log.update(0)).toBeUndefined();
     expect(log.update(0)).toBe(false);
@@ -69,7 +72,7 @@ describe('the writes of a log, for another cluster', () => {
     expect(log.update(0)).toBe(true);
   });
 
-  it('do not count a revision as read if a client asks for an earlier one', () => {
+  it('do not treat the revision in a less-than comparison as one that the client has read', () => {
     const log = translator();
     const request = update(Number.MAX_SAFE_INTEGER);
     for (const compare of request.compare) compare.result = CompareResult.LESS;
@@ -77,7 +80,7 @@ describe('the writes of a log, for another cluster', () => {
     expect(log.update(10)).toBe(true);
   });
 
-  it('leave a key to the other cluster after a write that may or may not have changed it', () => {
+  it('let the target cluster check a key after a write that may or may not have changed it', () => {
     const log = translator();
     expect(log.update(10)).toBe(true);
     const nested = { request: { $case: 'requestTxn' as const, value: update(12) } };
@@ -86,7 +89,7 @@ describe('the writes of a log, for another cluster', () => {
     expect(log.update(0)).toBeUndefined();
   });
 
-  it('name the leases of the other cluster', () => {
+  it('use the lease ids of the target cluster', () => {
     const logged = { kind: 'txn' as const, request: update(3, 7n) };
     expect(leasesOf(logged)).toEqual([7n]);
     const { request } = new RequestTranslator().translate(logged, (id) => id + 1n);

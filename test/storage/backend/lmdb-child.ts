@@ -44,7 +44,8 @@ async function main(directory: string, valueBytes: number, defragments: boolean)
         () => say(`committed ${sealed}`),
         () => {},
       );
-      // On a slow machine, the rows written meanwhile could fill a limited disk before any commit.
+      // Wait for the first commit. Otherwise, on a slow machine, further rows could fill a limited
+      // disk before anything is committed.
       if (sealed === 10 * ROWS_PER_TURN) await committed;
     }
     if (defragments && n % (20 * ROWS_PER_TURN) === 0) {

@@ -79,7 +79,7 @@ describe('LmdbFile', () => {
     await expect(LmdbFile.open(nodeFs, path)).rejects.toThrow(LmdbFileError);
   });
 
-  it("is not pinned if LMDB's reader table is missing, which is not created", async () => {
+  it("is not pinned if LMDB's reader table is missing, and does not create the table", async () => {
     const { path } = await makeFile();
     await nodeFs.remove(`${path}-lock`);
     expect(await pinLmdbFile(nodeFs, path)).toBeUndefined();

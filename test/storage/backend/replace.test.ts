@@ -25,7 +25,7 @@ function batch(bucket: RowBatch['bucket'], ...rows: [string, string][]): RowBatc
   return { bucket, rows: rows.map(([key, value]) => [bytes(key), bytes(value)]) };
 }
 
-/** A source that waits between its batches and calls back each time. */
+/** A source that waits one turn and calls `between` before each batch. */
 async function* slowly(
   batches: readonly RowBatch[],
   between: () => void = () => {},
@@ -226,7 +226,7 @@ describe('replacing an LMDB file', () => {
     await expect(backend.close()).rejects.toThrow('no sync today');
   });
 
-  it('waits for a defragmentation, and the other way round', async () => {
+  it('waits for a running defragmentation, and a defragmentation waits for it', async () => {
     const directory = await tempDir();
     const backend = await LmdbBackend.open({ clock: new ManualClock(), directory, noSync: true });
     backend.put('key', bytes('a'), bytes('old'));

@@ -3,7 +3,7 @@ import type { ManualClock } from '../../../src/platform/manual-clock.js';
 import { all, bytes, get, type OpenBackend, put } from './support.js';
 
 /**
- * Tests of when writes are committed, and together with which others.
+ * Tests of when writes are committed, and of which writes are committed together.
  * @param currentClock returns the clock of the running test
  */
 export function describeCommits(open: OpenBackend, currentClock: () => ManualClock): void {
@@ -85,7 +85,7 @@ export function describeCommits(open: OpenBackend, currentClock: () => ManualClo
       expect(calls).toBe(0);
     });
 
-    it('happen at the limit, after the turn that reached it', async () => {
+    it('happen when the batch limit is reached, but only after the current turn', async () => {
       const clock = currentClock();
       const backend = await open({ batchLimit: 3 });
       let calls = 0;
@@ -120,7 +120,7 @@ export function describeCommits(open: OpenBackend, currentClock: () => ManualClo
       expect(all(await open())).toHaveLength(3);
     });
 
-    it('are rejected after closing, which leaves no timer', async () => {
+    it('are rejected after the backend is closed, and closing leaves no timer', async () => {
       const clock = currentClock();
       const backend = await open();
       put(backend, 'a', '1');

@@ -41,8 +41,8 @@ async function readBack(image: Buffer): Promise<Content> {
 }
 
 /**
- * Returns the same digest for equal contents. Comparing many thousand buffers one by one takes
- * seconds.
+ * Returns a digest of the contents. Tests compare digests, because comparing many thousand buffers
+ * one by one takes seconds.
  */
 function digest(content: Content): Record<string, string> {
   const entries = Object.entries(content).map(([name, rows]) => {

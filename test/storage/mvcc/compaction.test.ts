@@ -26,7 +26,7 @@ describe('compact', () => {
     }
   });
 
-  it('accepts only revisions above the last compacted one, up to the current one, starting with 0', async () => {
+  it('accepts only revisions above the last compacted one and up to the current one, initially also 0', async () => {
     const { store } = await openClosingStore();
     for (let i = 0; i < 3; i++) {
       put(store, 'foo');
@@ -119,7 +119,7 @@ describe('compact', () => {
     }
   });
 
-  it('restores the current revision from the last row, and the compacted one from the bucket meta', async () => {
+  it('restores the current revision from the last row, and the compacted revision from the meta bucket', async () => {
     const first = await openClosingStore();
     const { backend } = first;
     for (const name of ['scheduledCompactRev', 'finishedCompactRev']) {

@@ -7,7 +7,7 @@ const text = fc.string({ unit: fc.constantFrom('\0', 'a', '\x7f', '\x80', '\xff'
 const prefixes = fc
   .tuple(text, fc.constantFrom(1, 1, 60))
   .map(([part, times]) => part.repeat(times));
-/** More searches than a node needs to abbreviate its keys. */
+/** Enough searches to make a node build the abbreviations of its keys. */
 const probes = fc.array(text, { minLength: 40, maxLength: 40 });
 
 it('tree nodes find the same positions as a binary search, also after their keys change', () => {

@@ -285,7 +285,7 @@ function eventOf(row: ModelRow): Buffer {
   return Buffer.from(KeyValue.encode(row.keyValue ?? deleted).finish());
 }
 
-it('if only a tombstone is left, a compaction computes another hash than a request', async () => {
+it('if only a tombstone is left, the hash of a compaction differs from the hash of a HashKV request', async () => {
   const member = await Member.start();
   const put = { kind: 'put', key: 'a', value: '', lease: 0n } as const;
   const deletion = { kind: 'delete', key: 'a', end: '' } as const;

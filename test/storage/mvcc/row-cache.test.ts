@@ -49,7 +49,7 @@ it('the row cache returns the rows that it holds, and replaces the oldest ones',
     if (!cache.holds(position)) expect(found).toBe(0);
     else expect(cache.view(position, cache.endOf(position)).equals(field)).toBe(true);
   }
-  // A few entries of the table of keys replace each other.
+  // A few keys are lost to collisions in the key table.
   expect(remembered).toBeGreaterThan(held.length * 0.9);
 });
 

@@ -130,7 +130,7 @@ describe('a damaged log', () => {
     );
   });
 
-  it('is repaired without a copy if the disk is too full for it', async () => {
+  it('is repaired without a backup copy if the disk is too full for the copy', async () => {
     const log = await smallLog();
     const torn = Buffer.concat([log.bytes.subarray(0, log.bytes.length - 40), Buffer.alloc(700)]);
     torn.writeUInt32LE(600, log.bytes.length - 40);

@@ -123,7 +123,7 @@ describe('the write-ahead log', () => {
     expect(await readEntries(fs)).toHaveLength(72);
   });
 
-  it('lets a snapshot from the leader replace all entries, but not one that the member made', async () => {
+  it('lets a snapshot from the leader replace all entries, whereas a local snapshot does not', async () => {
     const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(3, 80), entries(1, 100, 3));

@@ -109,7 +109,7 @@ describe('sorting', () => {
     expect(first(ASCEND)).toEqual(['gz', true, 3]);
   });
 
-  it('sorts by value and by version, and equal ones by key', () => {
+  it('sorts by value and by version, and breaks ties by key', () => {
     client.put('a', 'aa1');
     client.put('b', 'a');
     for (let i = 0; i < 3; i++) {
@@ -241,7 +241,7 @@ describe('RangeStream', () => {
     ]);
   });
 
-  it('sorts only within each message if there is a target without an order, and sends each key once', () => {
+  it('sorts only within each message if a sort target has no sort order, and sends each key once', () => {
     putAll(...numbered().reverse());
     const chunks = stream(['k', 'l', { sortTarget: MOD }]);
     const expected = numbered();

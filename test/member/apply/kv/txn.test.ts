@@ -110,7 +110,7 @@ describe('compares', () => {
     expect(holds(compare('lease', 'k', '<', 8n))).toBe(true);
   });
 
-  it('read a missing value or one of another type as 0 or empty, and accept unknown targets and relations', () => {
+  it('treat a missing or wrongly typed value as 0 or empty, and accept unknown targets and relations', () => {
     client.put('k');
     const of = (fields: Partial<Compare>): boolean =>
       holds(Compare.create({ key: Buffer.from('k'), ...fields }));
@@ -153,7 +153,7 @@ describe('structure', () => {
     expect(client.txn(puts.slice(1)).revision).toBe(2);
   });
 
-  it('limits nested transactions to what their parents have left', () => {
+  it('limits nested transactions to the operation count that their parents have not used', () => {
     const nested = (count: number): RequestOp => op.txn(repeat((i) => op.put(`n${i}`), count));
     const outer = repeat((i) => op.range(`k${i}`), 99);
     checkTxnRequest(txn([...outer, nested(28)]), 128);
@@ -231,7 +231,7 @@ describe('execution', () => {
     expect(keys(client.range('a'))).toEqual([]);
   });
 
-  it('a deletion of all following keys does not affect later puts', async () => {
+  it('an open-ended deletion does not affect later puts', async () => {
     client.put('a', 'old');
     client.put('b', 'old');
     client.txn([op.del('a', '\0'), op.put('a', 'new')]);

@@ -1,5 +1,5 @@
-// Says what Go's crypto/x509 and crypto/tls think of the certificates that record.sh made:
-// reads lines "name|chain|roots|host|purpose|time" and writes them with certificates and verdicts.
+// Verifies the certificates that record.sh made with Go's crypto/x509 and crypto/tls. Reads lines
+// "name|chain|roots|host|purpose|time" and writes each case with its certificates and Go's verdict.
 package main
 
 import (

@@ -43,7 +43,7 @@ describe('the cache for serializable reads', () => {
     expect(cache.size).toBe(1);
   });
 
-  it('does not keep a response that was on its way during a write', () => {
+  it('does not cache a response that was in flight during a write', () => {
     const cache = new RangeCache();
     const old = cache.begin(range('a'), '');
     const other = cache.begin(range('b'), '');
