@@ -1,3 +1,4 @@
+import { type KeyText, keyText } from '../base/bytes.js';
 import type { Steps } from '../base/steps.js';
 import type { Entry, Snapshot } from '../raft/types.js';
 import type { SpaceGuard } from './alarm/space-guard.js';
@@ -9,6 +10,9 @@ import type { MemberSnapshots } from './member-snapshots.js';
 import type { MembershipChanges } from './membership-changes.js';
 import type { PendingRequests } from './proposals/pending-requests.js';
 import type { StateMachine } from './raft-loop/state-machine.js';
+
+/** The index entries of this many keys fit into the processor's cache until they are used. */
+const MAX_PREFETCHED_PUTS = 32;
 
 export interface MemberStateMachineOptions {
   readonly parts: MemberParts;
@@ -26,6 +30,8 @@ export interface MemberStateMachineOptions {
 export class MemberStateMachine implements StateMachine {
   readonly #options: MemberStateMachineOptions;
   readonly #applier: EntryApplier;
+  /** Number of entries until the next call of `#prefetch`. */
+  #prefetched = 0;
 
   constructor(options: MemberStateMachineOptions) {
     const { parts, pending, changes, space, onLeaderConfirmed } = options;
@@ -45,7 +51,19 @@ export class MemberStateMachine implements StateMachine {
   }
 
   apply(entry: Entry): Steps<void> | undefined {
+    if (--this.#prefetched <= 0) this.#prefetch(entry);
     return this.#applier.apply(entry);
+  }
+
+  /** If `entry` starts a series of puts by this member's clients, looks up their keys together. */
+  #prefetch(entry: Entry): void {
+    const { parts, pending } = this.#options;
+    const puts = pending.upcoming(entry.data, 'put', MAX_PREFETCHED_PUTS);
+    this.#prefetched = puts.length;
+    if (puts.length < 2) return;
+    const keys: KeyText[] = [];
+    for (const { key } of puts) keys.push(keyText(key));
+    parts.store.prefetch(keys);
   }
 
   hold(): void {

@@ -1,6 +1,6 @@
 import { Deferred } from '../../base/deferred.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import type { KnownRequest, PendingRequest } from '../apply/requests.js';
+import type { AppliedKind, KnownRequest, PendingRequest, RequestOf } from '../apply/requests.js';
 
 const MEMBER_SHIFT = 48n;
 const TIME_SHIFT = 8n;
@@ -170,6 +170,23 @@ export class PendingRequests {
     this.#remove(request);
     this.#onDropped(request);
     request.reject(error);
+  }
+
+  /**
+   * Returns the oldest requests, at most `limit`, up to the first one that is not of `kind`. Their
+   * entries are usually applied next. Returns none unless the oldest was proposed as `entry`.
+   */
+  upcoming<Kind extends AppliedKind>(entry: Buffer, kind: Kind, limit: number): RequestOf<Kind>[] {
+    const requests = this.#requests;
+    const found: RequestOf<Kind>[] = [];
+    if (requests[this.#first]?.entry !== entry) return found;
+    const end = Math.min(requests.length, this.#first + limit);
+    for (let at = this.#first; at < end; at++) {
+      const { known, request } = requests[at] as WaitingRequest;
+      if (known?.kind !== kind) break;
+      found.push(request as RequestOf<Kind>);
+    }
+    return found;
   }
 
   /** Rejects all requests with `error`. */

@@ -13,8 +13,8 @@ import {
   weightOf,
   withStoredRow,
 } from './key-record.js';
-import { type ClearedKeys, KeyTree } from './key-tree.js';
-import type { DeferredLeaf, TreeLeaf } from './key-tree-nodes.js';
+import { KeyTree } from './key-tree.js';
+import type { ClearedKeys, DeferredLeaf, TreeLeaf } from './key-tree-nodes.js';
 import { MAX_CACHED_ROW_BYTES, RowCache } from './row-cache.js';
 
 /** Thrown to abort a count that visits too many keys. */
@@ -92,6 +92,11 @@ export class KeyIndex {
     }
     history.append(main, sub);
     return this.#report(main, sub, history.created, history.version);
+  }
+
+  /** Speeds up the next calls of {@link put}, if they are for `keys` in this order. */
+  prefetch(keys: readonly KeyText[]): void {
+    this.#tree.prefetch(keys, touchRecord);
   }
 
   /** Records a deletion. Returns false if the key does not exist. */
@@ -406,4 +411,9 @@ export class KeyIndex {
     found.version = version;
     return found;
   }
+}
+
+/** Reads the end of a key's history, to which a put appends. */
+function touchRecord(record: KeyRecord): number {
+  return record instanceof KeyHistory && record.isLive ? record.lastMain : 0;
 }

@@ -7,6 +7,8 @@ const WORD_BYTES = 4;
 const SEARCHES_BEFORE_ABBREVIATING = 32;
 /** Maximum length of the common prefix that is stored. */
 const MAX_PREFIX_BYTES = 256;
+/** An array element takes 8 bytes, and a cache line has 64. */
+const WORDS_PER_CACHE_LINE = 8;
 
 /** The first bytes of {@link loadedKey}, then zeros. */
 const scratch = Buffer.alloc(MAX_PREFIX_BYTES + WORD_BYTES);
@@ -28,6 +30,38 @@ export class KeySearch {
   protected keysChanged(): void {
     this.#words = undefined;
     this.#searches = 0;
+  }
+
+  /** Loads the abbreviations into the processor's cache. The result has no meaning. */
+  touch(): number {
+    const words = this.#words;
+    if (words === undefined) return 0;
+    let sum = 0;
+    for (let at = 0; at < words.length; at += WORDS_PER_CACHE_LINE) sum ^= words[at] as number;
+    return sum;
+  }
+
+  /**
+   * Estimates the position of an existing key from the abbreviations alone. The result is too low
+   * if an earlier key has the same abbreviation, and 0 if the abbreviations are not built yet.
+   */
+  estimate(key: KeyText): number {
+    const words = this.#words;
+    if (words === undefined) return 0;
+    const prefixBytes = this.#prefixBytes;
+    let wanted = 0;
+    for (let at = prefixBytes; at < prefixBytes + WORD_BYTES; at++) {
+      wanted = (wanted << 8) | (at < key.length ? key.charCodeAt(at) : 0);
+    }
+    wanted ^= 1 << 31;
+    const first = Math.ceil(prefixBytes / WORD_BYTES);
+    let low = first;
+    // This binary search has no branch that depends on the data, so none is mispredicted.
+    for (let count = words.length - first; count > 1; count -= count >> 1) {
+      const half = count >> 1;
+      low += half & -Number((words[low + half - 1] as number) < wanted);
+    }
+    return low - first;
   }
 
   /** Returns the first position whose key is greater than `key`, or equal if `orEqual` is set. */

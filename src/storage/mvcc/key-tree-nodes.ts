@@ -11,6 +11,27 @@ export interface Clearing {
   readonly position: number;
 }
 
+/** How the weights of entries follow from their values. */
+export interface Weights<V> {
+  /** Returns the weight of a value, 0 or 1. */
+  readonly weightOf: (value: V) => number;
+  /**
+   * Returns the value, now with weight 0, of an entry that {@link KeyTree.clearSome} has cleared.
+   * May change and return `value` itself.
+   */
+  readonly clear: (value: V, stamp: number, position: number) => V;
+  /** Called with the note of an entry that {@link KeyTree.clearSome} has cleared. */
+  readonly dropNote: (note: number) => void;
+}
+
+/** The result of {@link KeyTree.clearSome}. */
+export interface ClearedKeys {
+  /** The keys of the cleared entries in order. The caller may keep the array. */
+  readonly keys: readonly KeyText[];
+  /** Where to continue, or undefined at the end of the range. */
+  readonly next: KeyText | undefined;
+}
+
 /** Keys and their values, in the order of the keys. */
 export interface Entries<V> {
   readonly keys: KeyText[];

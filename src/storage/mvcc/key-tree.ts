@@ -1,6 +1,8 @@
 import type { KeyText } from '../../base/bytes.js';
 import { lowerBound, upperBound } from '../../base/sorted-keys.js';
+import { KeyPrefetch } from './key-prefetch.js';
 import {
+  type ClearedKeys,
   changeWeight,
   type DeferredLeaf,
   Inner,
@@ -8,31 +10,11 @@ import {
   NODE_CAPACITY,
   type Node,
   type TreeLeaf,
+  type Weights,
 } from './key-tree-nodes.js';
 
 /** After a removal, a leaf joins the next one if they have at most this many entries together. */
 const MERGE_BELOW = 32;
-
-/** How the weights of entries follow from their values. */
-export interface Weights<V> {
-  /** Returns the weight of a value, 0 or 1. */
-  readonly weightOf: (value: V) => number;
-  /**
-   * Returns the value, now with weight 0, of an entry that {@link KeyTree.clearSome} has cleared.
-   * May change and return `value` itself.
-   */
-  readonly clear: (value: V, stamp: number, position: number) => V;
-  /** Called with the note of an entry that {@link KeyTree.clearSome} has cleared. */
-  readonly dropNote: (note: number) => void;
-}
-
-/** The result of {@link KeyTree.clearSome}. */
-export interface ClearedKeys {
-  /** The keys of the cleared entries in order. The caller may keep the array. */
-  readonly keys: readonly KeyText[];
-  /** Where to continue, or undefined at the end of the range. */
-  readonly next: KeyText | undefined;
-}
 
 /**
  * A sorted map, implemented as a B+ tree. Leaves hold keys and values in parallel arrays, so an
@@ -59,6 +41,7 @@ export class KeyTree<V> {
   #cursorPosition = 0;
   /** The key of the last {@link seek}; undefined if the cursor or the tree has changed since. */
   #sought: KeyText | undefined;
+  readonly #prefetch = new KeyPrefetch<V>();
   readonly #weights: Weights<V>;
 
   constructor(weights: Weights<V>) {
@@ -82,13 +65,22 @@ export class KeyTree<V> {
   seek(key: KeyText): V | undefined {
     // Most transactions compare a key and then write it.
     if (key !== this.#sought) {
-      this.#cursorLeaf = this.#leafOf(key);
-      this.#cursorPosition = this.#cursorLeaf.positionOf(key);
+      const prefetch = this.#prefetch;
+      const isKnown = prefetch.take(key);
+      const leaf = isKnown ? (prefetch.leaf as Leaf<V>) : this.#findLeaf(key);
+      this.#settle(leaf);
+      this.#cursorLeaf = leaf;
+      this.#cursorPosition = isKnown ? prefetch.position : leaf.positionOf(key);
       this.#sought = key;
     }
     const { keys, values } = this.#cursorLeaf;
     const position = this.#cursorPosition;
     return keys[position] === key ? values[position] : undefined;
+  }
+
+  /** Speeds up the next calls of {@link seek}, if they are for `keys`; see {@link KeyPrefetch}. */
+  prefetch(keys: readonly KeyText[], touch: (value: V) => number): void {
+    this.#prefetch.load(this.#root, keys, touch);
   }
 
   replaceAtCursor(value: V): void {
@@ -391,6 +383,7 @@ export class KeyTree<V> {
 
   #dropLeaf(leaf: Leaf<V>): void {
     if (leaf.parent === undefined) return;
+    this.#prefetch.clear();
     if (leaf.previous !== undefined) {
       leaf.previous.next = leaf.next;
     }

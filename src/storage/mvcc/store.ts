@@ -85,6 +85,11 @@ export class MvccStore implements MvccHistory {
     return new MvccStore(options, restored);
   }
 
+  /** Speeds up the next puts, if they write `keys` in this order. Does not change the store. */
+  prefetch(keys: readonly KeyText[]): void {
+    this.#state.index.prefetch(keys);
+  }
+
   /** Returns an object that builds an index for new contents of the backend; see {@link adopt}. */
   newRestorer(): StateRestorer {
     return new StateRestorer(this.#options.backend, this.#options.logger);
