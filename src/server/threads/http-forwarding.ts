@@ -19,8 +19,13 @@ function openHttp(client: TLSSocket, tell: Tell): PortStream {
 
 /** Passes a connection that uses HTTP/1 to the main thread. */
 export function forwardConnection(socket: TLSSocket, tell: Tell): void {
-  // A client that disconnects is not an error.
-  pipeline(socket, openHttp(socket, tell), socket, () => {});
+  const main = openHttp(socket, tell);
+  socket.pipe(main).pipe(socket);
+  // `destroy` would discard the part of a response that a slow client has not received yet.
+  main.once('close', () => socket.destroySoon());
+  socket.once('close', () => main.destroy());
+  // A client that disconnects is not an error of the server.
+  socket.on('error', () => main.destroy());
 }
 
 /** Returns a listener that passes HTTP/2 requests to the main thread, as HTTP/1 requests. */

@@ -5,23 +5,28 @@ import { asBuffer } from '../../base/bytes.js';
 /** A chunk; `end` after the last one; `next` when the other side may send another chunk. */
 type PortMessage = Uint8Array | 'end' | 'next';
 
-/** A connection to another thread. Each side has at most one chunk under way. */
+/** A connection to another thread. Each side sends one chunk at a time. */
 export class PortStream extends Duplex {
   readonly #port: MessagePort;
   #onTaken: (() => void) | undefined;
   /** Whether the other side waits for `next`. */
   #owesNext = false;
+  #isOtherSideClosed = false;
 
   constructor(port: MessagePort) {
     super({ allowHalfOpen: true });
     this.#port = port;
     port.on('message', (message: PortMessage) => this.#receive(message));
-    port.once('close', () => this.destroy());
+    port.once('close', () => this.#closeWhenRead());
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, taken: () => void): void {
+    if (this.#isOtherSideClosed) {
+      this.destroy();
+      return;
+    }
     this.#onTaken = taken;
-    // A copy, because passing a part of a buffer would pass all of it.
+    // Copy the chunk, because `postMessage` would otherwise send its whole underlying buffer.
     const copy = new Uint8Array(chunk);
     this.#port.postMessage(copy, [copy.buffer]);
   }
@@ -40,6 +45,20 @@ export class PortStream extends Duplex {
   override _destroy(error: Error | null, destroyed: (error: Error | null) => void): void {
     this.#port.close();
     destroyed(error);
+  }
+
+  /**
+   * Called when the other side has closed. As with a socket, the data that has arrived can still be
+   * read, but a write destroys the stream.
+   */
+  #closeWhenRead(): void {
+    this.#isOtherSideClosed = true;
+    if (this.readableLength === 0 || this.#onTaken !== undefined) {
+      this.destroy();
+      return;
+    }
+    this.once('end', () => this.destroy());
+    this.push(null);
   }
 
   #receive(message: PortMessage): void {

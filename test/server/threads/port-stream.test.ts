@@ -36,3 +36,14 @@ it('closes both sides when one is destroyed', async () => {
   left.destroy();
   await once(right, 'close');
 });
+
+it('delivers the chunks that it has received before it closes', async () => {
+  const [left, right] = pair();
+  await new Promise((resolve) => left.write('last words', resolve));
+  left.destroy();
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  const chunks: Buffer[] = [];
+  right.on('data', (chunk) => chunks.push(chunk));
+  await once(right, 'close');
+  expect(Buffer.concat(chunks).toString()).toBe('last words');
+});
