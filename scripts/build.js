@@ -62,30 +62,30 @@ const settings = {
   legalComments: 'none',
   external: EXTERNAL,
 };
-const bundle = await build({
+const moduleSettings = {
   ...settings,
-  entryPoints: [
-    'src/cli/main.ts',
-    'src/cli/drop-in-names.ts',
-    ...commandFiles,
-    ...workerFiles,
-    ...libraryFiles,
-  ],
   outbase: 'src',
   outdir: 'dist',
-  chunkNames: 'chunks/[name]-[hash]',
-  splitting: true,
   format: 'esm',
-  metafile: true,
   // Bundled CommonJS packages use `require` for Node.js modules.
   banner: {
     js: "import{createRequire as $createRequire}from'node:module';import{pathToFileURL as $toUrl}from'node:url';const $url=import.meta.url??$toUrl(__filename).href,require=$createRequire($url);",
   },
   // `import.meta` is empty if a user bundles these files as CommonJS.
   define: { 'import.meta.url': '$url' },
+};
+const bundle = await build({
+  ...moduleSettings,
+  entryPoints: ['src/cli/main.ts', 'src/cli/drop-in-names.ts', ...commandFiles, ...libraryFiles],
+  chunkNames: 'chunks/[name]-[hash]',
+  splitting: true,
+  metafile: true,
 });
+// Each worker program is one file. Node.js opens all chunks of a program at once, and a server that
+// starts a thread may have few file descriptors left.
+const workers = await build({ ...moduleSettings, entryPoints: workerFiles });
 const written = new Set();
-updateOutput(bundle.outputFiles);
+updateOutput([...bundle.outputFiles, ...workers.outputFiles]);
 const commandIds = await writeManifest();
 updateOutput(await buildProgram(root, settings, commandIds));
 updateOutput(await buildServer(root, settings));
