@@ -57,7 +57,7 @@ const E2E = [
   'test/client/login-renewal.test.ts',
   'test/platform/directory-lock.test.ts',
   'test/services/transports/*.test.ts',
-  'test/server/threads/threaded-server.test.ts',
+  'test/server/threads/{default-threads,threaded-server}.test.ts',
   'test/server/audit/{audit-thread,audited-methods,certificate}.test.ts',
   'test/storage/{backend/lmdb-crash,bbolt/lmdb-image}.test.ts',
   'test/{bench/run,proto/generate,commonjs,testing/*}.test.ts',

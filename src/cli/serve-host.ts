@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import type { NotifyServiceManager } from '../platform/service-manager.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../server/serve.js';
 
@@ -12,6 +13,7 @@ export function processServeHost(): ServeHost {
     // With ETCDKIT_TRANSPORT=grpc-js the server uses the library grpc-js instead of our own gRPC
     // code. This helps to find out whether our code causes a problem.
     ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
+    cores: availableParallelism(),
     build: {
       gitSha: '',
       runtime: `node${process.versions.node}`,

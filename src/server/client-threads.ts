@@ -1,11 +1,12 @@
 import type { Logger } from '../base/logger.js';
-import type { CreateTransport } from '../grpc/create-transport.js';
+import { type CreateTransport, transportFactory } from '../grpc/create-transport.js';
 import { openSocketDuplication } from '../platform/duplicate-socket.js';
 import type { ListenerTls } from '../tls/tls-acceptor.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import type { ServerPlatform } from './platform.js';
 import type { ServerPorts } from './server-ports.js';
+import { OverflowTransport } from './threads/overflow-transport.js';
 import { threadTls } from './threads/thread-tls.js';
 import { ThreadedTransport } from './threads/threaded-transport.js';
 
@@ -20,21 +21,29 @@ export interface ThreadedServer {
   readonly ports: Pick<ServerPorts, 'acceptClientHttp'>;
 }
 
-/** Returns undefined, after a warning, if this machine cannot pass connections to threads. */
+/**
+ * Returns a function that creates the transport with `threads` connection threads. If `--threads`
+ * is set, they serve all connections, otherwise only those that overflow the main thread. Returns
+ * undefined if this machine cannot pass connections to threads.
+ */
 export async function openClientThreads(
   server: ThreadedServer,
+  threads: number,
 ): Promise<CreateTransport | undefined> {
   const { config, platform, logger, room, tls, ports } = server;
+  const isDefault = config.threads === undefined;
   const program = platform.workerProgram('server/threads/connection-worker.js');
   const duplicate = await openSocketDuplication();
   if (program === undefined || duplicate === undefined) {
-    logger.warn('--threads has no effect: it needs Linux and the npm package koffi');
+    if (!isDefault)
+      logger.warn('--threads has no effect: it needs Linux and the npm package koffi');
     return undefined;
   }
-  return ({ http, ...options }) =>
-    new ThreadedTransport({
+  const startThreads: CreateTransport = ({ http, ...options }) => {
+    logger.info('serving client connections on threads', { threads });
+    return new ThreadedTransport({
       ...options,
-      threads: config.threads,
+      threads,
       program,
       duplicate,
       logger,
@@ -42,4 +51,8 @@ export async function openClientThreads(
       tls: tls && threadTls(tls, config.clientTls),
       serveHttp: http && ((socket) => ports.acceptClientHttp(socket)),
     });
+  };
+  if (!isDefault) return startThreads;
+  const createLocal = await transportFactory('http2');
+  return (options) => new OverflowTransport(createLocal(options), () => startThreads(options));
 }

@@ -24,6 +24,8 @@ export interface ServeHost {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
   readonly transport?: TransportKind;
+  /** Number of cores that the process may use. */
+  readonly cores: number;
   readonly build: BuildInfo;
   /** Reads the configuration file; throws if it cannot be read. */
   readonly readFile: ReadConfigFile;
@@ -105,6 +107,7 @@ async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Pro
       runtimeVersion: host.build.runtime,
       stdout: host.stdout,
       transport: host.transport,
+      cores: host.cores,
       connectDiscovery: host.connectDiscovery,
       readOnlyReason: host.readOnlyReason,
       onFatal: fail,

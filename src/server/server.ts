@@ -32,6 +32,7 @@ import { backgroundJobs } from './background-jobs.js';
 import type { LeaderBackups } from './backup/leader-backups.js';
 import { createClientHandlers } from './client-handlers.js';
 import type { ThreadedServer } from './client-threads.js';
+import { defaultThreads } from './config/default-threads.js';
 import type { ServerConfig } from './config/server-config.js';
 import { ConnectionRoom } from './http/connection-room.js';
 import { versionSource } from './http-options.js';
@@ -61,6 +62,8 @@ export interface StartServerOptions {
   readonly stdout?: (text: string) => void;
   /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
   readonly transport?: TransportKind | undefined;
+  /** Number of cores that the server may use, for the default of `--threads`; default: 1. */
+  readonly cores?: number | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.
@@ -277,11 +280,12 @@ async function startTracing(
  * loaded only if it is needed.
  */
 async function openConnectionThreads(
-  options: ThreadedServer & Pick<Setup, 'transport'>,
+  options: ThreadedServer & Pick<Setup, 'transport' | 'cores'>,
 ): Promise<CreateTransport | undefined> {
-  if (options.config.threads === 0 || options.transport !== undefined) return undefined;
+  const threads = options.config.threads ?? defaultThreads(options.cores ?? 1);
+  if (threads === 0 || options.transport !== undefined) return undefined;
   const { openClientThreads } = await import('./client-threads.js');
-  return openClientThreads(options);
+  return openClientThreads(options, threads);
 }
 
 /** Loads the code for backups only if it is needed. */

@@ -106,7 +106,7 @@ export const MEMBER: FlagRows = {
     '0',
     '=',
     '',
-    'Threads for the connections of clients; 0: the main thread serves them.',
+    'Threads for the connections of clients; 0: none. If not set: 2 to 4 with 4 or more cores.',
   ],
   'socket-reuse-port': [
     'bool',

@@ -70,8 +70,11 @@ export interface ServerConfig {
   readonly advertiseClientUrls: readonly MemberUrl[];
   /** Whether other processes may listen on the same ports. */
   readonly socketReusePort: boolean;
-  /** Number of threads that serve the connections of clients; 0: the main thread does. */
-  readonly threads: number;
+  /**
+   * Number of threads that serve the connections of clients. With 0 the main thread serves them.
+   * If it is undefined, the number depends on the cores.
+   */
+  readonly threads: number | undefined;
   /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
   readonly readCacheBytes?: number | undefined;
   readonly raftReadTimeoutMillis: number;
@@ -251,7 +254,7 @@ function addresses(settings: Settings) {
     advertisePeerUrls: settings.urls('initial-advertise-peer-urls'),
     advertiseClientUrls: settings.urls('advertise-client-urls'),
     socketReusePort: settings.on('socket-reuse-port'),
-    threads: settings.number('threads'),
+    threads: settings.isSet('threads') ? settings.number('threads') : undefined,
   };
 }
 

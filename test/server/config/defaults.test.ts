@@ -47,7 +47,7 @@ describe('defaults', () => {
       advertisePeerUrls: [url('localhost:2380')],
       advertiseClientUrls: [url('localhost:2379')],
       socketReusePort: false,
-      threads: 0,
+      threads: undefined,
       raftReadTimeoutMillis: 5000,
       raftWriteTimeoutMillis: 5000,
       initialClusterText: 'default=http://localhost:2380',
