@@ -4,7 +4,8 @@
 //	go run . fixtures FILE   objects as they are stored and as YAML, for the tests
 //
 // Both come from the API types of the Kubernetes release that go.mod names. To follow a newer
-// release, run `go get k8s.io/client-go@latest` and then both commands.
+// release, run `go get k8s.io/client-go@latest` and then both commands. Compress the fixtures with
+// `gzip -9n`.
 package main
 
 import (
@@ -98,7 +99,7 @@ func fields(kind reflect.Type) string {
 		for _, option := range json[1:] {
 			omit += map[string]string{"omitempty": "?", "omitzero": "!"}[option]
 		}
-		fmt.Fprintf(&text, " %s:%s%s%s", json[0], tag[1], omit, shape(field.Type))
+		fmt.Fprintf(&text, " %s#%s%s%s", json[0], tag[1], omit, shape(field.Type))
 	}
 	return text.String()
 }

@@ -58,10 +58,10 @@ function readSchema(): Schema {
   return { lines, kinds };
 }
 
-/** Parses a field: `nodeName:10?s`. After the number, `?` and `!` say what is left out. */
+/** Parses a field: `nodeName#10?s`. After the number, `?` and `!` say what is left out. */
 function parseField(text: string): Field {
   const [, name = '', number = '', omitted = '', shape = ''] =
-    /^([^:]*):(\d+)([?!]*)(.+)$/.exec(text) ?? [];
+    /^([^#]*)#(\d+)([?!]*)(.+)$/.exec(text) ?? [];
   return {
     name,
     number: Number(number),

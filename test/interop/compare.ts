@@ -104,9 +104,7 @@ function expectSame(
   allowed: readonly Difference[] = [],
 ): void {
   const differences = isRealBefore(5) ? allowed : allowed.filter(({ isOurOwn }) => isOurOwn);
-  const { ours, reference } = withoutOwnFlags(actual, oracle);
-  let expected = reference;
-  let comparable = ours;
+  let { ours: comparable, oracle: expected } = withoutOwnFlags(actual, oracle);
   for (const difference of differences) {
     expected = difference.oracle?.(expected) ?? expected;
     comparable = difference.actual?.(comparable) ?? comparable;

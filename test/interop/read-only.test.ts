@@ -53,7 +53,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
   let original: Client;
   let source: RealEtcd;
   let restored: RealEtcd;
-  let reference: Client;
+  let oracle: Client;
   let ours: Awaited<ReturnType<typeof serveReadOnly>>;
   let client: Client;
   let revision = 1;
@@ -81,13 +81,13 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
     const dataDir = join(directory.path, 'real');
     expect(await realRestore([snapshot, '--data-dir', dataDir])).toMatchObject({ exitCode: 0 });
     restored = await startRealEtcd({ dataDir, flags: ['--unsafe-no-fsync'] });
-    reference = new Client({ endpoints: [restored.endpoint] });
+    oracle = new Client({ endpoints: [restored.endpoint] });
     ours = await serveReadOnly(snapshot);
     client = new Client({ endpoints: [ours.endpoint] });
   });
 
   afterAll(async () => {
-    for (const each of [original, reference, client]) each?.close();
+    for (const each of [original, oracle, client]) each?.close();
     ours?.running.child.kill('SIGTERM');
     await ours?.running.done;
     await restored?.stop();
@@ -103,13 +103,13 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
       if (kind === 'range') {
         const request = RangeRequest.create(value);
         const [theirs, actual] = await Promise.all(
-          [reference, client].map(({ kv }) => answerOf(kv.range(request))),
+          [oracle, client].map(({ kv }) => answerOf(kv.range(request))),
         );
         expect(actual, JSON.stringify(request)).toEqual(theirs);
       } else if (kind === 'txn' && isReadOnlyTxn(value)) {
         const request = TxnRequest.create(value);
         const [theirs, actual] = await Promise.all(
-          [reference, client].map(({ kv }) => answerOf(kv.txn(request))),
+          [oracle, client].map(({ kv }) => answerOf(kv.txn(request))),
         );
         expect(actual).toEqual(theirs);
       } else {
@@ -121,10 +121,10 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
     const inner = TxnRequest.create({ success: [{ request: range }] });
     const nested = { success: [{ request: { $case: 'requestTxn' as const, value: inner } }] };
     const [expected, answer] = await Promise.all(
-      [reference, client].map(({ kv }) => answerOf(kv.txn(nested))),
+      [oracle, client].map(({ kv }) => answerOf(kv.txn(nested))),
     );
     expect(answer).toEqual(expected);
-    const hashes = [reference, client].map(({ maintenance }) => maintenance.hashKv(revision));
+    const hashes = [oracle, client].map(({ maintenance }) => maintenance.hashKv(revision));
     const [theirs, actual] = await Promise.all(hashes);
     expect(actual?.hash).toBe(theirs?.hash);
     expect(actual?.compactRevision).toBe(theirs?.compactRevision);
@@ -164,7 +164,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
 
   it('sends the events of the past, and refuses every write with the reason', async () => {
     const [theirs, actual] = await Promise.all(
-      [reference, client].map(async (each) => {
+      [oracle, client].map(async (each) => {
         const events = [];
         const past = new ClusterSource({ client: each, name: '' });
         for await (const changes of past.changes({ range: ALL_KEYS })) events.push(...changes);

@@ -1,20 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { toYaml } from '../../src/base/yaml.js';
 import { decodeValue } from '../../src/kubernetes/decode-value.js';
 import { BinaryWriter } from '../../src/proto/wire/writer.js';
+import { kubernetesObjects } from '../support/kubernetes-objects.js';
 
-interface Fixture {
-  readonly kind: string;
-  readonly value: string;
-  readonly yaml: string;
-}
-
-/** Objects that Kubernetes' own library stored and printed; see test/fixtures/README.md. */
-const fixtures: readonly Fixture[] = readFileSync('test/fixtures/kubernetes-objects.jsonl', 'utf8')
-  .trim()
-  .split('\n')
-  .map((line) => JSON.parse(line));
+const fixtures = kubernetesObjects();
 const KEY = Buffer.from('/registry/x/default/a');
 
 function stored(kind: string): Buffer {

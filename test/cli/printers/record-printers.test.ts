@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { isPrintable } from '../../../src/base/go-format.js';
@@ -17,6 +16,7 @@ import {
   TxnResponse,
 } from '../../../src/proto/gen/etcdserverpb/rpc.js';
 import { Event, Event_EventType, KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+import { kubernetesObjects } from '../../support/kubernetes-objects.js';
 
 const LEASE = 0x0123_4567_89ab_cdefn;
 const BINARY = Buffer.from([0, 0xff, 0x1b]);
@@ -134,8 +134,7 @@ describe('yaml', () => {
   });
 
   it('has decoded values of Kubernetes', async () => {
-    const [line = ''] = readFileSync('test/fixtures/kubernetes-objects.jsonl', 'utf8').split('\n');
-    const { value, yaml } = JSON.parse(line);
+    const [{ value, yaml } = { value: '', yaml: '' }] = kubernetesObjects();
     const text = await shown('yaml', [stored('/registry/x', Buffer.from(value, 'base64'))]);
     expect(parse(text).value).toEqual(parse(yaml));
   });
