@@ -12,7 +12,7 @@ const TIME_TARGET: Target = { most: 1 };
 const MEMORY_MEBIBYTES = 250;
 const PASSPHRASE = 'bench';
 
-/** One operation: with etcdkit, and with the commands that users combine for etcd. */
+/** One backup operation, as an etcdkit command and as the equivalent shell pipeline for etcd. */
 interface Step {
   readonly title: string;
   /** Arguments of etcdkit. */
@@ -62,8 +62,8 @@ const STEPS: readonly Step[] = [
 ];
 
 /**
- * Measures time and memory of encrypted backups, beside the pipeline of etcdctl, gzip and openssl
- * that does the same for etcd. Each side backs up its own server.
+ * Measures the time and memory of encrypted backups, and compares them with the equivalent pipeline
+ * of etcdctl, gzip and openssl for etcd. Each side backs up its own server.
  */
 export class BackupBench {
   readonly #parts: BenchParts;

@@ -346,7 +346,7 @@ export class Bench {
       return { command: process.execPath, args: [join(this.#programs.ourTools, `${name}.js`)] };
     }
     const command = join(dirname(this.#options.etcd), name);
-    // Up to etcd 3.4, etcdctl has the commands of etcdutl.
+    // etcd 3.4 and older have no etcdutl. Their etcdctl provides its commands.
     const isMissing = name === 'etcdutl' && !existsSync(command);
     return { command: isMissing ? join(dirname(command), 'etcdctl') : command, args: [] };
   }

@@ -63,7 +63,9 @@ export interface ClusterBenchOptions {
   /** Returns the program for a member. */
   readonly program: (kind: ServerKind, label: string) => ServerProgram;
   readonly runLoad: (job: LoadJob) => Promise<LoadResult>;
-  /** Runs a part of the benchmark whose failure must not end the rest. */
+  /**
+   * Runs a part of the benchmark. If it fails, the error is recorded and the benchmark continues.
+   */
   readonly attempt: (what: string, work: () => Promise<void>) => Promise<void>;
   /** Waits a moment, so that background work of the last run does not affect the next one. */
   readonly pause: () => Promise<void>;
@@ -78,7 +80,7 @@ export class ClusterBench {
     this.#options = options;
   }
 
-  /** Kills all members without waiting for their end. */
+  /** Kills all members without waiting for them to exit. */
   killNow(): void {
     for (const cluster of this.#clusters.values()) cluster.killNow();
   }

@@ -27,7 +27,7 @@ export class ClusterProcesses {
     this.#members = members;
   }
 
-  /** Prepares a cluster whose data are kept below `directory`, which must exist. */
+  /** Prepares a cluster that keeps its data under `directory`, which must exist. */
   static async create(
     directory: string,
     program: (member: string) => ServerProgram,
@@ -57,7 +57,7 @@ export class ClusterProcesses {
     for (const member of this.#members) await member.stop();
   }
 
-  /** Kills the processes without waiting for their end. */
+  /** Kills the processes without waiting for them to exit. */
   killNow(): void {
     for (const member of this.#members) member.killNow();
   }

@@ -5,12 +5,15 @@ import { unaryCall } from './unary-call.js';
 
 const VALUE_BYTES = 4096;
 const VALUES_PER_CALL = 100;
-/** Keys written for each key of `--many-keys`: 250,000 for a million, which is a gigabyte. */
+/**
+ * Number of keys to write, as a fraction of `--many-keys`. For a million, 250,000 keys are written,
+ * and their values add up to a gigabyte.
+ */
 const SHARE_OF_KEYS = 0.25;
 
 /**
- * Puts a gigabyte of values if `manyKeys` is a million. A half of each value is random, so that they
- * compress to about a half.
+ * Puts a gigabyte of values if `manyKeys` is a million. Half of each value is random, so the values
+ * compress to about half their size.
  */
 export async function fillGigabyte(port: number, manyKeys: number): Promise<void> {
   const keys = manyKeys * SHARE_OF_KEYS;

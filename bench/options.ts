@@ -96,8 +96,8 @@ function workloadsOf(list: string | undefined): readonly WorkloadName[] {
 }
 
 function serversOf(given: string | undefined, isProfiled: boolean): readonly ServerKind[] {
-  // The summary covers the last seconds of a profile. The load must have run on our server then, so
-  // etcd cannot take turns with it.
+  // The summary covers the last seconds of a profile. Our server must be under load during those
+  // seconds, so its runs cannot alternate with runs on etcd.
   const which = given ?? (isProfiled ? 'ours' : 'both');
   if (isProfiled && which !== 'ours') throw new Error('--profile needs --server ours');
   if (which === 'both') return ['ours', 'etcd'];

@@ -4,7 +4,7 @@ import type { ServerProcess, ServerProgram } from './server-process.js';
 import type { ToolName } from './tool-process.js';
 import type { Load } from './workloads.js';
 
-/** What the parts of the benchmark have in common. */
+/** The settings and functions that all parts of the benchmark share. */
 export interface BenchParts {
   readonly options: BenchOptions;
   /** An existing directory for files. */
@@ -15,7 +15,9 @@ export interface BenchParts {
   readonly end: (server: ServerProcess) => Promise<void>;
   readonly tool: (kind: ServerKind, name: ToolName) => ServerProgram;
   readonly load: (server: ServerProcess, load: Load) => Promise<LoadResult>;
-  /** Runs a part of the benchmark whose failure must not end the rest. */
+  /**
+   * Runs a part of the benchmark. If it fails, the error is recorded and the benchmark continues.
+   */
   readonly attempt: (what: string, work: () => Promise<void>) => Promise<void>;
   readonly pause: () => Promise<void>;
 }

@@ -35,7 +35,8 @@ interface CpuProfile {
 
 /**
  * Summarizes a CPU profile: self time by group and by function.
- * @param lastSeconds how much of the end of the profile is used; the measured load ran then
+ * @param lastSeconds only this many seconds at the end of the profile are summarized, because the
+ *   measured load ran during them
  */
 export function summarizeProfile(file: string, lastSeconds: number, functions = 40): string {
   const profile: CpuProfile = JSON.parse(readFileSync(file, 'utf8'));

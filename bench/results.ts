@@ -11,8 +11,9 @@ export interface Figure {
   /** The results of all runs; `values` has their medians. */
   readonly samples: Readonly<Partial<Record<ServerKind, readonly number[]>>>;
   /**
-   * Usually ours / etcd. In figures that measure the cost of a feature or load on our server, the
-   * value with it / without it. Undefined if one of the two values is missing.
+   * Usually our value divided by etcd's. If the figure measures the cost of a feature or load on
+   * our server, this is the value with that feature or load divided by the value without it.
+   * Undefined if one of the two values is missing.
    */
   readonly ratio: number | undefined;
   readonly target: Target | undefined;
@@ -48,8 +49,8 @@ export function rateFigure(
 }
 
 /**
- * The results of two consecutive runs: one on a server of ours with a feature, one on a server
- * without it.
+ * The results of two consecutive runs on etcdkit servers: one with a feature enabled, and one with
+ * it disabled.
  */
 export interface CostPair {
   /** The run with the feature. */
@@ -58,9 +59,10 @@ export interface CostPair {
 }
 
 /**
- * Returns two figures for a feature of our server: the rate with it, and the CPU time of all
- * threads for each call. Their ratios compare with the runs without it. They are medians over the
- * pairs, so that other load on the machine affects both sides equally.
+ * Returns two figures for a feature of our server: the rate with the feature enabled, and the CPU
+ * time per call, summed over all threads. Each figure's ratio is relative to the runs without the
+ * feature. It is the median of the ratios of the individual pairs, so that other load on the
+ * machine affects both sides equally.
  */
 export function costFigures(
   description: Pick<Figure, 'workload' | 'title' | 'unit' | 'target'>,

@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: bundles the TypeScript in this folder, which Node.js 20 can't run directly, and
- * starts it. It measures the built bin/etcd.js and a real etcd. For profiles our server is bundled
- * separately without minification.
+ * starts it. It measures the built bin/etcd.js and a real etcd. For profiling, our server is
+ * bundled separately without minification.
  */
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';

@@ -28,7 +28,7 @@ export interface ServerProgram {
   readonly args: readonly string[];
 }
 
-/** Physical memory of a process, bytes. */
+/** Physical memory of a process, in bytes. */
 export interface Memory {
   readonly resident: number;
   readonly peak: number;
@@ -41,7 +41,7 @@ export interface MemberPlan {
   readonly name: string;
   readonly program: ServerProgram;
   readonly directory: string;
-  /** The certificate of the client port and of its clients; absent: no TLS. */
+  /** The certificate that both the client port and its clients use. If absent, TLS is off. */
   readonly tls?: PairFiles | undefined;
 }
 
@@ -134,7 +134,7 @@ export class ServerProcess {
     return (performance.now() - started) / 1000;
   }
 
-  /** Stops the process gracefully and waits for its end. */
+  /** Stops the process gracefully and waits for it to exit. */
   async stop(): Promise<void> {
     this.#child?.kill('SIGTERM');
     const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_TIMEOUT_MILLIS);
@@ -142,7 +142,7 @@ export class ServerProcess {
     clearTimeout(timer);
   }
 
-  /** Kills the process without waiting for its end. */
+  /** Kills the process without waiting for it to exit. */
   killNow(): void {
     this.#child?.kill('SIGKILL');
   }

@@ -1,7 +1,7 @@
 /**
  * `node --expose-gc bench/start-stop.js [ROUNDS] [ETCD]`: starts and stops servers of
- * `etcdkit/testing` in this process, and prints how long a start takes, beside a real etcd, and what
- * stays behind. It needs a build.
+ * `etcdkit/testing` in this process, and prints their startup time, the startup time of a real
+ * etcd, and the memory and handles that remain in use. Build the project first.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -37,7 +37,8 @@ for (let round = 0; round < ETCD_STARTS; round++) real.push(await startRealEtcd(
 console.log(`median start of ${etcdProgram}: ${millis(median(real))}`);
 
 function report(round) {
-  // Connections and timers of the last round end in the next turns of the event loop.
+  // The figures may include connections and timers of the last round, which are closed only in the
+  // next turns of the event loop.
   globalThis.gc?.();
   const { heapUsed, rss, external } = process.memoryUsage();
   const megabytes = [heapUsed, external, rss].map((bytes) => (bytes / 2 ** 20).toFixed(1));
@@ -47,7 +48,7 @@ function report(round) {
   );
 }
 
-/** Writes a key. `fetch` is no choice, because it keeps memory for each server. */
+/** Writes a key. It avoids `fetch`, which retains memory for each server that it contacts. */
 function put(url) {
   return new Promise((resolve, reject) => {
     const call = request(`${url}/v3/kv/put`, { method: 'POST', agent: false }, (response) => {

@@ -4,7 +4,7 @@ import type { ToolRun } from './tool-process.js';
 
 const MEBIBYTE = 2 ** 20;
 
-/** Returns the time and the memory of a command. Without any run, there are no figures. */
+/** Returns figures for a command's duration and peak memory, or none if there were no runs. */
 export function toolFigures(
   description: Pick<Figure, 'workload' | 'title' | 'target'>,
   results: ReadonlyMap<ServerKind, readonly ToolRun[]>,

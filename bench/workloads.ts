@@ -74,7 +74,7 @@ export interface RunSettings {
   readonly seconds: number;
   /** Number of existing keys. */
   readonly keys: number;
-  /** Number of the run against this server, starting at 0. */
+  /** Index of the run against this server, starting at 0. */
   readonly run: number;
 }
 
@@ -257,7 +257,7 @@ function ranges(keys: number, width: number, streams: number, seconds: number): 
   return { ...calls, streams, sampleEvery: 1 };
 }
 
-/** Puts large values. Even with 0 seconds, every key gets one. */
+/** Puts large values. Every key is written at least once, even if `seconds` is 0. */
 export function largePuts(seconds: number): Load {
   return {
     kind: 'large-put',

@@ -3,9 +3,9 @@
  *
  *   dist/commonjs/index.js, testing.js   for `require`
  *   dist/commonjs/library.js             the code of both, so that there is one copy of every class
- *   dist/commonjs/on-demand.js           what servers and clients use only sometimes
+ *   dist/commonjs/on-demand.js           code that servers and clients use only sometimes
  *   dist/node/                           the same exports for `import` and `require` in Node.js.
- *                                        They start faster, but a bundler could not follow them
+ *                                        These files load faster, but bundlers cannot analyze them
  */
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -13,9 +13,12 @@ import { splitBundle } from './split-bundle.js';
 
 /** The modules that the package exports, by their file name in src/ and dist/. */
 const ENTRIES = ['index', 'testing'];
-/** What servers with their data on disk load. */
+/** Modules that a server loads if it stores its data on disk. */
 const ON_DISK = ['src/storage/backend/lmdb.ts'];
-/** What servers load only for a configuration file, for `/metrics`, for TLS and for WebSockets. */
+/**
+ * Modules that a server loads only for a configuration file, for `/metrics`, for TLS and for
+ * WebSockets.
+ */
 const SELDOM = [
   'src/metrics/process-families.ts',
   'src/platform/x509/peer-certificates.ts',

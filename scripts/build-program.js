@@ -1,17 +1,17 @@
 /**
- * Builds the files with which the programs in bin/ start. They are CommonJS, because Node.js loads
- * a few such files much faster than many ES modules:
+ * Builds the files that the programs in bin/ load at startup. They are CommonJS, because Node.js
+ * loads a few such files much faster than many ES modules:
  *
  *   dist/cli/start.cjs      loads the other files
  *   dist/cli/frequent.cjs   the commands that scripts call most, with the code that they always use
- *   dist/cli/rest.cjs       what they use only sometimes, and more commands
+ *   dist/cli/rest.cjs       code that those commands use only sometimes, and more commands
  *   dist/cli/server.cjs     the server; server-rest.cjs has the parts that only some flags need
  */
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { splitBundle } from './split-bundle.js';
 
-/** The modules that `frequent.cjs` contains besides those that each command needs. */
+/** The commands in `frequent.cjs`. That file also contains the modules that every command needs. */
 const FREQUENT = ['del', 'get', 'put', 'version'].map((name) => `src/commands/${name}.ts`);
 /** The modules that these commands import but usually do not use. */
 const SELDOM = [
@@ -29,8 +29,8 @@ const SELDOM = [
   'src/proto/services.ts',
 ];
 /**
- * Replaces `performance.now()`, because loading the module for it would take longer than most
- * commands compute.
+ * Replaces `performance.now()`, because loading the module that provides it would take more CPU
+ * time than most commands need for their own work.
  */
 const MILLIS = 'const $millis=()=>{const[s,ns]=process.hrtime();return s*1e3+ns/1e6};';
 
@@ -64,8 +64,8 @@ export async function buildProgram(root, settings, commandIds) {
 }
 
 /**
- * Bundles the server. It runs faster from one CommonJS file: V8 treats the classes and
- * functions of such a file as constants, but looks up those of bundled ES modules at every use.
+ * Bundles the server. It runs faster from one CommonJS file: V8 treats the classes and functions of
+ * such a file as constants, whereas in bundled ES modules it looks them up at every use.
  * @param settings esbuild's settings for the ES modules
  * @returns the files to write, like esbuild's `outputFiles`
  */

@@ -35,8 +35,9 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 
 /**
- * Packages that load native modules or files of their own by path can't be bundled. Others, such as
- * bcrypt and koffi, are loaded in a way that esbuild does not follow.
+ * Packages that can't be bundled, because they load native modules or their own files by path.
+ * bcrypt, koffi and similar packages need not be listed: they are loaded in a way that esbuild does
+ * not follow.
  */
 const EXTERNAL = ['lmdb'];
 
@@ -94,8 +95,8 @@ removeOthers();
 if (!process.argv.includes('--no-types')) writeTypes();
 
 /**
- * Writes those files in dist/ that differ, each atomically, so that no program reads a half-written
- * file.
+ * Writes the files in dist/ whose contents have changed. Each write is atomic, so that no program
+ * reads a half-written file.
  */
 function updateOutput(files) {
   for (const { path, contents } of files) {
@@ -107,7 +108,10 @@ function updateOutput(files) {
   }
 }
 
-/** Removes code of earlier builds. A running program that later loads such a file fails. */
+/**
+ * Removes files left over from earlier builds. A running program that later loads such a file
+ * fails.
+ */
 function removeOthers() {
   for (const name of readdirSync('dist', { recursive: true })) {
     const path = join(root, 'dist', name);
@@ -117,7 +121,8 @@ function removeOthers() {
 
 /**
  * Writes oclif's manifest, created by its plugin loader from the commands just built.
- * @returns the ids of each program's commands; a start needs nothing else of the manifest
+ * @returns the ids of each program's commands, which are the only part of the manifest that a
+ *   program needs at startup
  */
 async function writeManifest() {
   const { Plugin } = await import('@oclif/core/config');

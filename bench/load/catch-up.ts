@@ -10,8 +10,8 @@ import { watchCreateMessage } from './requests.js';
 const FIRST_REVISION = 2;
 
 /**
- * Measures how many old events per second a watcher gets. A latency is the time until a new watcher
- * has all events.
+ * Measures how many historical events per second a watcher receives. Each latency sample is the
+ * time that a new watcher takes to receive all events.
  */
 export async function runCatchUps(job: CatchUpJob): Promise<LoadResult> {
   const latencies = new Latencies();

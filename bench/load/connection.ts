@@ -42,7 +42,7 @@ export interface StreamListener {
   data(streamId: number, bytes: Buffer, start: number, end: number): void;
   /** Called when a stream has ended; `failure` is undefined if its gRPC status was OK. */
   end(streamId: number, failure: string | undefined): void;
-  /** Called when the connection broke, for all open streams together; `end` is not called. */
+  /** Called once if the connection fails. `end` is then not called for the open streams. */
   broken(reason: string): void;
 }
 
@@ -372,7 +372,8 @@ function connectSecurely(options: TcpNetConnectOpts, { certFile, keyFile }: Pair
     ca: cert,
     cert,
     key: readFileSync(keyFile),
-    // Without a name, Node.js would send the address as the name, which TLS forbids.
+    // Disable SNI. Node.js would otherwise send the IP address as the server name, which TLS
+    // forbids.
     servername: '',
     ALPNProtocols: ['h2'],
   });

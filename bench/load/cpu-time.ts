@@ -6,7 +6,8 @@ const TICKS_PER_SECOND = 100;
 /** Returns the CPU time that a process has used so far, user and system, in seconds. */
 export function cpuSecondsOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-  // The second field, the name, may contain spaces; it ends at the last parenthesis.
+  // The second field is the process name, which may contain spaces. It ends at the last
+  // parenthesis.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const userTicks = Number(fields[11]);
   const systemTicks = Number(fields[12]);

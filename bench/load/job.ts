@@ -8,9 +8,9 @@ export type LoadJob = CallsJob | WatchJob | CatchUpJob | KeepAliveJob | LargePut
 export interface ServerAccess {
   /** Client port of the server on the loopback interface. */
   readonly port: number;
-  /** The certificate of the server and of its clients; absent: no TLS. */
+  /** The certificate that both the server and its clients use. If absent, TLS is off. */
   readonly tls?: PairFiles | undefined;
-  /** The token that every call carries; absent: no authentication. */
+  /** The token that every call carries. If absent, authentication is off. */
   readonly token?: string | undefined;
 }
 
@@ -49,8 +49,8 @@ export interface WatchJob extends JobTarget {
 }
 
 /**
- * A watcher of all keys that starts at the oldest revision and is closed when it has received
- * `events` events. Then the next one starts.
+ * Runs one watcher after another. Each watches all keys from the oldest revision and is closed when
+ * it has received `events` events.
  */
 export interface CatchUpJob extends JobTarget {
   readonly kind: 'catch-up';
@@ -80,7 +80,7 @@ export interface LargePutJob extends JobTarget {
 }
 
 export interface LoadResult {
-  /** Calls, events or renewals of leases completed in `seconds`. */
+  /** Number of calls, events or lease renewals completed in `seconds`. */
   readonly completed: number;
   readonly seconds: number;
   readonly failed: number;

@@ -33,7 +33,7 @@ export async function runKeepAlives(job: KeepAliveJob): Promise<LoadResult> {
   };
 }
 
-/** A LeaseKeepAlive stream that renews a part of the leases in turn, over and over. */
+/** A LeaseKeepAlive stream that renews a subset of the leases in round-robin order. */
 class KeepAliveStream implements StreamListener {
   readonly #counter = new MessageCounter();
   readonly #requests: readonly Buffer[];

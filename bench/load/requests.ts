@@ -16,8 +16,8 @@ const KEY_DIGITS = 10;
 const KEY_LENGTH = KEY_PREFIX.length + KEY_DIGITS;
 export const VALUE_LENGTH = 256;
 /**
- * Distance between the keys of two consecutive requests. It is coprime with every key count,
- * because those are powers of ten, so the requests use every key once before they repeat one.
+ * Distance between the keys of two consecutive requests. Key counts are powers of ten, and this
+ * number is coprime with them, so the requests use every key once before any key repeats.
  */
 const STRIDE = 7_368_787;
 const EMPTY = Buffer.alloc(0);
@@ -111,7 +111,7 @@ function grantMessage(index: number): Buffer {
 
 /**
  * Encodes the request for a watcher of all keys of the benchmark.
- * @param startRevision the revision of the first event; 0: the next one
+ * @param startRevision the revision of the first event; 0 means the next revision
  */
 export function watchCreateMessage(startRevision = 0): Buffer {
   const value = WatchCreateRequest.create({

@@ -6,7 +6,7 @@ import { MessageCounter } from './message-counter.js';
 import { encodeRequestHeaders } from './request-headers.js';
 import { requestMaker, watchCreateMessage } from './requests.js';
 
-/** Maximum time to wait until the watchers are created, and for the last events at the end. */
+/** Timeout for creating the watchers, and for receiving the last events at the end of a run. */
 const DRAIN_MILLIS = 30_000;
 
 /** Measures how many watch events per second reach the watchers. */
@@ -131,7 +131,7 @@ class WatchLoad {
   }
 }
 
-/** A connection with one Watch stream that carries several watchers, like etcd's clients. */
+/** A connection with one Watch stream that carries several watchers, as in etcd's clients. */
 class WatchStream implements StreamListener {
   readonly #load: WatchLoad;
   readonly #counter = new MessageCounter();

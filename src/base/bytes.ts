@@ -25,7 +25,10 @@ export function writeKeyText(target: Buffer, text: KeyText, offset: number): num
   return length;
 }
 
-/** Methods that the types of Node.js lack. They are faster than `write` and `toString`. */
+/**
+ * Buffer methods that are missing from Node's type declarations. They are faster than `write` and
+ * `toString`.
+ */
 interface Latin1Buffer extends Buffer {
   latin1Write(text: string, offset: number): number;
   latin1Slice(): string;
@@ -41,7 +44,7 @@ const { set } = Uint8Array.prototype;
 
 /**
  * Copies `source` into a buffer that has room for it, and returns the offset after the bytes. This
- * is faster than `target.set`, because V8 looks up the methods of a typed array at every call.
+ * is faster than `target.set`, for which V8 would look up the method at every call.
  */
 export function writeBytes(target: Uint8Array, offset: number, source: Uint8Array): number {
   const { length } = source;
@@ -53,8 +56,8 @@ export function writeBytes(target: Uint8Array, offset: number, source: Uint8Arra
 type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
 
 /**
- * Creates a Buffer that shares `memory`. This is the constructor that `subarray` calls. Callers that
- * keep the ArrayBuffer save the slow access to `buffer` for each view.
+ * Creates a Buffer that shares `memory`. This is the constructor that `subarray` calls. A caller
+ * that keeps the ArrayBuffer can create views without reading the slow `buffer` property each time.
  */
 export const BufferView: ViewConstructor = Reflect.get(Buffer, Symbol.species);
 

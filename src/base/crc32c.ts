@@ -4,9 +4,9 @@ import { dataViewOf } from './bytes.js';
 const POLYNOMIAL = 0x82f63b78;
 const TABLE_SIZE = 256;
 const TABLE_COUNT = 16;
-/** From this length on, it pays to create a view that reads 32-bit words. */
+/** For inputs of at least this length, it is faster to create a DataView and read 32-bit words. */
 const WORDS_FROM_BYTES = 1024;
-/** From this length on, a call of native code is faster. */
+/** For inputs of at least this length, the native implementation is faster. */
 const NATIVE_FROM_BYTES = 512;
 
 /**
@@ -42,7 +42,7 @@ export type Crc32c = (bytes: Uint8Array, seed: number) => number;
 
 let native: Crc32c | undefined;
 
-/** Sets a faster implementation for long inputs; undefined: none. */
+/** Sets a faster implementation for long inputs. Pass undefined to remove it. */
 export function useNativeCrc32c(implementation: Crc32c | undefined): void {
   native = implementation;
 }
@@ -98,7 +98,10 @@ export function crc32cRange(
   return ~crc >>> 0;
 }
 
-/** Advances the CRC register by the bytes from `start` to `end`, a multiple of 16 bytes. */
+/**
+ * Advances the CRC register over the bytes from `start` to `end`. Their number must be a multiple
+ * of 16.
+ */
 function ofWords(view: DataView, start: number, end: number, register: number): number {
   let crc = register;
   for (let at = start; at < end; at += 16) {

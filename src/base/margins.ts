@@ -1,9 +1,9 @@
 import { writeBytes } from './bytes.js';
 
 /*
- * A large request becomes a log entry by adding a few bytes on both sides. If its buffer has unused
- * margins, that needs no copy. Each copy of a large value brings the next full garbage collection
- * closer.
+ * A log entry consists of a request with a few bytes added before and after it. If the buffer of a
+ * large request has margins (spare bytes at both ends), the entry can be built without a copy. This
+ * matters because copies of large values make full garbage collections more frequent.
  */
 
 /** Size of each margin. */
@@ -23,8 +23,9 @@ export function allocateWithMargins(length: number): Buffer {
 }
 
 /**
- * Returns a buffer that contains `bytes` between `before` and `after` uninitialized bytes. It shares
- * the memory of `bytes` if there are unused margins of that size, and is a copy otherwise.
+ * Returns a buffer that consists of `before` uninitialized bytes, then `bytes`, then `after`
+ * uninitialized bytes. It shares the memory of `bytes` if `bytes` has unused margins that are large
+ * enough, and is a copy otherwise.
  */
 export function widen(bytes: Uint8Array, before: number, after: number): Buffer {
   const length = before + bytes.length + after;

@@ -3,8 +3,9 @@ import { useNativeCrc32c } from '../base/crc32c.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
 
 /**
- * Size of the memory areas from which Node.js takes small buffers, in bytes. Every request needs
- * several, and with Node's default of 8 KiB a new area would be created for every few requests.
+ * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
+ * several small buffers, so with the default of 8 KiB Node.js would create a new pool every few
+ * requests.
  */
 const BUFFER_POOL_BYTES = 64 * 1024;
 
@@ -19,9 +20,9 @@ export function tuneRuntime(): void {
   for (const name of ['Buffer', 'performance'] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
   }
-  // If many requests are in flight during a collection, V8 may conclude that such objects live long
-  // and allocate all later ones in the old generation. Their buffers then stay until a full
-  // collection, which costs time and about 100 MB under load.
+  // If many requests are in flight during a garbage collection, V8 may conclude that request
+  // objects are long-lived and allocate all later ones in the old generation. Their buffers then
+  // stay until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // A request passes through many small functions. Inlining twice as many of them as by default
   // saves about 5 % of the CPU time of a write.

@@ -32,7 +32,7 @@ export function servedMethods(
   }));
 }
 
-/** The main thread's side of the calls from one connection thread: runs their methods. */
+/** Runs on the main thread and executes the calls that one connection thread forwards. */
 export class CallDispatcher implements RecordReceiver {
   readonly #methods: readonly ServedMethod[];
   readonly #environment: RemoteEnvironment;
@@ -118,7 +118,7 @@ export class CallDispatcher implements RecordReceiver {
     end: number,
   ): void {
     const stream = this.#calls[number];
-    // The stream may have ended here while the record was under way.
+    // The stream may have ended on this thread while the record was in transit.
     if (!(stream instanceof RemoteStream)) return;
     if (kind === RecordKind.Message) stream.receive(keepPart(bytes, start, end));
     else if (kind === RecordKind.HalfClose) stream.halfClose();

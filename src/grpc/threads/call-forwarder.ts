@@ -19,7 +19,7 @@ import {
   type RecordWriter,
 } from './records.js';
 
-/** How many connections and lists of headers the main thread knows at the same time. */
+/** Maximum numbers of connections and of header lists that the main thread caches. */
 const CONNECTIONS = 8192;
 const HEADERS = 512;
 
@@ -33,14 +33,14 @@ const UNUSED_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The connection thread's side of the calls: passes requests to the main thread, and its responses
- * to the calls.
+ * Runs on a connection thread. Forwards requests to the main thread, and delivers the main thread's
+ * responses to their calls.
  */
 export class CallForwarder implements CallLink, RecordReceiver {
   readonly records: RecordWriter;
   readonly connections: KnownTexts<CallConnection>;
   readonly headers: KnownTexts<RequestHead>;
-  /** Must be the observer of each call: it learns when the call starts and ends. */
+  /** Every call must use this observer, which tells the forwarder when the call starts and ends. */
   readonly observer: MethodObserver = {
     started: (call) => this.#add(call as ForwardedCall),
     received: () => {},
@@ -143,8 +143,8 @@ export class CallForwarder implements CallLink, RecordReceiver {
       this.#forget(number);
       this.#introduce(RecordKind.Refused, call, code);
     }
-    // Tell the main thread before the client learns of the end. A client that has cancelled the
-    // call gets no status.
+    // Flush now, so that the main thread learns that the call has ended before the client does.
+    // This is unnecessary if the client cancelled the call, because it then gets no status.
     if (code !== GrpcCode.Canceled) this.records.flush();
   }
 

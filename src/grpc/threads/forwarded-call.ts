@@ -9,9 +9,11 @@ import type { RequestHead } from '../http2/request-head.js';
 import type { ResponseMessage } from '../transport.js';
 import { RecordKind, type RecordWriter } from './records.js';
 
-/** The main thread is told about written bytes of a stream in steps of this size. */
+/**
+ * A stream reports its written bytes to the main thread once at least this many have accumulated.
+ */
 const WRITTEN_STEP_BYTES = 32 * 1024;
-/** It is not told about them while more than this many bytes of the stream are unsent. */
+/** A stream postpones that report while more than this many of its bytes are unsent. */
 const UNSENT_BYTES = 64 * 1024;
 
 /** Passes the calls of this thread to the main thread. */
@@ -25,7 +27,7 @@ export interface CallLink {
 export abstract class ForwardedCall extends Http2Call {
   /** The number of the call in the records; set when the call starts. */
   number = 0;
-  /** Whether the main thread knows the call. */
+  /** Whether the call has been passed to the main thread. */
   isForwarded = false;
   readonly methodIndex: number;
   protected readonly link: CallLink;

@@ -19,7 +19,7 @@ export interface ForwardedMethod {
 
 export interface ForwardingOptions
   extends Omit<RpcTransportOptions, 'methods' | 'checks' | 'observer' | 'maxSendBytes'> {
-  /** In the same order as on the main thread: calls refer to them by position. */
+  /** Must be in the same order as on the main thread, because calls refer to methods by index. */
   readonly methods: readonly ForwardedMethod[];
 }
 
@@ -32,7 +32,7 @@ interface Forwarded {
   readonly served: ServedMethod;
 }
 
-/** Serves connections on their own thread, and passes the calls to the main thread. */
+/** Serves connections on a connection thread, and passes their calls to the main thread. */
 export class ForwardingTransport extends Http2Transport {
   readonly #forwarder: CallForwarder;
   readonly #environment: CallEnvironment;

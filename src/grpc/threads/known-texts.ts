@@ -1,8 +1,9 @@
 import type { RecordWriter } from './records.js';
 
 /**
- * Texts that many records need, such as the headers of requests. Each is sent to the main thread
- * once and then known by its number. When all numbers are used, the oldest text is replaced.
+ * A table of strings that many records need, such as request headers. Each string is sent to the
+ * main thread once and then referred to by number. When all numbers are in use, the oldest string
+ * is replaced.
  */
 export class KnownTexts<Source extends object> {
   readonly #kind: number;
@@ -18,7 +19,7 @@ export class KnownTexts<Source extends object> {
 
   /**
    * @param kind kind of the records that send a text
-   * @param capacity how many texts are known at the same time
+   * @param capacity maximum number of texts in the table
    */
   constructor(
     kind: number,
@@ -33,8 +34,8 @@ export class KnownTexts<Source extends object> {
   }
 
   /**
-   * Returns the number of the text of an object. It is valid only for the next record, because a
-   * later call may replace the text.
+   * Returns the number that refers to the text of `source`. The number is valid only for the next
+   * record, because a later call may assign it to another text.
    */
   numberOf(source: Source): number {
     if (source === this.#last) return this.#lastNumber;

@@ -3,7 +3,7 @@ import { GrpcCode } from '../../proto/errors.js';
 import type { LargeMessage } from '../transport.js';
 import { RecordKind, type RecordWriter } from './records.js';
 
-/** Large responses are copied in parts of this size, bytes. */
+/** Large responses are copied in parts of this many bytes. */
 const PART_BYTES = 1024 * 1024;
 /** Maximum number of bytes of a response that are copied in one turn of the event loop. */
 const TURN_BYTES: number = 2 * PART_BYTES;
@@ -14,7 +14,7 @@ export class LargeResponses {
   readonly #clock: Pick<Clock, 'defer'>;
   /**
    * Responses that the connection thread has not sent yet. Their bytes are no longer held here, but
-   * still count towards the limit of large responses.
+   * still count towards the memory limit for large responses.
    */
   readonly #unsent = new Map<number, LargeMessage>();
   #lastId = 0;
@@ -25,8 +25,9 @@ export class LargeResponses {
   }
 
   /**
-   * Sends the response of a call, or only the end of the call if `isOver` returns true meanwhile.
-   * Its memory counts until the connection thread has sent it.
+   * Sends the response of a call in parts. If `isOver` returns true before a part is sent, ends the
+   * call as cancelled instead. The response counts towards the memory limit until the connection
+   * thread has sent it.
    */
   async send(call: number, response: LargeMessage, isOver: () => boolean): Promise<void> {
     let turnBytes = 0;

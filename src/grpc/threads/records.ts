@@ -5,33 +5,41 @@ import { copyOf, EMPTY_BYTES } from '../../base/bytes.js';
  * another thread takes several microseconds, so all records of one turn of the event loop travel in
  * one buffer.
  *
- * A record has a head of {@link HEAD_WORDS} 32-bit numbers: its kind (8 bits) with a detail (24
+ * A record has a header of {@link HEAD_WORDS} 32-bit numbers: its kind (8 bits) with a detail (24
  * bits), the number of the call, three numbers that depend on the kind, and the length of the bytes
- * that follow. The next record starts at a multiple of 4 bytes. The first number of the buffer is
- * the end of the last record.
+ * that follow. The next record starts at a multiple of 4 bytes. The buffer starts with a 32-bit
+ * number: the offset at which its last record ends.
  */
 export const RecordKind = {
-  /** To the main thread: a connection, or the headers of a request, that later records refer to. */
+  /**
+   * The following kinds go to the main thread. The first two define a connection or a list of
+   * request headers, which later records refer to by number.
+   */
   Connection: 1,
   Headers: 2,
   /** A unary call with its request. Detail: method; numbers: connection, headers, timeout. */
   Request: 3,
-  /** A new stream, with the numbers of `Request`. */
+  /** A new stream. The detail and the numbers are the same as in `Request`. */
   Open: 4,
   /** A request message of a stream. */
   Message: 5,
   /** The client has ended its side of a stream. */
   HalfClose: 6,
-  /** The call has ended before the main thread ended it. Number: status code. */
+  /**
+   * The call ended on the connection thread before the main thread ended it. Number: status code.
+   */
   Ended: 7,
-  /** A call that ended before its request was complete. Like `Request`, but with the status code. */
+  /**
+   * A call that ended before its request was complete. Like `Request`, but with the status code in
+   * place of the timeout.
+   */
   Refused: 8,
-  /** Number: how many bytes of a stream have left for the client since the last record. */
+  /** Number: how many bytes of a stream were written to the client since the last such record. */
   Written: 9,
   /** A large response was sent or dropped. Number: its id. */
   Released: 10,
 
-  /** To a connection thread: the response of a unary call. */
+  /** The following kinds go to a connection thread. This one is the response of a unary call. */
   Response: 20,
   /** Part of a large response. */
   Piece: 21,
@@ -47,13 +55,13 @@ export const RecordKind = {
 
 const HEAD_WORDS = 6;
 const HEAD_BYTES = 4 * HEAD_WORDS;
-/** Size of the first number of a buffer. */
+/** Size of the end offset with which each buffer starts. */
 const START_BYTES = 4;
 
 const MIN_BATCH_BYTES = 16 * 1024;
 const MAX_BATCH_BYTES = 128 * 1024;
 
-/** Timeout of a call without one, or with one of more than 49 days. */
+/** The timeout value for a call that has no timeout, or a timeout of more than 49 days. */
 export const NO_TIMEOUT: number = 2 ** 32 - 1;
 
 export interface RecordReceiver {
@@ -181,8 +189,8 @@ export function readRecords(batch: ArrayBuffer, receiver: RecordReceiver): void 
 }
 
 /**
- * Returns a part of a received buffer to keep. It is a copy unless it makes up most of the buffer,
- * because a reference keeps the whole buffer in memory.
+ * Returns a part of a received buffer that the caller may keep. The part is copied unless it makes
+ * up most of the buffer, because a view would keep the whole buffer in memory.
  */
 export function keepPart(bytes: Buffer, start: number, end: number): Buffer {
   return 2 * (end - start) > bytes.length ? bytes.subarray(start, end) : copyOf(bytes, start, end);

@@ -21,7 +21,7 @@ export interface RemoteConnection {
   readonly commonName?: string | undefined;
 }
 
-/** What the calls from one connection thread share. */
+/** State shared by all calls from one connection thread. */
 export interface RemoteEnvironment {
   readonly clock: Clock;
   readonly checks: readonly RpcCheck[];
@@ -42,8 +42,8 @@ export interface RemoteRequest {
 }
 
 /**
- * A call that another thread received. This thread ends each call with exactly one record, except
- * those that the other thread has refused.
+ * A call that another thread received. This thread sends exactly one final record for each call,
+ * unless the other thread has refused the call.
  */
 export class RemoteCall implements IdentifiedCall {
   readonly number: number;
@@ -116,7 +116,7 @@ export class RemoteCall implements IdentifiedCall {
     for (const check of this.environment.checks) check(this);
   }
 
-  /** Counts the status with which the call ended; the first one is final. */
+  /** Reports the call's final status to the observer. Only the first report counts. */
   protected handled(code: GrpcCode): void {
     if (this.#isHandled) return;
     this.#isHandled = true;
@@ -145,8 +145,8 @@ export class RemoteCall implements IdentifiedCall {
 const OK = { code: GrpcCode.OK, message: '' };
 
 /**
- * The reason with which a call is aborted, by the status with which the other thread has ended it:
- * the client has cancelled the call, or its deadline has passed (see `lateError`).
+ * Maps the status with which the other thread ended a call to the call's abort reason. Either the
+ * client cancelled the call, or the call's deadline passed (see `lateError`).
  */
 const ABORTS: ReadonlyMap<GrpcCode, 'ContextCanceled' | 'ContextDeadlineExceeded'> = new Map([
   [GrpcCode.Canceled, 'ContextCanceled'],

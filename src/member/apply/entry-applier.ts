@@ -56,7 +56,7 @@ export interface EntryApplierOptions {
   /** The requests of this member that wait for a result. */
   readonly pending: {
     take(id: bigint): PendingRequest | undefined;
-    /** Takes the oldest request if this is its entry, which then need not be decoded. */
+    /** Takes the oldest request if it was proposed as `entry`. This avoids decoding the entry. */
     takeKnown(entry: Buffer): PendingRequest | undefined;
   };
   readonly consistentIndex: ConsistentIndex;
@@ -137,7 +137,7 @@ export class EntryApplier {
     entry: Entry,
     { id, header, kind, request: bytes }: InternalRequest,
   ): Steps<void> | undefined {
-    // The request no longer times out: its result follows soon.
+    // Once taken, the request can no longer time out. It gets its result soon.
     const waiting = this.#options.pending.take(id);
     if (!isAppliedKind(kind)) throw new UnknownEntryError(entry.index, `a request of kind ${kind}`);
     if (waiting === undefined && ANSWERS_ONLY.has(kind)) return undefined;
@@ -205,8 +205,8 @@ export class EntryApplier {
   }
 
   /**
-   * Answers a request that failed. Any error other than a refusal means that the state no longer
-   * agrees with the log, and is thrown.
+   * Answers a request that failed. Rethrows any error other than a refusal (an `EtcdError`),
+   * because the state then no longer agrees with the log.
    */
   #refuse(
     kind: AppliedKind,

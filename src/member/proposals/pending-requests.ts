@@ -17,13 +17,14 @@ const MAX_PENDING_BYTES = 512 * 1024 * 1024;
  */
 const SWEEP_INTERVAL_MILLIS = 100;
 /**
- * Number of taken requests that the queue may contain in addition to one for each waiting request.
+ * A request that was taken keeps its slot until the queue is rebuilt. The queue is rebuilt when
+ * such slots outnumber the waiting requests by more than this.
  */
 const MAX_TAKEN = 1024;
-/** Maximum size of the entries of these taken requests. */
+/** The queue is also rebuilt when the entries of taken requests add up to more than this size. */
 const MAX_TAKEN_BYTES = 64 * 1024 * 1024;
 
-/** A request that waits until its entry is applied. It resolves to what the client gets. */
+/** A request that waits until its entry is applied. It resolves to the client's response. */
 export class WaitingRequest extends Deferred<unknown> implements PendingRequest {
   readonly id: bigint;
   readonly request: unknown;
@@ -79,13 +80,13 @@ export class PendingRequests {
   readonly #onDropped: (request: PendingRequest) => void;
   /**
    * Requests in the order of their ids, which is usually also the order in which they are applied.
-   * The first one that waits is at `#first`. Further ones may be taken already.
+   * The oldest waiting request is at `#first`. Requests after it may already have been taken.
    */
   #requests: (WaitingRequest | undefined)[] = [];
   #first = 0;
   #size = 0;
   #bytes = 0;
-  /** Total size of the entries of taken requests that are still in `#requests`. */
+  /** Total size of the entries of the requests taken since `#requests` was last rebuilt. */
   #takenBytes = 0;
   #sweeper: Timer | undefined;
 
@@ -155,7 +156,7 @@ export class PendingRequests {
 
   /**
    * Like {@link take}, for the request that was proposed as `entry`, without decoding the entry.
-   * Returns undefined if it is not the oldest request or its `known` is not set.
+   * Returns undefined if that request is not the oldest, or if its `known` field is not set.
    */
   takeKnown(entry: Buffer): WaitingRequest | undefined {
     const waiting = this.#requests[this.#first];
@@ -251,9 +252,10 @@ function isAwaited(request: WaitingRequest | undefined): request is WaitingReque
 
 /**
  * Generates request ids that differ from those of other members and of earlier runs of this member,
- * unless the clock was set back: 16 bits of the member id, 40 bits of the time in milliseconds and
- * an 8-bit counter that carries into the time (etcd: pkg/idutil/id.go). In etcd the time is that of
- * the start. Here it follows the clock, so the log tells when a request was sent.
+ * unless the clock was set back. An id consists of 16 bits of the member id, 40 bits of the time in
+ * milliseconds and an 8-bit counter that carries into the time (etcd: pkg/idutil/id.go). etcd reads
+ * the clock only at startup. Here the time part follows the clock, so the ids in the log show when
+ * each request was sent.
  */
 export class RequestIdGenerator {
   readonly #prefix: bigint;

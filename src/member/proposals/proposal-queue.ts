@@ -4,7 +4,7 @@ import type { RawNode } from '../../raft/raw-node.js';
 
 /**
  * Maximum total size of the proposals in one message to the leader, in bytes. Larger messages would
- * delay those behind them.
+ * delay the messages queued behind them.
  */
 const MAX_FORWARDED_BYTES = 1024 * 1024;
 

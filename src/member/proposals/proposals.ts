@@ -165,8 +165,8 @@ export class Proposals {
 function timeoutError(parts: RequestTimeoutParts, startedMillis: number): EtcdError {
   const { leadership, electionMillis } = parts;
   const { leader, electedMillis, lostMillis } = leadership;
-  // Without a leader the request was never proposed. As in etcd, the client then gets the error of
-  // an expired deadline.
+  // Without a leader the request was never proposed. As in etcd, the client then gets a "deadline
+  // exceeded" error.
   if (leader === NONE && lostMillis <= startedMillis) return etcdError('ContextDeadlineExceeded');
   const previousLost = electedMillis - 2 * electionMillis;
   if (startedMillis > previousLost && startedMillis < electedMillis) {
@@ -177,7 +177,10 @@ function timeoutError(parts: RequestTimeoutParts, startedMillis: number): EtcdEr
     : etcdError('TimeoutDueToConnectionLost');
 }
 
-/** Whether the members whose responses the request needed were connected for the whole time. */
+/**
+ * Whether this member has been connected, since the request began, to the members that the request
+ * needed: the leader or, if this member is the leader, a quorum.
+ */
 function isConnected(
   { cluster, leadership, transport }: RequestTimeoutParts,
   startedMillis: number,

@@ -6,9 +6,9 @@ import type { StateMachine } from './state-machine.js';
 
 /** Maximum number of entries that are applied in one turn of the event loop. */
 const APPLY_SLICE = 256;
-/** Number of entries after which the time is checked; for a large entry, after each step. */
+/** The clock is checked after this many entries, and after each step of a large entry. */
 const ENTRIES_PER_LOOK = 8;
-/** Time after which applying pauses for the event loop, in ms. A large entry is interrupted too. */
+/** Time after which the queue yields to the event loop, even within a large entry, in ms. */
 const APPLY_SLICE_MILLIS = 10;
 
 export interface ApplyQueueOptions {
@@ -40,7 +40,8 @@ interface OpenEntry {
 }
 
 /**
- * Applies committed entries and snapshots in order. Raft limits the bytes that wait here.
+ * Applies committed entries and snapshots in order. Raft limits the total size of the queued
+ * entries.
  *
  * A large entry takes several turns of the event loop. The applied index does not include it until
  * it is complete, and readers do not see its changes before that.

@@ -1,12 +1,14 @@
 import type { Steps } from '../../base/steps.js';
 import type { Entry, Snapshot } from '../../raft/types.js';
 
-/** The state that committed entries change. `RaftLoop` calls it in the order of the log. */
+/**
+ * The state to which committed entries are applied. `RaftLoop` calls it in the order of the log.
+ */
 export interface StateMachine {
   /**
    * Applies a committed entry. For a large entry, returns the remaining steps, which the caller
    * must run before it applies the next entry.
-   * @throws Error only if the member must end
+   * @throws Error only if the member must stop
    */
   apply(entry: Entry): Steps<void> | undefined;
   /** Keeps the backend from committing while an entry is partly applied. */

@@ -13,7 +13,7 @@ import type {
   ToConnectionThread,
 } from './thread-messages.js';
 
-/** How long a thread may take to end after the grace period, ms. */
+/** How long a thread may take to exit after the grace period, in ms. */
 const END_MILLIS = 5000;
 
 export interface ConnectionThreadOptions {
@@ -29,8 +29,8 @@ export interface ConnectionThreadOptions {
 }
 
 /**
- * A thread that serves connections, as the main thread sees it. An error that the thread does not
- * handle ends the process, like one on the main thread.
+ * The main thread's handle to a thread that serves connections. An uncaught error in that thread
+ * ends the process, just as an uncaught error on the main thread does.
  */
 export class ConnectionThread {
   readonly #options: ConnectionThreadOptions;
@@ -38,7 +38,7 @@ export class ConnectionThread {
   readonly #records: RecordWriter;
   readonly #dispatcher: CallDispatcher;
   readonly #readBytes = new Int32Array(new SharedArrayBuffer(4));
-  /** For each open connection, the function that removes it from the count of `room`. */
+  /** For each open connection, the function that removes it from the connection count in `room`. */
   readonly #connections = new Map<number, () => void>();
   #lastId = 0;
   #onClosed: () => void = () => {};
@@ -62,7 +62,7 @@ export class ConnectionThread {
   }
 
   /**
-   * Passes a connection to the thread and destroys its socket here.
+   * Passes a connection to the thread and destroys the main thread's socket.
    * @param descriptor a duplicate of the socket's descriptor
    */
   accept(socket: Socket, descriptor: number, isSecure: boolean): void {

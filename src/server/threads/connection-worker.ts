@@ -21,8 +21,8 @@ import type {
 import { openThreadTls } from './thread-tls.js';
 
 /**
- * When the main thread has not read this many bytes of records, this thread stops until it has. Its
- * clients then have to wait, as if the main thread served them itself.
+ * This thread blocks while more than this many bytes of its records are waiting for the main thread
+ * to read them. Its clients then have to wait, just as if the main thread served them itself.
  */
 const MAX_UNREAD_BYTES = 32 * 1024 * 1024;
 
@@ -67,14 +67,15 @@ const transport = new ForwardingTransport(
   {
     ...settings,
     clock: nodeClock,
-    // The requests and responses have all members of Node's HTTP/1 classes that are used.
+    // The cast is safe: the HTTP/2 requests and responses have every member of Node's HTTP/1
+    // classes that the listener uses.
     http: servesHttp ? (requestForwarder(tell) as unknown as Http2Listener) : undefined,
   },
   forwarder,
 );
 /** The connections by the id that the main thread gave them. */
 const sockets = new Map<number, Socket>();
-/** The sockets of `sockets` whose TLS handshake is under way. */
+/** The subset of `sockets` whose TLS handshake is in progress. */
 const undecided = new Set<Socket>();
 let isClosing = false;
 
@@ -83,7 +84,7 @@ function acceptSecure(socket: TLSSocket, raw: Socket): void {
   if (isClosing) socket.destroy();
   else if (socket.alpnProtocol === 'h2') transport.accept(socket);
   else if (servesHttp) forwardConnection(socket, tell);
-  // `destroySoon` sends the last message of a TLS 1.2 handshake first.
+  // `destroySoon` sends the last message of a TLS 1.2 handshake before it closes the socket.
   else socket.destroySoon();
 }
 
@@ -132,7 +133,8 @@ function accept(
 
 function tellIfClosed(): void {
   if (!isClosing || sockets.size > 0) return;
-  // First let the calls of the last connection end, so that the main thread learns of their end.
+  // Wait one turn for the last connection's calls to end, so that the main thread is told about
+  // them before it receives `closed`.
   nodeClock.defer(() => {
     records.flush();
     tell({ kind: 'closed' });

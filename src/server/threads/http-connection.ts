@@ -5,8 +5,8 @@ import { PortStream } from './port-stream.js';
 import type { HttpClient } from './thread-messages.js';
 
 /**
- * An HTTP connection of a client whose TLS connection ends on another thread. It has those members
- * of `TLSSocket` that the HTTP handlers use.
+ * A client's HTTP connection for which another thread terminates TLS. It implements the members of
+ * `TLSSocket` that the HTTP handlers use.
  */
 export class HttpConnection extends PortStream {
   readonly encrypted = true;

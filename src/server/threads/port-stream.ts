@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import { asBuffer } from '../../base/bytes.js';
 
-/** A chunk; `end` after the last one; `next` when the other side may send another chunk. */
+/** A message is a chunk of data, `end` after the last chunk, or `next` to request another chunk. */
 type PortMessage = Uint8Array | 'end' | 'next';
 
 /** A connection to another thread. Each side sends one chunk at a time. */

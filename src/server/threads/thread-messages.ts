@@ -12,7 +12,7 @@ export interface ConnectionThreadSettings {
   readonly keepAlive: KeepAliveOptions;
   /** Undefined if the clients use no TLS. */
   readonly tls: ThreadTls | undefined;
-  /** Whether requests other than gRPC calls are served, too, on TLS connections. */
+  /** Whether TLS connections also serve requests other than gRPC calls. */
   readonly servesHttp: boolean;
   /** See `Buffer.poolSize`. */
   readonly poolBytes: number;
@@ -20,13 +20,15 @@ export interface ConnectionThreadSettings {
   readonly readBytes: SharedArrayBuffer;
 }
 
-/** To a connection thread. A buffer contains records, see `grpc/threads/records.ts`. */
+/**
+ * A message to a connection thread. An ArrayBuffer contains records; see `grpc/threads/records.ts`.
+ */
 export type ToConnectionThread =
   | ArrayBuffer
   | {
       readonly kind: 'connection';
       readonly id: number;
-      /** The thread must close it. */
+      /** The connection's file descriptor. The connection thread must close it. */
       readonly descriptor: number;
       /** Bytes that were already read from the connection. */
       readonly head: Uint8Array | undefined;
@@ -44,7 +46,7 @@ export interface HttpClient {
   readonly certificate: Uint8Array | undefined;
 }
 
-/** From a connection thread. */
+/** A message from a connection thread. */
 export type FromConnectionThread =
   | ArrayBuffer
   | { readonly kind: 'gone'; readonly id: number }

@@ -24,7 +24,7 @@ export interface ThreadedTransportOptions extends RpcTransportOptions {
   /** Undefined if clients use no TLS. */
   readonly tls?: ThreadTls | undefined;
   readonly room?: ConnectionRoom | undefined;
-  /** Serves HTTP/1 on a connection; absent: TLS connections accept only gRPC. */
+  /** Serves HTTP/1 on a connection. If absent, TLS connections accept only gRPC. */
   readonly serveHttp?: ((socket: Socket) => void) | undefined;
 }
 

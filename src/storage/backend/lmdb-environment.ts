@@ -20,8 +20,8 @@ import type { WriteBuffer } from './write-buffer.js';
 import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
 
 /**
- * Address space reserved for the file in bytes: twice the largest quota that etcd recommends. If
- * the file outgrows it, lmdb-js maps the file again, which is slower but works.
+ * Address space reserved for the file, in bytes. It is twice the largest quota that etcd
+ * recommends. If the file outgrows it, lmdb-js maps the file again, which is slower but works.
  */
 const MAP_BYTES = 2 ** 34;
 
@@ -43,7 +43,7 @@ const PART_PAUSE_MILLIS = 4;
 /** Leaf pages read in one turn of the event loop. */
 const LEAVES_PER_TURN = 1000;
 
-/** Slots in LMDB's reader table: the snapshots, and the backend's own reads. */
+/** Number of slots in LMDB's reader table, for the snapshots and for the backend's own reads. */
 const MAX_READERS = MAX_SNAPSHOTS + 12;
 
 /** Accepts keys as text or bytes and returns them as bytes. */
@@ -192,7 +192,8 @@ export class LmdbEnvironment {
     const { key: table, meta } = this.#tables;
     const ahead = rowsAhead(batch, this.#lastKey);
     const from = ahead?.key;
-    // The turn that ends a large batch has done enough work, and it has a request to answer.
+    // Yield first. The turn of the event loop that completes a large batch has already done a lot
+    // of work, and it still has to answer a request.
     if (ahead !== undefined) await nextTurn();
     for (let isFirst = true; ahead?.key !== undefined; isFirst = false) {
       await this.#transact(() => {
@@ -231,8 +232,8 @@ export class LmdbEnvironment {
   }
 
   /**
-   * Commits rows in one transaction. In each bucket the rows must sort after all existing ones,
-   * which the caller ensures; LMDB silently drops any others.
+   * Commits rows in one transaction. The caller must ensure that the rows sort after all existing
+   * rows of their bucket, because LMDB silently drops rows that do not.
    */
   append(batches: readonly RowBatch[]): Promise<void> {
     return this.#transact(() => {
@@ -250,10 +251,10 @@ export class LmdbEnvironment {
   }
 
   /**
-   * Commits a small transaction first if the file's list of free pages is empty, to avoid a bug of
-   * LMDB. A compacted copy has an empty list. If its first transaction frees more pages than fit
-   * into one page of the list, about 250, LMDB looks for the last entry of the empty list, reads
-   * far outside of the page, and either crashes or writes a corrupt list.
+   * Commits a small transaction first if the file's list of free pages is empty, to avoid a bug in
+   * LMDB. A compacted copy has an empty list. If the first transaction on such a copy frees more
+   * pages than fit into one page of the list, about 250, LMDB looks for the last entry of the empty
+   * list, reads far outside of the page, and either crashes or writes a corrupt list.
    */
   async #beginFreeList(): Promise<void> {
     const { free } = this.#root.getStats() as EnvironmentStats;
@@ -272,7 +273,8 @@ export class LmdbEnvironment {
     try {
       await this.#root.batch(feed);
     } catch (error) {
-      // lmdb-js rejects with a general error. The cause is the rejection of another promise.
+      // lmdb-js rejects with a generic error. That error's `commitError` is a promise that rejects
+      // with the real cause.
       const cause: unknown = await (error as { commitError?: Promise<never> }).commitError?.catch(
         (reason: unknown) => reason,
       );
@@ -313,7 +315,7 @@ export class LmdbEnvironment {
     return view;
   }
 
-  /** Returns the size as the quota counts it, as of the last commit; see {@link SizeMeter}. */
+  /** Returns the size at the last commit, as counted for the quota; see {@link SizeMeter}. */
   size(): BackendSize {
     const { overflowPages } = this.#tables.key.getStats() as TableStats;
     return this.#meter.measure(overflowPages, this.#fileSize());
@@ -347,7 +349,9 @@ export class LmdbEnvironment {
     };
   }
 
-  /** Writes the newest commit without free pages to a new file. Does not sync the file. */
+  /**
+   * Copies the newest committed state to a new file, omitting free pages. Does not sync the file.
+   */
   copyCompacted(path: string): Promise<void> {
     return this.#root.backup(path, true);
   }
@@ -378,7 +382,8 @@ export class LmdbEnvironment {
   }
 
   /**
-   * @param writtenFrom the batch's rows of the bucket `key` from this key on are already written
+   * @param writtenFrom in the bucket `key`, the batch's rows at or after this key are skipped,
+   *   because they are already written
    */
   #feed(batch: WriteBuffer, writtenFrom: KeyText | undefined): void {
     for (const bucket of BUCKETS) {
@@ -399,7 +404,8 @@ function feedRow(table: LmdbTable, key: KeyText, value: Buffer | null): void {
 }
 
 /**
- * The promise that lmdb-js returned last. All writes of a batch share it, so one handler is enough.
+ * The promise of the most recent write. lmdb-js returns the same promise for all writes of a batch,
+ * so one rejection handler is enough.
  */
 let leftToBatch: Promise<boolean> | undefined;
 

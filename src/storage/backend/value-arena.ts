@@ -3,7 +3,7 @@ import { Slab } from '../../base/slab.js';
 
 /** Values are copied into buffers of this size. */
 const SLAB_BYTES = 256 * 1024;
-/** Each value follows its length, which has two bytes. */
+/** Each value is preceded by a two-byte length. */
 const LENGTH_BYTES = 2;
 /** Maximum number of unused buffers that are kept for later batches. */
 const MAX_SPARE_SLABS = 32;
@@ -12,7 +12,7 @@ const MAX_SPARE_SLABS = 32;
 export const MAX_ARENA_VALUE_BYTES: number = 8 * 1024;
 
 /**
- * Holds the small values of one batch in a few buffers, which later batches reuse. A batch waits
+ * Holds the small values of one batch in a few buffers, which later batches reuse. A batch lives
  * long enough for the garbage collector to move its objects to the old generation. With a Buffer
  * for each value, that would cause frequent full collections.
  */

@@ -7,12 +7,12 @@ import { MAX_ARENA_VALUE_BYTES, ValueArena } from './value-arena.js';
 /** A buffered value, its position in the {@link ValueArena}, or null if the row is deleted. */
 export type BufferedValue = Buffer | number | null;
 
-/** Writes that are not committed to LMDB yet; for each key only the last one. */
+/** Holds the writes that are not committed to LMDB yet. Only the last write of each key is kept. */
 export class WriteBuffer {
   readonly tables = mapBuckets(() => new SortedRows<BufferedValue>());
   /** Number of writes, including those that a later write replaced. */
   operations = 0;
-  /** Total length of the keys and values written, without deferred rows. */
+  /** Total length of the keys and values written, excluding deferred rows. */
   bytes = 0;
   readonly #arena: ValueArena;
 

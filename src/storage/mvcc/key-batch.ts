@@ -4,36 +4,41 @@ import type { Steps } from '../../base/steps.js';
 
 /** A batch should be sorted when it has this many keys. */
 const FULL_KEYS = 2 ** 20;
-/** It should also be sorted when the keys have this many bytes together. */
+/** A batch should also be sorted when its keys add up to this many bytes. */
 const FULL_BYTES = 64 * 1024 * 1024;
-/** A batch that is not sorted may grow up to this many times the limits. */
+/** A batch that is not sorted in time may exceed the two limits above by this factor. */
 const MAX_EXCESS = 2;
 const FIRST_KEYS = 1024;
 const FIRST_BYTES = 16 * 1024;
 /**
- * A full buffer is replaced by one of this many times the size. The system provides the memory only
- * where something is written, so a much larger buffer costs less than copying several times.
+ * A full buffer grows by this factor. The operating system allocates physical memory only for pages
+ * that are written, so a much larger buffer costs less than copying several times.
  */
 const GROWTH = 16;
 
-/** Larger groups are divided by the next byte of their keys, because sorting them would take long. */
+/**
+ * Maximum size of a group that is sorted in one step. A larger group would take too long, so it is
+ * first partitioned by the next byte of its keys.
+ */
 const MAX_SORTED = 2 ** 16;
-/** Up to this many keys, comparing them with each other is faster. */
+/** For groups of up to this many keys, insertion sort is faster. */
 const FEW_KEYS = 24;
 /** A step ends after this many keys. */
 const STEP_KEYS = 2 ** 16;
 
 /**
- * A group is sorted as numbers of 64 bits. The upper 43 bits are five bytes of the key and how many
- * of them it has: 0 to 5, or 6 if more bytes follow. The lower 21 bits are the position of the key
- * in the batch, so equal keys keep their order.
+ * To sort a group, each key is encoded as a 64-bit number. The upper 40 bits are the next five
+ * bytes of the key. The next 3 bits say how many of these bytes exist: 0 to 5, or 6 if the key has
+ * more. The lower 21 bits are the position of the key in the batch, so equal keys keep their order.
  */
 const WORD_BYTES = 5;
 const HAS_MORE = 6;
 const POSITION_BITS = 21;
 const POSITION_MASK = 2 ** POSITION_BITS - 1;
 
-/** The keys `from` to `to` in the present order, whose first `depth` bytes are equal. */
+/**
+ * The keys from index `from` to `to` in the current order. They share their first `depth` bytes.
+ */
 interface Group {
   readonly from: number;
   readonly to: number;
@@ -46,9 +51,12 @@ export class KeyBatch {
   /** Where the key at each position ends in `#bytes`. The next one begins there. */
   #ends = new Uint32Array(FIRST_KEYS);
   #count = 0;
-  /** The positions of the keys in the present order. */
+  /** The positions of the keys in the current order. */
   #order = new Uint32Array(0);
-  /** The numbers by which a group is sorted, and their halves: the lower one first. */
+  /**
+   * The 64-bit numbers by which a group is sorted. `#halves` views the same memory as 32-bit
+   * halves, with the lower half first.
+   */
   #words = new BigUint64Array(0);
   #halves = new Uint32Array(0);
 
@@ -85,15 +93,15 @@ export class KeyBatch {
     let otherAt = this.#ends[other] as number;
     const start = this.#startOf(one);
     if (at - start !== otherAt - this.#startOf(other)) return false;
-    // Neighbouring keys mostly differ at their ends.
+    // Compare backwards, because neighbouring keys usually differ in their last bytes.
     const bytes = this.#bytes;
     while (at > start) if (bytes[--at] !== bytes[--otherAt]) return false;
     return true;
   }
 
   /**
-   * Returns the positions of the keys in byte order, in short steps. Equal keys keep the order in
-   * which they were added.
+   * Sorts the keys in short steps, and returns their positions in the byte order of the keys. Equal
+   * keys keep the order in which they were added.
    */
   *sorted(): Steps<Uint32Array> {
     const count = this.#count;
@@ -128,7 +136,7 @@ export class KeyBatch {
     return position === 0 ? 0 : (this.#ends[position - 1] as number);
   }
 
-  /** Returns the number of bytes with which all keys of a group begin. */
+  /** Returns the length of the common prefix of all keys in a group. */
   #sharedLength({ from, to, depth }: Group): number {
     const bytes = this.#bytes;
     const order = this.#order;
@@ -146,7 +154,10 @@ export class KeyBatch {
     return shared;
   }
 
-  /** Divides a group by the byte after the shared ones. Keys without it come first. */
+  /**
+   * Partitions a group by the first byte after the common prefix. Keys that end before that byte
+   * come first.
+   */
   *#divide({ from, to, depth }: Group, groups: Group[]): Steps<void> {
     const order = this.#order.slice(from, to);
     const places = new Uint32Array(258);
@@ -172,8 +183,8 @@ export class KeyBatch {
   }
 
   /**
-   * Sorts a group by the next bytes of its keys. Longer keys that are equal up to there are sorted
-   * at once if they are few; otherwise they become a new group in `groups`.
+   * Sorts a group by the next five bytes of its keys. Longer keys that tie on these bytes need more
+   * sorting. If there are few, they are sorted immediately; otherwise they are added to `groups`.
    */
   #sort({ from, to, depth }: Group, groups: Group[]): void {
     const halves = this.#halves;
@@ -203,7 +214,9 @@ export class KeyBatch {
     }
   }
 
-  /** Writes the number by which a key is sorted, from the byte `depth` on. */
+  /**
+   * Writes the 64-bit number by which a key is sorted, using the key's bytes from offset `depth`.
+   */
   #writeWord(index: number, position: number, depth: number): void {
     const bytes = this.#bytes;
     const at = this.#startOf(position) + depth;
@@ -232,7 +245,7 @@ export class KeyBatch {
     }
   }
 
-  /** Whether the key at position `one` sorts after the other one. */
+  /** Whether the key at position `one` sorts after the key at position `other`. */
   #follows(one: number, other: number, depth: number): boolean {
     const ends = this.#ends;
     const start = this.#startOf(one) + depth;

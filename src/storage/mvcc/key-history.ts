@@ -98,14 +98,14 @@ export class VisibleRevision {
  * (server/storage/mvcc/key_index.go). A generation starts with a put and ends with a deletion (a
  * tombstone), after which a new, empty generation is open.
  *
- * The object itself is the open generation. The newest revision is then found with fewer accesses
- * to memory, which take most of the time when there are many keys.
+ * The object itself is the open generation, so finding the newest revision needs fewer memory
+ * accesses. With many keys, memory accesses take most of the lookup time.
  */
 export class KeyHistory extends Generation {
-  /** The generations that ended with a deletion, oldest first; undefined: none. */
+  /** The generations that ended with a deletion, oldest first. Undefined if there are none. */
   #closed: Generation[] | undefined;
 
-  /** Creates the history of a key of which only the tombstone is left. */
+  /** Creates a history that contains only a tombstone. */
   static ofTombstone(main: number, sub: number): KeyHistory {
     const history = new KeyHistory();
     history.#closed = [new Generation(0, 1, [main, sub])];
@@ -160,8 +160,8 @@ export class KeyHistory extends Generation {
     const kept = this.#closed?.filter(({ lastMain }) => lastMain >= atRevision) ?? [];
     this.#closed = kept.length === 0 ? undefined : kept;
     const isOpenRetained = this.forgetBefore(atRevision);
-    // If the key was deleted and created again in the compacted revision, the next generations also
-    // contain old revisions.
+    // Trim every kept generation, not just the first. If the key was deleted and created again at
+    // `atRevision`, later generations also contain revisions at `atRevision`.
     const areRetained = kept.map((generation) => generation.forgetBefore(atRevision));
     return areRetained[0] ?? isOpenRetained;
   }
@@ -171,7 +171,7 @@ export class KeyHistory extends Generation {
     return this.#closed === undefined && this.isEmpty;
   }
 
-  /** Returns the only revision, or undefined unless the history consists of one put. */
+  /** Returns the only revision if the history consists of one put, and undefined otherwise. */
   get single(): SingleRevision | undefined {
     if (this.#closed !== undefined || this.revisions.length !== 2) return undefined;
     const [main, sub] = this.revisions as [number, number];

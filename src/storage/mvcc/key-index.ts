@@ -52,8 +52,8 @@ export interface CompactedKeys {
 }
 
 /**
- * All keys with their revisions, in byte order. The note of a key in the tree is the position of
- * its newest row in {@link rows}, if the row is cached.
+ * All keys with their revisions, in byte order. If a key's newest row is cached, the row's position
+ * in {@link rows} is stored as the key's note (see {@link KeyTree}).
  */
 export class KeyIndex {
   readonly rows = new RowCache();
@@ -193,7 +193,10 @@ export class KeyIndex {
     return true;
   }
 
-  /** Adds keys that sort after all others while the index is rebuilt from the backend. */
+  /**
+   * Appends a leaf while the index is rebuilt from the backend. Its keys must sort after all
+   * others.
+   */
   appendLeaf(leaf: DeferredLeaf<KeyRecord>): void {
     this.#tree.appendLeaf(leaf);
   }
@@ -280,10 +283,9 @@ export class KeyIndex {
   }
 
   /**
-   * Returns how many keys {@link range} would find without a limit. Only the two ends of the range
-   * are visited, and the parts of the tree in which keys were created or deleted after
-   * `atRevision`. A count at the newest or a recent revision is therefore fast for any number of
-   * keys.
+   * Returns how many keys {@link range} would find without a limit. It visits only the two ends of
+   * the range and the parts of the tree in which keys were created or deleted after `atRevision`. A
+   * count at the newest or a recent revision is therefore fast for any number of keys.
    */
   count(start: KeyText, end: KeyText | undefined, atRevision: number): number {
     if (end !== undefined && end <= start) return 0;
@@ -383,8 +385,8 @@ export class KeyIndex {
   }
 
   /**
-   * Whether the index contains this revision of the key. After a compaction this tells whether its
-   * row must be kept.
+   * Whether the index contains this revision of the key. After a compaction this tells whether the
+   * revision's row must be kept.
    */
   contains(key: KeyText, main: number, sub: number): boolean {
     const record = this.#tree.seek(key);

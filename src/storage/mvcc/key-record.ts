@@ -7,12 +7,16 @@ import {
 
 /**
  * The revisions of one key in the index. To save memory, a key with only one revision is stored as
- * a {@link SingleRecord}, and as a {@link DeletedRevision} after its deletion. A further put turns
- * either into a {@link KeyHistory}; a compaction may turn that into a {@link SingleRecord} again.
+ * a {@link SingleRecord}, and as a {@link DeletedRevision} after its deletion. Another put converts
+ * either form into a {@link KeyHistory}. A compaction may convert the history into a
+ * {@link SingleRecord} again.
  */
 export type KeyRecord = SingleRecord | DeletedRevision | KeyHistory;
 
-/** A key with only one revision. A number is the main revision of its first put, with sub 0. */
+/**
+ * A key with only one revision. If that revision created the key and has sub revision 0, the record
+ * can be a plain number: the main revision.
+ */
 export type SingleRecord = number | SingleRevision;
 
 export function singleRecord(
@@ -77,21 +81,21 @@ export function weightOf(record: KeyRecord): number {
   return isSingle(record) ? 1 : 0;
 }
 
-/** Adds a tombstone to the record of an existing key. Returns the record that replaces it. */
+/** Adds a tombstone to the record of an existing key. Returns the updated record. */
 export function tombstoned(record: KeyRecord, main: number, sub: number): KeyRecord {
   if (isSingle(record)) return new DeletedRevision(singleRevision(record), main, sub);
   if (record instanceof KeyHistory) record.tombstone(main, sub);
   return record;
 }
 
-/** What a row of the bucket `key` tells about its key. */
+/** The fields that the index needs from a row of the bucket `key`. */
 export interface StoredRow {
   readonly main: number;
   readonly sub: number;
   readonly isTombstone: boolean;
   /**
    * create_revision and version of the stored KeyValue. They are used for the first row of a
-   * generation, because earlier ones may be compacted.
+   * generation, because earlier rows may have been compacted.
    */
   readonly created: number;
   readonly version: number;
@@ -102,8 +106,8 @@ export interface StoredRow {
  * order of their revisions.
  *
  * @param record undefined for the first row of a key
- * @returns the record that replaces it; the same one if the row is a tombstone of a key that is
- *   deleted already
+ * @returns the updated record, or `record` unchanged if the row is a tombstone of a key that is
+ *   already deleted
  */
 export function withStoredRow(record: KeyRecord | undefined, row: StoredRow): KeyRecord {
   const { main, sub, isTombstone, created, version } = row;

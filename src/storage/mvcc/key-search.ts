@@ -3,7 +3,10 @@ import { lowerBound, upperBound } from '../../base/sorted-keys.js';
 
 /** Number of bytes that are compared at once, and the length of an abbreviation. */
 const WORD_BYTES = 4;
-/** Abbreviating reads all keys of a node, so it waits for this many searches without a change. */
+/**
+ * Building the abbreviations reads all keys of a node, so they are built only after this many
+ * searches during which the node did not change.
+ */
 const SEARCHES_BEFORE_ABBREVIATING = 32;
 /** Maximum length of the common prefix that is stored. */
 const MAX_PREFIX_BYTES = 256;
@@ -16,12 +19,13 @@ const scratchWords = dataViewOf(scratch);
 let loadedKey: KeyText = '';
 
 /**
- * Searches the sorted keys of a tree node. The strings of the keys are scattered over the heap, so a
- * plain binary search waits for memory at every step. This one compares abbreviations: the four
- * bytes after the common prefix, as numbers in one array. It reads a key only if they are equal.
+ * Searches the sorted keys of a tree node. The strings of the keys are scattered over the heap, so
+ * a plain binary search waits for memory at every step. This class compares abbreviations instead.
+ * A key's abbreviation is the four bytes after the common prefix, stored as a number in one array.
+ * The full key is read only if the abbreviations are equal.
  */
 export class KeySearch {
-  /** The words of the common prefix, then the abbreviation of each key; undefined: not built. */
+  /** The words of the common prefix, then the abbreviation of each key. Undefined until built. */
   #words: number[] | undefined = undefined;
   #prefixBytes = 0;
   #searches = 0;
@@ -96,7 +100,10 @@ export class KeySearch {
   }
 }
 
-/** Prepares a key for {@link wordAt}. All nodes on the way to a leaf search for the same key. */
+/**
+ * Prepares a key for {@link wordAt}. The key stays loaded, because all nodes on the path to a leaf
+ * search for the same key.
+ */
 function load(key: KeyText): void {
   if (key === loadedKey) return;
   const used = Math.min(loadedKey.length, scratch.length);
@@ -127,7 +134,7 @@ function abbreviate(keys: readonly KeyText[], prefixBytes: number): number[] {
     load(key);
     return wordAt(prefixBytes, WORD_BYTES);
   });
-  // The last key is still loaded, and it has the prefix.
+  // Read the common prefix from the last key, which is still loaded.
   const prefix: number[] = [];
   for (let at = 0; at < prefixBytes; at += WORD_BYTES) prefix.push(wordAt(at, prefixBytes - at));
   return prefix.concat(abbreviations);

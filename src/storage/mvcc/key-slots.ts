@@ -1,6 +1,6 @@
 /** A slot has 4 bytes for the hash, 4 unused ones, and 8 for the position. */
 const SLOT_BYTES = 16;
-/** Number of consecutive slots in which the entry of one hash may be. */
+/** Number of consecutive slots that can hold the entry for a given hash. */
 const WAYS = 8;
 const FIRST_SLOTS = 1024;
 /** Growing beyond this number of slots would block the event loop for too long. */

@@ -4,20 +4,20 @@ import { KeySearch } from './key-search.js';
 /** Maximum number of entries in a leaf and of children in an inner node. */
 export const NODE_CAPACITY = 64;
 
-/** The clearing of all entries of a leaf, which its values do not show yet. */
+/** Marks a leaf whose entries were all cleared, but whose values have not been updated yet. */
 export interface Clearing {
   readonly stamp: number;
   /** Number given to the first cleared entry; see {@link KeyTree.clearSome}. */
   readonly position: number;
 }
 
-/** How the weights of entries follow from their values. */
+/** Callbacks with which the tree computes the weights of values and clears entries. */
 export interface Weights<V> {
   /** Returns the weight of a value, 0 or 1. */
   readonly weightOf: (value: V) => number;
   /**
-   * Returns the value, now with weight 0, of an entry that {@link KeyTree.clearSome} has cleared.
-   * May change and return `value` itself.
+   * Returns the new value for an entry that {@link KeyTree.clearSome} has cleared. The new value
+   * has weight 0. The function may change and return `value` itself.
    */
   readonly clear: (value: V, stamp: number, position: number) => V;
   /** Called with the note of an entry that {@link KeyTree.clearSome} has cleared. */
@@ -60,7 +60,7 @@ export interface TreeLeaf<V> {
   setNote(position: number, note: number): void;
 }
 
-/** A leaf with its neighbours. */
+/** A leaf, with links to its neighbours. */
 export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   /** If this is set, `keys` and `values` are still empty; see {@link load}. */
   deferred: DeferredLeaf<V> | undefined = undefined;

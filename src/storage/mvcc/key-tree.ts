@@ -13,13 +13,15 @@ import {
   type Weights,
 } from './key-tree-nodes.js';
 
-/** After a removal, a leaf joins the next one if they have at most this many entries together. */
+/**
+ * After a removal, a leaf is merged with the next if they have at most this many entries in total.
+ */
 const MERGE_BELOW = 32;
 
 /**
  * A sorted map, implemented as a B+ tree. Leaves hold keys and values in parallel arrays, so an
- * entry costs its string, its value and two array slots. Each entry may also have a note, a number
- * that takes memory only in leaves with notes.
+ * entry costs its string, its value and two array slots. Each entry may also have a note, which is
+ * a number that the caller attaches to it. Only leaves that have notes allocate memory for them.
  *
  * Every entry has a weight of 0 or 1, and every change of a weight has a stamp; stamps never
  * decrease. (In the key index, an existing key has weight 1, and the stamps are revisions.) Each
@@ -63,7 +65,8 @@ export class KeyTree<V> {
    * exists.
    */
   seek(key: KeyText): V | undefined {
-    // Most transactions compare a key and then write it.
+    // Skip the search if the key is the same as last time. Most transactions compare a key and then
+    // write it.
     if (key !== this.#sought) {
       const prefetch = this.#prefetch;
       const isKnown = prefetch.take(key);
@@ -170,8 +173,8 @@ export class KeyTree<V> {
   }
 
   /**
-   * Like {@link scan}, but calls `visit` once for each leaf, with the positions of the first entry
-   * in the range and after the last one. Does not move the cursor.
+   * Like {@link scan}, but calls `visit` once for each leaf, with the positions `[from, to)` of the
+   * leaf's entries that are in the range. Does not move the cursor.
    */
   scanLeaves(
     start: KeyText,
@@ -192,8 +195,8 @@ export class KeyTree<V> {
   }
 
   /**
-   * Sets the weights of the entries with start <= key < end in one leaf to 0. Those that had weight
-   * 1 are numbered from `position` on.
+   * Clears the entries with start <= key < end by setting their weights to 0, but only in the leaf
+   * where the range starts. Entries that had weight 1 are numbered from `position` on.
    */
   clearSome(
     start: KeyText,
@@ -214,7 +217,7 @@ export class KeyTree<V> {
     return { keys, next: isLast ? undefined : next };
   }
 
-  /** Clears the entries `from` to `to` of a leaf and returns the keys of those with weight 1. */
+  /** Clears the entries `from` to `to` of a leaf and returns the keys that had weight 1. */
   #clearLeaf(
     leaf: Leaf<V>,
     from: number,
@@ -226,7 +229,7 @@ export class KeyTree<V> {
     const { weightOf, clear, dropNote } = this.#weights;
     leaf.clearNotes(from, to, dropNote);
     if (to - from === keys.length) {
-      // A leaf that is still marked has weight 0 and is never cleared again.
+      // This cannot overwrite an earlier mark: a marked leaf has weight 0, so `clearSome` skips it.
       leaf.clearing = { stamp, position };
       return weight === keys.length
         ? keys.slice()
@@ -242,7 +245,7 @@ export class KeyTree<V> {
     return cleared;
   }
 
-  /** Creates the entries of a leaf, or changes the values if {@link clearSome} has marked it. */
+  /** Loads a deferred leaf, and updates the leaf's values if {@link clearSome} has marked it. */
   #settle(leaf: Leaf<V>): void {
     leaf.load();
     if (leaf.clearing === undefined) return;

@@ -10,9 +10,9 @@ import { revisionKeyText } from './revision-key.js';
 import type { MvccState } from './state.js';
 import type { LeaseAttachments, MvccChange, MvccEvent } from './types.js';
 
-/** Keys that one step deletes if it also reads their values, which may be large. */
+/** Number of keys that one step deletes if it also reads their values, which may be large. */
 const VALUES_PER_STEP = 8;
-/** From this many keys on, rows and events of deletions are created only when they are needed. */
+/** If a step deletes at least this many keys, their rows and events are created lazily. */
 const DEFERRED_KEYS = 8;
 const NO_EVENTS: (MvccEvent | DeletedKeys)[] = [];
 
@@ -113,7 +113,7 @@ export class WriteTransaction extends MvccReader {
 
   /**
    * Like {@link deleteRange}, in short steps. Do not use the transaction for anything else between
-   * them.
+   * the steps.
    */
   *deleteInSteps(key: KeyText, rangeEnd: RangeEnd, previous?: Buffer[]): Steps<number> {
     this.#requireOpen();
