@@ -17,6 +17,7 @@ import type { ToolName } from './tool-process.js';
 import { verifySemantics } from './verify.js';
 import {
   AUDITED_WORKLOADS,
+  cacheWarmUp,
   fillLoad,
   grantLoad,
   type Load,
@@ -186,8 +187,12 @@ export class Bench {
       const order = run % 2 === 0 ? [...servers] : [...servers].reverse();
       for (const [kind, server] of order) {
         await this.#attempt(`${kind}, ${title}`, async () => {
+          const load = workload.load({ seconds, keys, run });
+          const warmUp = run === 0 ? cacheWarmUp(load) : undefined;
+          if (workload.isCold === true) await this.#restart(server);
+          else if (warmUp !== undefined) await this.#load(server, warmUp);
           await pause();
-          const result = await this.#load(server, workload.load({ seconds, keys, run }));
+          const result = await this.#load(server, load);
           const rate = Math.round(result.completed / result.seconds);
           this.#progress(`${title}: ${kind} ${rate.toLocaleString('en-US')} ${unit}`);
           results.get(kind)?.push(result);

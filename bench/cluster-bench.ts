@@ -5,7 +5,14 @@ import type { LoadJob, LoadResult } from './load/job.js';
 import type { BenchOptions, ServerKind } from './options.js';
 import { type Figure, rateFigure } from './results.js';
 import type { ServerProgram } from './server-process.js';
-import { fillLoad, type Load, manyCalls, oneCall, type RunSettings } from './workloads.js';
+import {
+  cacheWarmUp,
+  fillLoad,
+  type Load,
+  manyCalls,
+  oneCall,
+  type RunSettings,
+} from './workloads.js';
 
 interface ClusterWorkload {
   readonly title: string;
@@ -143,6 +150,8 @@ export class ClusterBench {
       const order = run % 2 === 0 ? [...this.#clusters] : [...this.#clusters].reverse();
       for (const [kind, cluster] of order) {
         await attempt(`${kind}, ${title}`, async () => {
+          const warmUp = run === 0 ? cacheWarmUp(load(options)) : undefined;
+          if (warmUp !== undefined) await this.#load(cluster, through, warmUp);
           await pause();
           const result = await this.#load(cluster, through, load(options));
           const rate = Math.round(result.completed / result.seconds);

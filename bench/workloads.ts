@@ -13,6 +13,7 @@ export const WORKLOAD_NAMES = [
   'put-one',
   'put',
   'txn',
+  'first-range',
   'get',
   'get-serializable',
   'range',
@@ -67,6 +68,8 @@ export interface RateWorkload {
   readonly group: WorkloadGroup;
   /** Minimum ratio of our rate to etcd's. */
   readonly target?: number;
+  /** Whether each run starts with empty caches. The servers are restarted for this. */
+  readonly isCold?: boolean;
   readonly load: (settings: RunSettings) => Load;
 }
 
@@ -97,6 +100,10 @@ const FRESH_KEYS_PER_RUN = 10_000_000;
  */
 const SAMPLE_EVERY = 8;
 const WARM_UP_SECONDS = 1;
+/** Gets of each key before reads are measured. etcdkit caches a row when it is read twice. */
+const WARM_UP_GETS = 2;
+/** The same for ranges, on average. They start at random keys, so they cover the keys unevenly. */
+const WARM_UP_RANGE_READS = 5;
 
 export const RATE_WORKLOADS: readonly RateWorkload[] = [
   {
@@ -130,6 +137,14 @@ export const RATE_WORKLOADS: readonly RateWorkload[] = [
     target: 4,
     load: ({ seconds, run }) =>
       manyCalls({ type: 'txn', firstKey: FIRST_FRESH_KEY + run * FRESH_KEYS_PER_RUN }, seconds),
+  },
+  {
+    name: 'first-range',
+    title: 'range of 1,000 keys, right after a restart',
+    unit: 'ranges/s',
+    group: 'read',
+    isCold: true,
+    load: ({ keys }) => ({ ...ranges(keys, 1000, 2, 0), extent: { calls: keys / 1000 } }),
   },
   {
     name: 'get',
@@ -252,7 +267,24 @@ export const AUDITED_WORKLOADS: readonly RateWorkload[] = RATE_WORKLOADS.filter(
   AUDITED_NAMES.includes(name),
 );
 
-function ranges(keys: number, width: number, streams: number, seconds: number): Load {
+/**
+ * Returns a load that fills the caches before a read workload, or undefined for other workloads.
+ * Its size follows the number of keys, so that results for different numbers can be compared.
+ */
+export function cacheWarmUp(load: Load): Load | undefined {
+  if (load.kind !== 'calls') return undefined;
+  const { shape } = load;
+  if (shape.type === 'get') return { ...load, extent: { calls: WARM_UP_GETS * shape.keyCount } };
+  if (shape.type !== 'range') return undefined;
+  return { ...load, extent: { calls: (WARM_UP_RANGE_READS * shape.keyCount) / shape.width } };
+}
+
+function ranges(
+  keys: number,
+  width: number,
+  streams: number,
+  seconds: number,
+): WithoutTarget<CallsJob> {
   const calls = manyCalls({ type: 'range', keyCount: keys, width }, seconds);
   return { ...calls, streams, sampleEvery: 1 };
 }
