@@ -65,7 +65,7 @@ export class Claims {
       // The process may have been killed between publishing the manifest and releasing the name.
       const isComplete = entries.some((entry) => entry.name === manifestFile(backup));
       const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, entries);
-      // Ignore a failed removal, because the new backup can still be made.
+      // Ignore a failed removal: this cleanup must not prevent the caller from making a backup.
       await removal.catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
       });
@@ -75,7 +75,7 @@ export class Claims {
   /**
    * Removes the files of a backup. The manifest goes first, because without it the other files are
    * not listed. It is removed again at the end, because another process may have rewritten it
-   * meanwhile to record a check.
+   * meanwhile to record the result of verifying the backup.
    */
   async #removeFiles(backup: string, entries: readonly StoreEntry[]): Promise<void> {
     const manifest = manifestFile(backup);

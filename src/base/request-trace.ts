@@ -4,7 +4,7 @@ import type { Logger } from './logger.js';
 /** Requests that take longer are logged with their steps, ms. Not configurable, as in etcd. */
 export const TRACED_MILLIS = 100;
 
-/** Up to this number of traces in one second, all are logged. */
+/** Number of traces per second that are logged before sampling starts. */
 const TRACES_PER_SECOND = 100;
 /** Of further traces in the same second, one out of this many is logged. */
 const FURTHER_TRACES = 100;
@@ -68,7 +68,7 @@ export function logTrace(logger: Logger, trace: RequestTrace, wallMillis: number
   const details = Object.entries(fields).map(([name, value]) => `${name}:${value}; `);
   const startMillis = wallMillis - (ended - started);
   logger.info('trace', {
-    // Only tells lines apart. etcd uses a random number.
+    // The id only has to distinguish traces in the log. etcd uses a random number.
     trace_id: Math.trunc(startMillis * 1000) % 2 ** 31,
     operation,
     detail: `{${details.join('')}}`,

@@ -166,7 +166,7 @@ async function plannedCluster(flags: RestoreFlags) {
       token: flags['initial-cluster-token'],
     });
   } catch (error) {
-    // Both functions throw only for invalid flags.
+    // These functions throw only for invalid flags.
     const message = errorMessage(error);
     throw new CommandFailure(ExitCode.Error, message, { cause: error });
   }

@@ -67,8 +67,8 @@ export function recoverySteps(
 ): Recovery {
   const { members, full } = state;
   const revision = Math.max(...members.map((member) => member.revision));
-  // Use a ratio, because the sizes in an etcdkit snapshot differ from the sizes in its live
-  // database.
+  // `usage` was measured on a snapshot. Use a ratio, because the sizes in the snapshot of an
+  // etcdkit member differ from the sizes in its live database.
   const kept = Math.min(1, usage.compactedBytes / Math.max(1, usage.usedBytes));
   const used = Math.max(...members.map(({ usedBytes }) => usedBytes));
   const frees = Math.round((1 - kept) * used);

@@ -64,8 +64,9 @@ interface Share {
 
 /**
  * Determines the class of each row with a main revision of at most `revision`. Memory is limited to
- * 2 bits per row and about 50 MiB for a table of keys. If the keys do not fit into the table, the
- * remaining keys are handled in further passes over the rows.
+ * 2 bits per row and about 50 MiB for a table of keys (twice that while the table is copied). If
+ * the keys do not fit into the table, the remaining keys are handled in further passes over the
+ * rows.
  * @param readRows reads all rows of the bucket `key` in order; called once per pass
  */
 export async function classifyRows(

@@ -3,7 +3,7 @@ import { DecodeError } from '../proto/decode-error.js';
 import { GrpcCode, RpcError } from '../proto/errors.js';
 import type { RpcDefinition } from '../proto/services.js';
 
-/** The text of Go's library for a call that ends before its request has arrived. */
+/** grpc-go's error message for a call that ends before its request has arrived. */
 const NO_REQUEST =
   'cardinality violation: received no request message from non-client-streaming RPC';
 

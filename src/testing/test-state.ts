@@ -150,9 +150,9 @@ export class TestState implements StateControl {
   }
 
   /**
-   * Removes the history before the last reset or rollback, so that the memory does not grow with
-   * each test. Later history stays for watches that continue after a lost connection, unless the
-   * quota was used up.
+   * Compacts up to the end of the previous reset or rollback, so that memory does not grow with
+   * each test. Later history is kept so that watches can resume after a lost connection. If the
+   * NOSPACE alarm was active, compacts all history and defragments the members.
    */
   async #removeHistory(member: LocalMember, wasFull: boolean): Promise<void> {
     const { currentRevision, compactRevision } = member.store;

@@ -20,7 +20,7 @@ describe('--cluster with authentication', () => {
   });
 
   it.each(['endpoint status', 'endpoint health', 'endpoint hashkv', 'defrag'])(
-    'lists the members for %s as the user that --user names',
+    '%s uses the credentials of --user to list the members',
     async (command) => {
       const argv = ['--user=root:x', ...command.split(' '), '--cluster'];
       const { exitCode, stdout, stderr } = await ctl(...argv);

@@ -26,8 +26,8 @@ export interface RefusingAddress {
 }
 
 /**
- * Returns a loopback address that refuses connections. Its port is kept in use on 127.0.0.1, so
- * that the system does not give it to another program.
+ * Returns an address on 127.0.0.2 that refuses connections. A server listens on the same port of
+ * 127.0.0.1, so that the system does not give the port to another program.
  */
 export async function refusingAddress(): Promise<RefusingAddress> {
   const server = createServer((socket) => socket.destroy());

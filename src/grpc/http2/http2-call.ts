@@ -147,8 +147,8 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   }
 
   /**
-   * Created on first use: few handlers need it, and an AbortController costs more than a no-op
-   * call.
+   * Created on first use: few handlers need it, and creating an AbortController takes longer than
+   * serving an RPC that does nothing.
    */
   get signal(): AbortSignal {
     if (this.#abort === undefined) {

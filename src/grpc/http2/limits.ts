@@ -6,7 +6,10 @@ export const STREAM_WINDOW_BYTES: number = 8 * 1024 * 1024;
 export const CONNECTION_WINDOW_BYTES: number = 2 ** 30;
 /** Maximum size of a header list as defined in RFC 7541, section 4.1, bytes. */
 export const MAX_HEADER_LIST_BYTES: number = 64 * 1024;
-/** Maximum size of an encoded header block, bytes. Encoding makes a header list smaller. */
+/**
+ * Maximum size of an encoded header block, bytes. It need not exceed MAX_HEADER_LIST_BYTES, because
+ * HPACK encoding makes a header list smaller.
+ */
 export const MAX_HEADER_BLOCK_BYTES: number = 64 * 1024;
 /** Maximum number of CONTINUATION frames in one header block. */
 export const MAX_CONTINUATIONS = 64;

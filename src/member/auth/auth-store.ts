@@ -119,7 +119,7 @@ export class AuthStore {
 
   /**
    * Returns a token for a user whose password was checked before the request went through the log.
-   * @param index the index of the last non-empty log entry before that of the login
+   * @param index the index of the last non-empty log entry before the Authenticate entry
    * @throws EtcdError AuthNotEnabled, AuthFailed, NoPasswordUser, VerifyOnly
    */
   authenticate({ name, simpleToken }: InternalAuthenticateRequest, index: number): string {

@@ -48,8 +48,8 @@ export interface PeerTransport {
 /** Receives the messages and reports of a transport. */
 export interface PeerReceiver {
   /**
-   * Receives a message of a peer. The transport must refuse messages to other members and from
-   * removed ones.
+   * Receives a message from a peer. The transport must refuse messages that are addressed to
+   * another member or that come from a removed member.
    * @returns false if the message is dropped, because the queue is full or the member has stopped
    */
   receive(message: Message): boolean;

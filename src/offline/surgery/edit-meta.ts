@@ -32,7 +32,7 @@ export interface MetaUpdate {
   readonly sizes: readonly [number, number] | undefined;
 }
 
-/** Changes fields of a meta page and makes its constants and its checksum valid. */
+/** Changes fields of a meta page, resets its magic, version and flags, and updates its checksum. */
 export async function updateMeta(
   file: FileHandle,
   id: number,

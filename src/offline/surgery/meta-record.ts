@@ -25,7 +25,7 @@ export function metaRecord(page: Buffer): Buffer {
 /**
  * Reads the record of a meta page, valid or not.
  * @param id 0 or 1
- * @param pageBytes the page size that the first meta page states; unused for the first one
+ * @param pageBytes the page size stored in meta page 0; ignored if `id` is 0
  * @throws Error `EOF` if the file ends before it
  */
 export async function readMetaRecord(

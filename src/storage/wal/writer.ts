@@ -21,7 +21,7 @@ import {
 import { type SegmentName, segmentName } from './segment-name.js';
 import { WalError } from './wal-error.js';
 
-/** Length at which a new segment is started: 64,000,000 bytes, not 64 MiB, as in etcd. */
+/** Length at which a new segment is started. As in etcd, it is 64,000,000 bytes, not 64 MiB. */
 export const SEGMENT_BYTES = 64_000_000;
 /** Records that need no sync are kept in memory up to this many bytes. */
 const MAX_UNWRITTEN_BYTES = 128 * 1024;

@@ -140,7 +140,7 @@ describe('memory of a connection', () => {
     expectEchoes(client);
   });
 
-  it('is never sent with its earlier contents', async () => {
+  it('never leaks uninitialized bytes to the client', async () => {
     litter(0);
     const clean = peer();
     await sayAll(clean);

@@ -36,7 +36,7 @@ export class DatabaseDamageFound extends Error {
 /** Time limit of an operation on these small files, in milliseconds. */
 export const MOST_MILLIS = 5000;
 
-/** Runs an operation and returns its result. Exceeding the limit of `most` ms counts as a fault. */
+/** Runs an operation and returns its result. Succeeding after more than `most` ms is a fault. */
 export async function answerOf(work: () => Promise<unknown>, most = MOST_MILLIS): Promise<Answer> {
   const started = performance.now();
   try {

@@ -92,11 +92,11 @@ describe('LmdbBackend in a killed process', () => {
     return defragmentations;
   }
 
-  it('leaves the state of exactly one batch', { timeout: 60_000 }, async () => {
+  it('never leaves a partly written batch', { timeout: 60_000 }, async () => {
     await killRepeatedly(6);
   });
 
-  it('leaves the state of exactly one batch if it was defragmenting', {
+  it('never leaves a partly written batch, even if it was defragmenting', {
     timeout: 60_000,
   }, async () => {
     expect(await killRepeatedly(8, 'defragment')).toBeGreaterThan(0);

@@ -6,7 +6,7 @@ import { Inner, Leaf } from '../../../src/storage/mvcc/key-tree-nodes.js';
 
 const keyOf = (number: number) => `key/${String(number).padStart(4, '0')}`;
 
-/** Returns a leaf that was searched often enough to have abbreviations. */
+/** Returns a leaf that was searched often enough to build its abbreviated keys (see KeySearch). */
 function searchedLeaf(keys: string[]): Leaf<number> {
   const leaf = new Leaf(keys, [...keys.keys()]);
   for (let count = 0; count < 100; count++) leaf.positionOf('');

@@ -35,7 +35,7 @@ export interface PendingRead {
  * first. Only writes through this proxy remove outdated responses.
  */
 export class RangeCache {
-  /** By identity and request, the least recently used first. */
+  /** Keyed by the client's token and the request. The least recently used entry comes first. */
   readonly #entries = new Map<string, Entry>();
   /** The entries for a single key, by that key. */
   readonly #byKey = new Map<KeyText, Set<string>>();

@@ -177,7 +177,7 @@ describe('count_only and keys_only', () => {
     expect(counted('a', 'z', { minModRevision: 4 })).toEqual([3, 0, false]);
   });
 
-  it('return keys without leases for keys_only, unless they are sorted by value', () => {
+  it('omit the lease ID for keys_only, unless the keys are sorted by value', () => {
     client.put('k', 'v', { lease: 5n });
     client.put('k', 'v', { lease: 5n });
     const expected = { createRevision: 2, modRevision: 3, version: 2 };
