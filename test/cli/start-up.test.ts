@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -94,13 +95,19 @@ describe('CodeLoader', () => {
   it('replaces compiled code that someone has changed', () => {
     answer();
     const cache = join(directory, caches()[0] ?? '');
-    const saved = readFileSync(cache);
-    for (const position of [0, saved.length >> 1, saved.length - 1]) {
-      const damaged = Buffer.from(saved);
-      damaged[position] = 0x55;
+    for (const share of [0, 0.5, 1]) {
+      const damaged = readFileSync(cache);
+      const position = Math.floor(share * (damaged.length - 1));
+      damaged[position] ^= 0xff;
       writeFileSync(cache, damaged);
+      const damagedFile = statSync(cache).ino;
       expect(answer()).toBe(42);
-      expect(readFileSync(cache).equals(saved)).toBe(true);
+      // The bytes cannot be compared with the first ones, because V8's output depends on when it
+      // collected garbage. The new file is valid if the next start does not replace it.
+      const newFile = statSync(cache).ino;
+      expect(newFile).not.toBe(damagedFile);
+      expect(answer()).toBe(42);
+      expect(statSync(cache).ino).toBe(newFile);
     }
   });
 
