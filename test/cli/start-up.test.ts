@@ -98,7 +98,7 @@ describe('CodeLoader', () => {
     for (const share of [0, 0.5, 1]) {
       const damaged = readFileSync(cache);
       const position = Math.floor(share * (damaged.length - 1));
-      damaged[position] ^= 0xff;
+      damaged.writeUInt8(damaged.readUInt8(position) ^ 0xff, position);
       writeFileSync(cache, damaged);
       const damagedFile = statSync(cache).ino;
       expect(answer()).toBe(42);
