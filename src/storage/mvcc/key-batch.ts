@@ -1,12 +1,19 @@
 import type { KeyText } from '../../base/bytes.js';
 import { compareRanges } from '../../base/compare-ranges.js';
+import { DistinctEstimate } from '../../base/distinct-estimate.js';
 import type { Steps } from '../../base/steps.js';
 
-/** A batch should be sorted when it has this many keys. */
-const FULL_KEYS = 2 ** 20;
-/** A batch should also be sorted when its keys add up to this many bytes. */
-const FULL_BYTES = 64 * 1024 * 1024;
-/** A batch that is not sorted in time may exceed the two limits above by this factor. */
+/** A batch should be sorted when it has this many keys, or when they add up to this many bytes. */
+const FULL_KEYS = 2 ** 25;
+const FULL_BYTES = 2 ** 30;
+/**
+ * Lower limits for a batch that has its keys more than {@link MAX_REPEATS} times on average. The
+ * index stores a key only once, so such a batch would take more memory than its part of the index.
+ */
+const FULL_REPEATED_KEYS = 2 ** 20;
+const FULL_REPEATED_BYTES = 64 * 1024 * 1024;
+const MAX_REPEATS = 3;
+/** A batch that is not sorted in time may exceed the limits above by this factor. */
 const MAX_EXCESS = 2;
 const FIRST_KEYS = 1024;
 const FIRST_BYTES = 16 * 1024;
@@ -15,6 +22,8 @@ const FIRST_BYTES = 16 * 1024;
  * that are written, so a much larger buffer costs less than copying several times.
  */
 const GROWTH = 16;
+/** A buffer of at least this many bytes only doubles, because address space may be limited too. */
+const LARGE_BUFFER_BYTES = 16 * 1024 * 1024;
 
 /**
  * Maximum size of a group that is sorted in one step. A larger group would take too long, so it is
@@ -25,16 +34,18 @@ const MAX_SORTED = 2 ** 16;
 const FEW_KEYS = 24;
 /** A step ends after this many keys. */
 const STEP_KEYS = 2 ** 16;
+/** The same for a step that only reads a byte or a prefix of each key. */
+const PASS_KEYS = 2 ** 19;
 
 /**
  * To sort a group, each key is encoded as a 64-bit number. The upper 40 bits are the next five
  * bytes of the key. The next 3 bits say how many of these bytes exist: 0 to 5, or 6 if the key has
- * more. The lower 21 bits are the position of the key in the batch, so equal keys keep their order.
+ * more. The lower 21 bits are the index of the key in the group, so equal keys keep their order.
  */
 const WORD_BYTES = 5;
 const HAS_MORE = 6;
-const POSITION_BITS = 21;
-const POSITION_MASK = 2 ** POSITION_BITS - 1;
+const INDEX_BITS = 21;
+const INDEX_MASK = 2 ** INDEX_BITS - 1;
 
 /**
  * The keys from index `from` to `to` in the current order. They share their first `depth` bytes.
@@ -51,6 +62,7 @@ export class KeyBatch {
   /** Where the key at each position ends in `#bytes`. The next one begins there. */
   #ends = new Uint32Array(FIRST_KEYS);
   #count = 0;
+  readonly #distinct = new DistinctEstimate();
   /** The positions of the keys in the current order. */
   #order = new Uint32Array(0);
   /**
@@ -59,6 +71,8 @@ export class KeyBatch {
    */
   #words = new BigUint64Array(0);
   #halves = new Uint32Array(0);
+  /** The positions of the keys of a group before it is sorted. */
+  #unsorted = new Uint32Array(0);
 
   get count(): number {
     return this.#count;
@@ -66,12 +80,20 @@ export class KeyBatch {
 
   /** Whether the batch should be sorted and emptied before more keys are added. */
   get isFull(): boolean {
-    return this.#count >= FULL_KEYS || this.#end >= FULL_BYTES;
+    return this.#reachesLimits(1);
   }
 
   /** Whether the batch can take no more keys. */
   get isOverfull(): boolean {
-    return this.#count >= MAX_EXCESS * FULL_KEYS || this.#end >= MAX_EXCESS * FULL_BYTES;
+    return this.#reachesLimits(MAX_EXCESS);
+  }
+
+  #reachesLimits(factor: number): boolean {
+    const count = this.#count;
+    const bytes = this.#end;
+    if (count < factor * FULL_REPEATED_KEYS && bytes < factor * FULL_REPEATED_BYTES) return false;
+    if (count >= factor * FULL_KEYS || bytes >= factor * FULL_BYTES) return true;
+    return count > factor * MAX_REPEATS * this.#distinct.count;
   }
 
   /** Adds the key `source[start, end)`. */
@@ -80,7 +102,14 @@ export class KeyBatch {
     const next = at + end - start;
     if (next > this.#bytes.length || this.#count === this.#ends.length) this.#grow(next);
     const bytes = this.#bytes;
-    for (let from = start, to = at; from < end; from++) bytes[to++] = source[from] as number;
+    // FNV-1a.
+    let hash = 0x811c9dc5 | 0;
+    for (let from = start, to = at; from < end; from++) {
+      const byte = source[from] as number;
+      bytes[to++] = byte;
+      hash = Math.imul(hash ^ byte, 0x01000193);
+    }
+    this.#distinct.add(hash);
     this.#ends[this.#count++] = next;
   }
 
@@ -105,19 +134,23 @@ export class KeyBatch {
    */
   *sorted(): Steps<Uint32Array> {
     const count = this.#count;
-    this.#order = new Uint32Array(count);
-    for (let position = 0; position < count; position++) this.#order[position] = position;
+    const order = new Uint32Array(count);
+    this.#order = order;
+    yield* inParts(0, count, (from, to) => {
+      for (let position = from; position < to; position++) order[position] = position;
+    });
     this.#words = new BigUint64Array(Math.min(count, MAX_SORTED));
     this.#halves = new Uint32Array(this.#words.buffer);
+    this.#unsorted = new Uint32Array(this.#words.length);
     const groups: Group[] = [{ from: 0, to: count, depth: 0 }];
     let done = 0;
     for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
       const { from, to } = group;
-      const depth = this.#sharedLength(group);
       if (to - from > MAX_SORTED) {
         yield;
-        yield* this.#divide({ from, to, depth }, groups);
+        yield* this.#divide(group, groups);
       } else {
+        const depth = this.#sharedLength(group, from, to, this.#lengthAt(from));
         this.#sort({ from, to, depth }, groups);
       }
       done += to - from;
@@ -136,14 +169,23 @@ export class KeyBatch {
     return position === 0 ? 0 : (this.#ends[position - 1] as number);
   }
 
-  /** Returns the length of the common prefix of all keys in a group. */
-  #sharedLength({ from, to, depth }: Group): number {
+  /** Returns the length of the key at an index of the current order. */
+  #lengthAt(index: number): number {
+    const position = this.#order[index] as number;
+    return (this.#ends[position] as number) - this.#startOf(position);
+  }
+
+  /**
+   * Returns how many bytes the keys from index `from` to `to` share with the first key of their
+   * group, but at most `most`.
+   */
+  #sharedLength(group: Group, from: number, to: number, most: number): number {
     const bytes = this.#bytes;
     const order = this.#order;
-    const first = order[from] as number;
-    const start = this.#startOf(first);
-    let shared = (this.#ends[first] as number) - start;
-    for (let index = from + 1; index < to && shared > depth; index++) {
+    const { depth } = group;
+    const start = this.#startOf(order[group.from] as number);
+    let shared = most;
+    for (let index = from; index < to && shared > depth; index++) {
       const position = order[index] as number;
       const other = this.#startOf(position);
       shared = Math.min(shared, (this.#ends[position] as number) - other);
@@ -158,10 +200,26 @@ export class KeyBatch {
    * Partitions a group by the first byte after the common prefix. Keys that end before that byte
    * come first.
    */
-  *#divide({ from, to, depth }: Group, groups: Group[]): Steps<void> {
-    const order = this.#order.slice(from, to);
+  *#divide(group: Group, groups: Group[]): Steps<void> {
+    const { from, to } = group;
+    const order = this.#order;
+    let depth = this.#lengthAt(from);
+    yield* inParts(from, to, (start, end) => {
+      depth = this.#sharedLength(group, start, end, depth);
+    });
+    // Keep the digits, because reading a byte of each key misses the processor's cache.
+    const positions = new Uint32Array(to - from);
+    const digits = new Uint16Array(to - from);
     const places = new Uint32Array(258);
-    for (const position of order) (places[this.#digit(position, depth) + 1] as number)++;
+    yield* inParts(0, to - from, (start, end) => {
+      for (let index = start; index < end; index++) {
+        const position = order[from + index] as number;
+        const digit = this.#digit(position, depth);
+        positions[index] = position;
+        digits[index] = digit;
+        (places[digit + 1] as number)++;
+      }
+    });
     places[0] = from;
     for (let digit = 1; digit < places.length; digit++) {
       const size = places[digit] as number;
@@ -170,11 +228,11 @@ export class KeyBatch {
       if (digit > 1 && size > 1) groups.push({ from: start, to: start + size, depth: depth + 1 });
       places[digit] = start + size;
     }
-    yield;
-    for (const position of order) {
-      const digit = this.#digit(position, depth);
-      this.#order[(places[digit] as number)++] = position;
-    }
+    yield* inParts(0, to - from, (start, end) => {
+      for (let index = start; index < end; index++) {
+        order[(places[digits[index] as number] as number)++] = positions[index] as number;
+      }
+    });
   }
 
   #digit(position: number, depth: number): number {
@@ -189,22 +247,24 @@ export class KeyBatch {
   #sort({ from, to, depth }: Group, groups: Group[]): void {
     const halves = this.#halves;
     const order = this.#order;
+    const unsorted = this.#unsorted;
     const count = to - from;
     for (let index = 0; index < count; index++) {
+      unsorted[index] = order[from + index] as number;
       this.#writeWord(index, order[from + index] as number, depth);
     }
     this.#words.subarray(0, count).sort();
     let first = 0;
     for (let index = 0; index < count; index++) {
-      order[from + index] = (halves[2 * index] as number) & POSITION_MASK;
+      order[from + index] = unsorted[(halves[2 * index] as number) & INDEX_MASK] as number;
       const isLast =
         index + 1 === count ||
         halves[2 * index + 3] !== halves[2 * first + 1] ||
-        (halves[2 * index + 2] as number) >>> POSITION_BITS !==
-          (halves[2 * first] as number) >>> POSITION_BITS;
+        (halves[2 * index + 2] as number) >>> INDEX_BITS !==
+          (halves[2 * first] as number) >>> INDEX_BITS;
       if (!isLast) continue;
       const size = index + 1 - first;
-      if (size > 1 && (((halves[2 * index] as number) >>> POSITION_BITS) & 7) === HAS_MORE) {
+      if (size > 1 && (((halves[2 * index] as number) >>> INDEX_BITS) & 7) === HAS_MORE) {
         const start = from + first;
         const group = { from: start, to: start + size, depth: depth + WORD_BYTES };
         if (size > FEW_KEYS) groups.push(group);
@@ -227,8 +287,7 @@ export class KeyBatch {
     }
     const fifth = length > 4 ? (bytes[at + 4] as number) : 0;
     this.#halves[2 * index + 1] = upper;
-    this.#halves[2 * index] =
-      (fifth << 24) | (Math.min(length, HAS_MORE) << POSITION_BITS) | position;
+    this.#halves[2 * index] = (fifth << 24) | (Math.min(length, HAS_MORE) << INDEX_BITS) | index;
   }
 
   /** Sorts a few keys by comparing them. */
@@ -257,15 +316,27 @@ export class KeyBatch {
 
   #grow(bytes: number): void {
     if (bytes > this.#bytes.length) {
-      const usual = Math.min(GROWTH * this.#bytes.length, MAX_EXCESS * FULL_BYTES);
+      const usual = Math.min(grownLength(this.#bytes), MAX_EXCESS * FULL_BYTES);
       const grown = Buffer.allocUnsafeSlow(Math.max(bytes, usual));
       grown.set(this.#bytes.subarray(0, this.#end));
       this.#bytes = grown;
     }
     if (this.#count === this.#ends.length) {
-      const grown = new Uint32Array(GROWTH * this.#ends.length);
+      const grown = new Uint32Array(grownLength(this.#ends));
       grown.set(this.#ends);
       this.#ends = grown;
     }
+  }
+}
+
+function grownLength({ length, byteLength }: Uint8Array | Uint32Array): number {
+  return length * (byteLength < LARGE_BUFFER_BYTES ? GROWTH : 2);
+}
+
+/** Calls `work` for consecutive parts of the indexes from `from` to `to`, one in each step. */
+function* inParts(from: number, to: number, work: (from: number, to: number) => void): Steps<void> {
+  for (let start = from; start < to; start += PASS_KEYS) {
+    if (start > from) yield;
+    work(start, Math.min(to, start + PASS_KEYS));
   }
 }

@@ -42,3 +42,30 @@ it('sorts more keys than it can sort in one step', () => {
   );
   checkOrder(keys);
 });
+
+/** Adds `count` keys of four bytes; `keyAt` returns each as a number. */
+function batchOf(count: number, keyAt: (position: number) => number): KeyBatch {
+  const batch = new KeyBatch();
+  const key = Buffer.alloc(4);
+  for (let position = 0; position < count; position++) {
+    key.writeUInt32BE(keyAt(position));
+    batch.add(key, 0, key.length);
+  }
+  return batch;
+}
+
+it('takes millions of different keys, and sorts them', () => {
+  const count = 2 ** 21 + 2 ** 16;
+  const batch = batchOf(count, (position) => count - 1 - position);
+  expect([batch.isFull, batch.isOverfull]).toEqual([false, false]);
+  const order = finish(batch.sorted());
+  expect(order).toHaveLength(count);
+  expect(order.findIndex((position, index) => position !== count - 1 - index)).toBe(-1);
+});
+
+it('is full after a million keys if most of them are repeated', () => {
+  expect(batchOf(2 ** 20 - 1, (position) => position % 1000).isFull).toBe(false);
+  const batch = batchOf(2 ** 20, (position) => position % 200_000);
+  expect([batch.isFull, batch.isOverfull]).toEqual([true, false]);
+  expect(batchOf(2 ** 21, (position) => position % 200_000).isOverfull).toBe(true);
+});
