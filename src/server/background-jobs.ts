@@ -10,6 +10,7 @@ import {
 import { CorruptionChecker } from '../member/corruption/corruption-checker.js';
 import { CorruptionMonitor } from '../member/corruption/corruption-monitor.js';
 import { FilePurger } from '../member/file-purger.js';
+import { IndexPacker } from '../member/index-packer.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { VersionMonitor } from '../member/version-monitor.js';
 import { CompactionRequest } from '../proto/gen/etcdserverpb/rpc.js';
@@ -35,7 +36,7 @@ export interface BackgroundJobsOptions {
  */
 export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] {
   const { config, platform, logger, member, directories, leaderStreams } = options;
-  const { fs, clock } = platform;
+  const { fs, clock, onFullCollection } = platform;
   const jobs: BackgroundJob[] = [
     new FilePurger({
       fs,
@@ -64,6 +65,9 @@ export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] 
       compactHashMillis: config.features.CompactHashCheck ? config.compactHashCheckMillis : 0,
     }),
   ];
+  if (onFullCollection !== undefined) {
+    jobs.push(new IndexPacker({ clock, onFullCollection, store: member.store }));
+  }
   if (config.autoCompaction !== undefined) {
     jobs.push(
       new AutoCompactor({

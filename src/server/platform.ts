@@ -6,6 +6,7 @@ import type { Clock } from '../platform/clock.js';
 import { descriptorLimit } from '../platform/descriptor-limit.js';
 import { acquireDirectoryLock, DirectoryLockedError } from '../platform/directory-lock.js';
 import type { Fs } from '../platform/fs.js';
+import { type OnFullCollection, onFullCollection } from '../platform/full-collections.js';
 import { isFileLocked } from '../platform/kernel-locks.js';
 import { MemoryFs } from '../platform/memory-fs.js';
 import { openMemoryLock } from '../platform/memory-lock.js';
@@ -61,6 +62,8 @@ export interface ServerPlatform {
   readonly lockDirectory: (directory: string) => Promise<() => Promise<void>>;
   /** Connects to another member; default: `connect` of node:net. */
   readonly connectPeer?: ConnectPeer | undefined;
+  /** If this is absent, the key index is never packed. */
+  readonly onFullCollection?: OnFullCollection | undefined;
 }
 
 async function readConfigFile(path: string): Promise<Buffer> {
@@ -93,6 +96,7 @@ export const nodePlatform: ServerPlatform = {
   readConfigFile,
   descriptorLimit,
   workerProgram,
+  onFullCollection,
   async openBackend(request) {
     const { LmdbBackend } = await import('../storage/backend/lmdb.js');
     const onMapped = request.locksMemory ? await openMemoryLock() : undefined;
@@ -134,6 +138,7 @@ export function memoryPlatform(): ServerPlatform {
     passwordHasher: bcryptPasswordHasher,
     readConfigFile,
     descriptorLimit,
+    onFullCollection,
     // A worker thread cannot access these files.
     workerProgram: () => undefined,
     openBackend: async ({ batchIntervalMillis, batchLimit }) =>

@@ -1,5 +1,5 @@
 /** The revisions of a key from its creation to its deletion. */
-class Generation {
+export class Generation {
   /** Main revision of the first put, or 0 while the generation is empty. */
   created: number;
   /** Number of changes, including compacted ones. */
@@ -109,6 +109,13 @@ export class KeyHistory extends Generation {
   static ofTombstone(main: number, sub: number): KeyHistory {
     const history = new KeyHistory();
     history.#closed = [new Generation(0, 1, [main, sub])];
+    return history;
+  }
+
+  /** Creates a history from its {@link generations}, and takes over their arrays. */
+  static of(closed: Generation[], open: Generation): KeyHistory {
+    const history = new KeyHistory(open.created, open.version, open.revisions);
+    if (closed.length > 0) history.#closed = closed;
     return history;
   }
 

@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import type { Steps } from '../../base/steps.js';
 import { DeletedRevision, KeyHistory, VisibleRevision } from './key-history.js';
 import {
   historyOf,
@@ -15,6 +16,7 @@ import {
 } from './key-record.js';
 import { KeyTree } from './key-tree.js';
 import type { ClearedKeys, DeferredLeaf, TreeLeaf } from './key-tree-nodes.js';
+import { packEntries } from './packed-entries.js';
 import { MAX_CACHED_ROW_BYTES, RowCache } from './row-cache.js';
 
 /** Thrown to abort a count that visits too many keys. */
@@ -97,6 +99,15 @@ export class KeyIndex {
   /** Speeds up the next calls of {@link put}, if they are for `keys` in this order. */
   prefetch(keys: readonly KeyText[]): void {
     this.#tree.prefetch(keys, touchRecord);
+  }
+
+  /**
+   * Makes one pass over the index and packs the leaves that were not used during the last passes.
+   * The index may be read and written between two steps.
+   */
+  *packIdle(): Steps<void> {
+    let next = this.#tree.packIdle('', packEntries);
+    for (; next !== undefined; next = this.#tree.packIdle(next, packEntries)) yield;
   }
 
   /** Records a deletion. Returns false if the key does not exist. */

@@ -38,15 +38,22 @@ export interface Entries<V> {
   readonly values: V[];
 }
 
-/** The contents of a leaf whose entries are created when one of them is needed. */
-export interface DeferredLeaf<V> {
+/** The entries of a leaf in a compact form, from which they are created when one is needed. */
+export interface DeferredEntries<V> {
+  readonly firstKey: KeyText;
+  createEntries(): Entries<V>;
+}
+
+/** Converts the entries of a leaf into a compact form. Returns undefined if that is impossible. */
+export type Pack<V> = (entries: Entries<V>) => DeferredEntries<V> | undefined;
+
+/** The contents of a new leaf whose entries are created when one of them is needed. */
+export interface DeferredLeaf<V> extends DeferredEntries<V> {
   /** Number of entries, from 1 to {@link NODE_CAPACITY}. */
   readonly length: number;
-  readonly firstKey: KeyText;
   /** The sum of the weights, and their latest stamp. */
   readonly weight: number;
   readonly stamp: number;
-  createEntries(): Entries<V>;
 }
 
 /** A leaf of a {@link KeyTree}: consecutive entries. */
@@ -62,8 +69,10 @@ export interface TreeLeaf<V> {
 
 /** A leaf, with links to its neighbours. */
 export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
-  /** If this is set, `keys` and `values` are still empty; see {@link load}. */
-  deferred: DeferredLeaf<V> | undefined = undefined;
+  /** If this is set, `keys` and `values` are empty; see {@link load}. */
+  deferred: DeferredEntries<V> | undefined = undefined;
+  /** Number of passes of `packIdleLeaves` since the last call of {@link load}. */
+  idlePasses = 0;
   keys: KeyText[];
   values: V[];
   notes: Float64Array | undefined = undefined;
@@ -90,13 +99,24 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
     return this.search(this.keys, key, true);
   }
 
-  /** Creates the entries if that was deferred. */
+  /** Creates the entries if that was deferred. Call it before each use of the entries. */
   load(): void {
+    this.idlePasses = 0;
     if (this.deferred === undefined) return;
     const { keys, values } = this.deferred.createEntries();
     this.keys = keys;
     this.values = values;
     this.deferred = undefined;
+    this.keysChanged();
+  }
+
+  /** Replaces the entries by their packed form. The notes and a {@link Clearing} stay valid. */
+  unload(pack: Pack<V>): void {
+    if (this.keys.length === 0) return;
+    this.deferred = pack(this);
+    if (this.deferred === undefined) return;
+    this.keys = [];
+    this.values = [];
     this.keysChanged();
   }
 

@@ -1,5 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 import { lowerBound, upperBound } from '../../base/sorted-keys.js';
+import { packIdleLeaves } from './idle-leaves.js';
 import { KeyPrefetch } from './key-prefetch.js';
 import {
   type ClearedKeys,
@@ -9,6 +10,7 @@ import {
   Leaf,
   NODE_CAPACITY,
   type Node,
+  type Pack,
   type TreeLeaf,
   type Weights,
 } from './key-tree-nodes.js';
@@ -84,6 +86,12 @@ export class KeyTree<V> {
   /** Speeds up the next calls of {@link seek}, if they are for `keys`; see {@link KeyPrefetch}. */
   prefetch(keys: readonly KeyText[], touch: (value: V) => number): void {
     this.#prefetch.load(this.#root, keys, touch);
+  }
+
+  /** See {@link packIdleLeaves}. The position of the cursor is undefined afterwards. */
+  packIdle(start: KeyText, pack: Pack<V>): KeyText | undefined {
+    this.#sought = undefined;
+    return packIdleLeaves(this.#root, start, pack);
   }
 
   replaceAtCursor(value: V): void {

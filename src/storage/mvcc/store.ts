@@ -1,5 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
+import type { Steps } from '../../base/steps.js';
 import type { Clock } from '../../platform/clock.js';
 import { etcdError } from '../../proto/errors.js';
 import type { Backend } from '../backend/backend.js';
@@ -88,6 +89,11 @@ export class MvccStore implements MvccHistory {
   /** Speeds up the next puts, if they write `keys` in this order. Does not change the store. */
   prefetch(keys: readonly KeyText[]): void {
     this.#state.index.prefetch(keys);
+  }
+
+  /** Packs the unused parts of the index, in short steps. Does not change the store's contents. */
+  packIdleKeys(): Steps<void> {
+    return this.#state.index.packIdle();
   }
 
   /** Returns an object that builds an index for new contents of the backend; see {@link adopt}. */

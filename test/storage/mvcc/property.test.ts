@@ -2,8 +2,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { finish } from '../../../src/base/steps.js';
 import { KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
 import { MemoryBackend, type MemoryDisk } from '../../../src/storage/backend/memory.js';
+import { IDLE_PASSES } from '../../../src/storage/mvcc/idle-leaves.js';
 import { MvccStore } from '../../../src/storage/mvcc/store.js';
 import type { MvccChange } from '../../../src/storage/mvcc/types.js';
 import { encodeRow, type ModelRow, type ModelWrite, MvccModel } from './model.js';
@@ -23,7 +25,7 @@ type Entry =
 
 type Command =
   | Entry
-  | { readonly kind: 'commit' | 'turn' | 'settle' | 'restart' | 'crash' }
+  | { readonly kind: 'commit' | 'turn' | 'settle' | 'pack' | 'restart' | 'crash' }
   | { readonly kind: 'hash'; readonly fraction: number };
 
 const key = fc.constantFrom(...KEYS);
@@ -54,11 +56,12 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
-      kind: fc.constantFrom<'commit' | 'turn' | 'settle' | 'restart' | 'crash'>(
+      kind: fc.constantFrom<'commit' | 'turn' | 'settle' | 'pack' | 'restart' | 'crash'>(
         'commit',
         'turn',
         'turn',
         'settle',
+        'pack',
         'restart',
         'crash',
       ),
@@ -107,6 +110,9 @@ class Member {
         break;
       case 'settle':
         await this.store.whenCompactionsEnd();
+        break;
+      case 'pack':
+        for (let pass = 0; pass < IDLE_PASSES; pass++) finish(this.store.packIdleKeys());
         break;
       case 'hash':
         await this.#hashWhileOthersRun(command.fraction);

@@ -1,0 +1,47 @@
+import type { Steps } from '../base/steps.js';
+import type { Clock } from '../platform/clock.js';
+import type { OnFullCollection } from '../platform/full-collections.js';
+import type { BackgroundJob } from './background-job.js';
+
+export interface IndexPackerOptions {
+  readonly clock: Pick<Clock, 'defer'>;
+  readonly onFullCollection: OnFullCollection;
+  readonly store: { packIdleKeys(): Steps<void> };
+}
+
+/**
+ * Packs the unused parts of the key index after each full garbage collection.
+ *
+ * A full collection visits every object of the index, and V8 starts one for every 64 MiB of
+ * long-lived buffers. Without packing, the cost of a large value would therefore grow with the
+ * number of keys. Collections set the pace because packing saves the most when they are frequent.
+ */
+export class IndexPacker implements BackgroundJob {
+  readonly #options: IndexPackerOptions;
+  #unsubscribe: (() => void) | undefined;
+  /** The running pass. Collections during a pass start no other one. */
+  #pass: Steps<void> | undefined;
+
+  constructor(options: IndexPackerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#unsubscribe ??= this.#options.onFullCollection(() => {
+      if (this.#pass !== undefined) return;
+      this.#pass = this.#options.store.packIdleKeys();
+      this.#step();
+    });
+  }
+
+  stop(): void {
+    this.#unsubscribe?.();
+    this.#unsubscribe = undefined;
+    this.#pass = undefined;
+  }
+
+  #step(): void {
+    if (this.#pass?.next().done === false) this.#options.clock.defer(() => this.#step());
+    else this.#pass = undefined;
+  }
+}
