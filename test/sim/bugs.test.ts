@@ -10,10 +10,11 @@ afterEach(() => removeBug());
 
 it.each(SEEDED_BUGS)(
   'finds the planted bug: $name',
-  async ({ plant, profile = {} }) => {
+  async ({ plant, firstSeed = 1, profile = {} }) => {
     removeBug = plant();
     let found: unknown;
-    for (let seed = 1; seed <= MOST_SEEDS && found === undefined; seed++) {
+    for (let tried = 0; tried < MOST_SEEDS && found === undefined; tried++) {
+      const seed = ((firstSeed - 1 + tried) % MOST_SEEDS) + 1;
       await runSeed(seed, { profile }).catch((error: unknown) => {
         found = error;
       });

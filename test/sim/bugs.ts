@@ -15,6 +15,8 @@ import type { Profile } from './profile.js';
 /** A bug that is planted in the code and that the simulator must find. */
 export interface SeededBug {
   readonly name: string;
+  /** The search starts at this seed, which found the bug before; default: 1. It only saves time. */
+  readonly firstSeed?: number;
   /** Profile settings that are necessary for the bug to have an effect. */
   readonly profile?: Partial<Profile>;
   /** Plants the bug. The returned function removes it again. */
@@ -48,6 +50,7 @@ const CONSISTENT_INDEX = 'consistent_index';
 export const SEEDED_BUGS: readonly SeededBug[] = [
   {
     name: 'vote twice in a term',
+    firstSeed: 8,
     plant: () =>
       replace(
         RawNode.prototype,
@@ -67,6 +70,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'grant votes to candidates with an outdated log',
+    firstSeed: 17,
     plant: () => replace(RaftLog.prototype, 'isUpToDate', () => () => true),
   },
   {
@@ -83,6 +87,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'commit entries of an older term by counting replicas',
+    firstSeed: 42,
     plant: () =>
       replace(
         RaftLog.prototype,
@@ -97,6 +102,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'append entries without checking the previous entry',
+    firstSeed: 62,
     plant: () =>
       replace(
         RaftLog.prototype,
@@ -176,6 +182,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'read without ReadIndex',
+    firstSeed: 11,
     plant: () => replace(LocalMember.prototype, 'linearizableRead', () => async () => {}),
   },
   {
@@ -220,6 +227,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'acknowledge lease renewals without extending the lease',
+    firstSeed: 14,
     plant: () =>
       replace(
         Lessor.prototype,
@@ -248,11 +256,13 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'commit half of a large entry',
+    firstSeed: 17,
     profile: { keysAtOnce: 300, faults: ['crash'], faultMillis: 300 },
     plant: () => replace(MemoryBackend.prototype, 'hold', () => () => {}),
   },
   {
     name: 'treat a lagging member as one that has caught up',
+    firstSeed: 21,
     plant: () => replace(IndexWaits.prototype, 'wait', () => async () => {}),
   },
 ];
