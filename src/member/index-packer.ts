@@ -13,13 +13,13 @@ export interface IndexPackerOptions {
  * Packs the unused parts of the key index after each full garbage collection.
  *
  * A full collection visits every object of the index, and V8 starts one for every 64 MiB of
- * long-lived buffers. Without packing, the cost of a large value would therefore grow with the
- * number of keys. Collections set the pace because packing saves the most when they are frequent.
+ * long-lived buffers. Without packing, the time to put a large value would therefore grow with the
+ * number of keys. Passes follow collections because packing saves the most when they are frequent.
  */
 export class IndexPacker implements BackgroundJob {
   readonly #options: IndexPackerOptions;
   #unsubscribe: (() => void) | undefined;
-  /** The running pass. Collections during a pass start no other one. */
+  /** The running pass. Collections during a pass do not start another pass. */
   #pass: Steps<void> | undefined;
 
   constructor(options: IndexPackerOptions) {

@@ -1,6 +1,6 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 
-/** Calls `listener` after full garbage collections. Returns a function that ends the calls. */
+/** Calls `listener` after full garbage collections. Returns a function that unsubscribes. */
 export type OnFullCollection = (listener: () => void) => () => void;
 
 /** Reports the full collections of this thread, in a later turn of the event loop. */

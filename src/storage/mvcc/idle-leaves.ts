@@ -2,17 +2,17 @@ import type { KeyText } from '../../base/bytes.js';
 import { Inner, type Leaf, type Node, type Pack } from './key-tree-nodes.js';
 
 /**
- * A leaf is packed by the pass that finds it unused for this many passes. With a lower number,
- * leaves that are used now and then would be packed and unpacked all the time.
+ * A leaf is packed by the third pass after its last use. With a lower number, leaves that are used
+ * now and then would be packed and unpacked all the time.
  */
 export const IDLE_PASSES = 3;
-/** A step of a pass ends after it has visited or packed this many leaves. */
+/** A step of a pass ends after it has visited this many leaves, or packed this many bytes. */
 const STEP_VISITED = 8192;
-const STEP_PACKED = 256;
+const STEP_BYTES = 512 * 1024;
 
 /**
  * Runs one step of a pass over the leaves of a tree, from the leaf of `start` on, and packs those
- * that have not been used for {@link IDLE_PASSES} passes.
+ * that have not been used for {@link IDLE_PASSES} passes, or whose deferred form wastes memory.
  *
  * @returns where the next step starts, or undefined after the last leaf
  */
@@ -24,13 +24,17 @@ export function packIdleLeaves<V>(
   let node = root;
   while (node instanceof Inner) node = node.childOf(start);
   let leaf: Leaf<V> | undefined = node;
-  let packed = 0;
-  for (let visited = 0; visited < STEP_VISITED && packed < STEP_PACKED; visited++) {
+  let bytes = 0;
+  for (let visited = 0; visited < STEP_VISITED && bytes < STEP_BYTES; visited++) {
     // Keep counting after a leaf could not be packed, so that it is not tried again until it has
     // been used.
-    if (leaf.deferred === undefined && ++leaf.idlePasses === IDLE_PASSES) {
-      leaf.unload(pack);
-      packed++;
+    if (leaf.deferred?.wastesMemory ?? ++leaf.idlePasses === IDLE_PASSES) {
+      leaf.load();
+      leaf.idlePasses = IDLE_PASSES;
+      const packed = leaf.keys.length === 0 ? undefined : pack(leaf);
+      if (packed !== undefined) leaf.unload(packed);
+      // A leaf that is too large to be packed has taken long, too.
+      bytes += packed?.bytes ?? STEP_BYTES;
     }
     leaf = leaf.next;
     if (leaf === undefined) return undefined;

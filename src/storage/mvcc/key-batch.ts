@@ -1,29 +1,27 @@
 import type { KeyText } from '../../base/bytes.js';
 import { compareRanges } from '../../base/compare-ranges.js';
 import { DistinctEstimate } from '../../base/distinct-estimate.js';
+import { grown } from '../../base/growing-memory.js';
 import type { Steps } from '../../base/steps.js';
 
 /** A batch should be sorted when it has this many keys, or when they add up to this many bytes. */
 const FULL_KEYS = 2 ** 25;
-const FULL_BYTES = 2 ** 30;
+const FULL_BYTES = 10 ** 9;
 /**
- * Lower limits for a batch that has its keys more than {@link MAX_REPEATS} times on average. The
- * index stores a key only once, so such a batch would take more memory than its part of the index.
+ * Lower limits for two kinds of batches. If each key occurs more than {@link MAX_REPEATS} times on
+ * average, the batch takes more memory than the index, which stores a key only once. If the keys
+ * have more than {@link MAX_AVERAGE_BYTES} on average, the steps of the sort take too long.
  */
-const FULL_REPEATED_KEYS = 2 ** 20;
-const FULL_REPEATED_BYTES = 64 * 1024 * 1024;
+const LOW_FULL_KEYS = 2 ** 20;
+const LOW_FULL_BYTES = 64 * 1024 * 1024;
 const MAX_REPEATS = 3;
+const MAX_AVERAGE_BYTES = 256;
 /** A batch that is not sorted in time may exceed the limits above by this factor. */
 const MAX_EXCESS = 2;
 const FIRST_KEYS = 1024;
 const FIRST_BYTES = 16 * 1024;
-/**
- * A full buffer grows by this factor. The operating system allocates physical memory only for pages
- * that are written, so a much larger buffer costs less than copying several times.
- */
-const GROWTH = 16;
-/** A buffer of at least this many bytes only doubles, because address space may be limited too. */
-const LARGE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** This leaves room for the key with which the batch becomes overfull, whatever its length. */
+const MAX_BYTES = 2 ** 32;
 
 /**
  * Maximum size of a group that is sorted in one step. A larger group would take too long, so it is
@@ -34,8 +32,6 @@ const MAX_SORTED = 2 ** 16;
 const FEW_KEYS = 24;
 /** A step ends after this many keys. */
 const STEP_KEYS = 2 ** 16;
-/** The same for a step that only reads a byte or a prefix of each key. */
-const PASS_KEYS = 2 ** 19;
 
 /**
  * To sort a group, each key is encoded as a 64-bit number. The upper 40 bits are the next five
@@ -58,9 +54,9 @@ interface Group {
 
 /** Collects keys and sorts them without creating an object for each. */
 export class KeyBatch {
-  #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
+  #bytes: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
   /** Where the key at each position ends in `#bytes`. The next one begins there. */
-  #ends = new Uint32Array(FIRST_KEYS);
+  #ends: Uint32Array = new Uint32Array(FIRST_KEYS);
   #count = 0;
   readonly #distinct = new DistinctEstimate();
   /** The positions of the keys in the current order. */
@@ -91,8 +87,9 @@ export class KeyBatch {
   #reachesLimits(factor: number): boolean {
     const count = this.#count;
     const bytes = this.#end;
-    if (count < factor * FULL_REPEATED_KEYS && bytes < factor * FULL_REPEATED_BYTES) return false;
+    if (count < factor * LOW_FULL_KEYS && bytes < factor * LOW_FULL_BYTES) return false;
     if (count >= factor * FULL_KEYS || bytes >= factor * FULL_BYTES) return true;
+    if (bytes > factor * MAX_AVERAGE_BYTES * count) return true;
     return count > factor * MAX_REPEATS * this.#distinct.count;
   }
 
@@ -316,27 +313,25 @@ export class KeyBatch {
 
   #grow(bytes: number): void {
     if (bytes > this.#bytes.length) {
-      const usual = Math.min(grownLength(this.#bytes), MAX_EXCESS * FULL_BYTES);
-      const grown = Buffer.allocUnsafeSlow(Math.max(bytes, usual));
-      grown.set(this.#bytes.subarray(0, this.#end));
-      this.#bytes = grown;
+      const memory = grown(this.#bytes.buffer, bytes, MAX_BYTES);
+      this.#bytes = Buffer.from(memory, 0, memory.byteLength);
     }
     if (this.#count === this.#ends.length) {
-      const grown = new Uint32Array(grownLength(this.#ends));
-      grown.set(this.#ends);
-      this.#ends = grown;
+      const size = Uint32Array.BYTES_PER_ELEMENT;
+      const memory = grown(
+        this.#ends.buffer,
+        size * (this.#count + 1),
+        size * MAX_EXCESS * FULL_KEYS,
+      );
+      this.#ends = new Uint32Array(memory, 0, memory.byteLength / size);
     }
   }
 }
 
-function grownLength({ length, byteLength }: Uint8Array | Uint32Array): number {
-  return length * (byteLength < LARGE_BUFFER_BYTES ? GROWTH : 2);
-}
-
 /** Calls `work` for consecutive parts of the indexes from `from` to `to`, one in each step. */
 function* inParts(from: number, to: number, work: (from: number, to: number) => void): Steps<void> {
-  for (let start = from; start < to; start += PASS_KEYS) {
+  for (let start = from; start < to; start += STEP_KEYS) {
     if (start > from) yield;
-    work(start, Math.min(to, start + PASS_KEYS));
+    work(start, Math.min(to, start + STEP_KEYS));
   }
 }

@@ -41,11 +41,18 @@ export interface Entries<V> {
 /** The entries of a leaf in a compact form, from which they are created when one is needed. */
 export interface DeferredEntries<V> {
   readonly firstKey: KeyText;
+  /** Whether this form keeps much more memory in use than a packed one would. */
+  readonly wastesMemory: boolean;
   createEntries(): Entries<V>;
 }
 
+export interface PackedLeaf<V> extends DeferredEntries<V> {
+  /** Size of the keys and values, in bytes. The time to pack them is proportional to it. */
+  readonly bytes: number;
+}
+
 /** Converts the entries of a leaf into a compact form. Returns undefined if that is impossible. */
-export type Pack<V> = (entries: Entries<V>) => DeferredEntries<V> | undefined;
+export type Pack<V> = (entries: Entries<V>) => PackedLeaf<V> | undefined;
 
 /** The contents of a new leaf whose entries are created when one of them is needed. */
 export interface DeferredLeaf<V> extends DeferredEntries<V> {
@@ -111,10 +118,8 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   }
 
   /** Replaces the entries by their packed form. The notes and a {@link Clearing} stay valid. */
-  unload(pack: Pack<V>): void {
-    if (this.keys.length === 0) return;
-    this.deferred = pack(this);
-    if (this.deferred === undefined) return;
+  unload(packed: DeferredEntries<V>): void {
+    this.deferred = packed;
     this.keys = [];
     this.values = [];
     this.keysChanged();

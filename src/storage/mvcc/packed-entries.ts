@@ -1,18 +1,21 @@
 import type { KeyText } from '../../base/bytes.js';
 import { DeletedRevision, Generation, KeyHistory, SingleRevision } from './key-history.js';
 import type { KeyRecord } from './key-record.js';
-import type { DeferredEntries, Entries } from './key-tree-nodes.js';
+import type { Entries, PackedLeaf } from './key-tree-nodes.js';
 
 /*
- * The entries of a leaf of the key index as one string of bytes. The garbage collector visits one
- * object for such a leaf, instead of one to five for each key. The format exists only in memory.
+ * The entries of a leaf of the key index as one string of bytes. The garbage collector visits a few
+ * objects for such a leaf, instead of at least one for each key. The format exists only in memory.
  *
  * All numbers are varints. An entry consists of the number of bytes that its key shares with the
  * key before, the number of the remaining bytes, these bytes, the kind of the record, and the
  * record's numbers.
  */
 
-/** A leaf that needs more bytes is not packed. This limits the time to pack or unpack one leaf. */
+/**
+ * A larger leaf is not packed, which limits the time to pack or unpack one. Keys count with their
+ * full length.
+ */
 export const MAX_PACKED_BYTES: number = 256 * 1024;
 
 const NUMBER = 0;
@@ -27,22 +30,26 @@ const HISTORY = 3;
  *
  * @param entries at least one entry
  */
-export function packEntries(entries: Entries<KeyRecord>): DeferredEntries<KeyRecord> | undefined {
+export function packEntries(entries: Entries<KeyRecord>): PackedLeaf<KeyRecord> | undefined {
   const { keys, values } = entries;
   const writer = new EntryWriter();
   for (let index = 0; index < keys.length && writer.isValid; index++) {
     writer.key(keys[index] as KeyText);
     writer.record(values[index] as KeyRecord);
   }
-  return writer.isValid ? new PackedEntries(keys[0] as KeyText, writer.finish()) : undefined;
+  if (!writer.isValid) return undefined;
+  return new PackedEntries(keys[0] as KeyText, writer.bytes, writer.finish());
 }
 
-class PackedEntries implements DeferredEntries<KeyRecord> {
+class PackedEntries implements PackedLeaf<KeyRecord> {
   readonly firstKey: KeyText;
+  readonly wastesMemory = false;
+  readonly bytes: number;
   readonly #packed: string;
 
-  constructor(firstKey: KeyText, packed: string) {
+  constructor(firstKey: KeyText, size: number, packed: string) {
     this.firstKey = firstKey;
+    this.bytes = size;
     this.#packed = packed;
   }
 
@@ -67,10 +74,16 @@ class EntryWriter {
   /** May exceed the size of the buffer, which ignores writes beyond its end. */
   #at = 0;
   #lastKey: KeyText = '';
+  /** Number of bytes of keys that were not written, because the key before has them too. */
+  #sharedBytes = 0;
   #hasInvalidNumber = false;
 
+  get bytes(): number {
+    return this.#at + this.#sharedBytes;
+  }
+
   get isValid(): boolean {
-    return this.#at <= MAX_PACKED_BYTES && !this.#hasInvalidNumber;
+    return this.bytes <= MAX_PACKED_BYTES && !this.#hasInvalidNumber;
   }
 
   finish(): string {
@@ -86,6 +99,7 @@ class EntryWriter {
     this.#number(key.length - shared);
     let at = this.#at;
     this.#at += key.length - shared;
+    this.#sharedBytes += shared;
     this.#lastKey = key;
     if (!this.isValid) return;
     for (let index = shared; index < key.length; index++) bytes[at++] = key.charCodeAt(index);

@@ -8,6 +8,11 @@ import { type DeferredLeaf, type Entries, NODE_CAPACITY } from './key-tree-nodes
 
 /** Rows added to the index in one step. */
 const STEP_ROWS = 16_384;
+/**
+ * The rows should be added to the index when this many have a lease, and must be at twice as many.
+ * A Map holds at most 2^24 entries.
+ */
+const FULL_LEASES = 2 ** 22;
 /** Stands for the version of a tombstone. */
 const TOMBSTONE = -1;
 
@@ -28,15 +33,17 @@ export class RestoredRows {
   readonly #others = new NumberTable(4);
   /** The leases of keys, by the position of the row. */
   readonly #leases = new Map<number, bigint>();
+  /** Number of leaves that were made from these rows, and of those that still refer to them. */
+  readonly leaves = { all: 0, deferred: 0 };
 
   /** Whether the rows should be added to the index before more rows are collected. */
   get isFull(): boolean {
-    return this.#batch.isFull;
+    return this.#batch.isFull || this.#leases.size >= FULL_LEASES;
   }
 
   /** Whether there is no room for more rows. */
   get isOverfull(): boolean {
-    return this.#batch.isOverfull;
+    return this.#batch.isOverfull || this.#leases.size >= 2 * FULL_LEASES;
   }
 
   /** Adds a row with the key `source[start, end)`. */
@@ -149,7 +156,7 @@ export class RestoredRows {
         isLive = !isLive;
         leaf.weight += isLive ? 1 : -1;
       }
-      leaf.end = at + 1;
+      leaf.extendTo(at + 1);
       leaf.stamp = Math.max(leaf.stamp, main);
       const lease = this.#leases.size === 0 ? undefined : this.#leases.get(position);
       if (lease !== undefined) leases.set(this.keyAt(position), lease);
@@ -166,9 +173,12 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
   length = 0;
   weight = 0;
   stamp = 0;
-  /** The rows are those at `#order[#start, end)`. */
-  end: number;
+  /** The rows are those at `#order[#start, #end)`. */
   readonly #start: number;
+  #end: number;
+  /** The entries of the rows before `#converted`. */
+  #entries: Entries<KeyRecord> | undefined;
+  #converted: number;
   readonly #order: Uint32Array;
   readonly #rows: RestoredRows;
 
@@ -176,7 +186,25 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
     this.#rows = rows;
     this.#order = order;
     this.#start = start;
-    this.end = start;
+    this.#end = start;
+    this.#converted = start;
+    rows.leaves.all++;
+    rows.leaves.deferred++;
+  }
+
+  /** The arrays of all rows stay in memory as long as one leaf refers to them. */
+  get wastesMemory(): boolean {
+    const { all, deferred } = this.#rows.leaves;
+    return 2 * deferred < all;
+  }
+
+  /**
+   * Adds the rows up to `end`. If the leaf has very many rows, most of them are converted now,
+   * because the first read of the leaf would otherwise block other requests.
+   */
+  extendTo(end: number): void {
+    this.#end = end;
+    if (end - this.#converted >= STEP_ROWS) this.#convert();
   }
 
   get firstKey(): KeyText {
@@ -184,11 +212,16 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
   }
 
   createEntries(): Entries<KeyRecord> {
+    this.#rows.leaves.deferred--;
+    return this.#convert();
+  }
+
+  #convert(): Entries<KeyRecord> {
     const rows = this.#rows;
-    const keys: KeyText[] = [];
-    const values: KeyRecord[] = [];
-    let before: number | undefined;
-    for (let at = this.#start; at < this.end; at++) {
+    this.#entries ??= { keys: [], values: [] };
+    const { keys, values } = this.#entries;
+    let before = keys.length === 0 ? undefined : this.#order[this.#converted - 1];
+    for (let at = this.#converted; at < this.#end; at++) {
       const position = this.#order[at] as number;
       const row = rows.rowAt(position);
       if (before !== undefined && rows.areEqual(before, position)) {
@@ -199,6 +232,7 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
       }
       before = position;
     }
-    return { keys, values };
+    this.#converted = this.#end;
+    return this.#entries;
   }
 }

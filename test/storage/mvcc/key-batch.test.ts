@@ -69,3 +69,14 @@ it('is full after a million keys if most of them are repeated', () => {
   expect([batch.isFull, batch.isOverfull]).toEqual([true, false]);
   expect(batchOf(2 ** 21, (position) => position % 200_000).isOverfull).toBe(true);
 });
+
+it('is full after 64 MiB of long keys', () => {
+  const batch = new KeyBatch();
+  const key = Buffer.alloc(1024);
+  while (!batch.isFull && batch.count < 2 ** 17) {
+    key.writeUInt32BE(batch.count);
+    batch.add(key, 0, key.length);
+  }
+  expect(batch.count).toBe(2 ** 16);
+  expect(batch.keyAt(258).slice(0, 5)).toBe('\0\0\x01\x02\0');
+});

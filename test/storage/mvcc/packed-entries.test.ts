@@ -45,6 +45,8 @@ describe('packEntries', () => {
     const key = 'k'.repeat(MAX_PACKED_BYTES - 6);
     expect(packEntries({ keys: [key], values: [2] })?.createEntries().keys[0] === key).toBe(true);
     expect(packEntries({ keys: [`${key}k`], values: [2] })).toBeUndefined();
+    const half = key.slice(MAX_PACKED_BYTES / 2 - 6);
+    expect(packEntries({ keys: [half, `${half}k`], values: [2, 3] })).toBeUndefined();
     const history = new KeyHistory();
     for (let main = 2; main < MAX_PACKED_BYTES; main++) history.append(main, 0);
     expect(packEntries({ keys: ['k'], values: [history] })).toBeUndefined();
@@ -91,6 +93,17 @@ describe('a pass over the leaves', () => {
     const { tree, pass } = treeOfManyLeaves(() => undefined);
     expect(Array.from({ length: 7 }, () => pass().length)).toEqual([0, 0, 1000, 0, 0, 0, 0]);
     expect(tree.seek(keyOf(70))).toBe(72);
+  });
+
+  it('takes fewer leaves in a step if they are large', () => {
+    const { tree, pass } = treeOfManyLeaves();
+    pass();
+    pass();
+    const next = tree.packIdle('', (entries) => {
+      const packed = packEntries(entries);
+      return packed && Object.assign(packed, { bytes: MAX_PACKED_BYTES });
+    });
+    expect(next).toBe(keyOf(2 * 64));
   });
 
   it('leaves an empty index usable', () => {

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { finish } from '../../../src/base/steps.js';
 import { seededRandom } from '../../../src/platform/seeded-random.js';
 import { KeyIndex } from '../../../src/storage/mvcc/key-index.js';
@@ -87,4 +87,58 @@ it('restores leases, and ignores tombstones of deleted keys', () => {
   expect(ignored).toEqual([6, 9]);
   expect(index.liveKeys).toBe(1);
   expect({ ...index.get('one', 9) }).toEqual({ main: 7, sub: 0, created: 3, version: 3 });
+});
+
+/** Adds the row that creates the key with this number. */
+function addCreation(rows: RestoredRows, number: number, main: number): void {
+  const key = Buffer.from(keyOf(number));
+  rows.add(key, 0, key.length, main, 0, false, main, 1);
+}
+
+function indexOf(rows: RestoredRows): KeyIndex {
+  const index = new KeyIndex();
+  finish(rows.index(index, new Map(), (row) => expect.unreachable(`${row.main} is ignored`)));
+  return index;
+}
+
+it('does not leave a very long history to the first read of its key', () => {
+  const rows = new RestoredRows();
+  for (const number of [0, 1, 2]) addCreation(rows, number, number + 2);
+  const hot = Buffer.from(keyOf(1));
+  for (let main = 5; main < 100_000; main++)
+    rows.add(hot, 0, hot.length, main, 0, false, 3, main - 3);
+  const index = indexOf(rows);
+  const rowAt = vi.spyOn(rows, 'rowAt');
+  expect(index.range('', undefined, 99_999, 0).map(({ version }) => version)).toEqual([
+    1, 99_996, 1,
+  ]);
+  expect(rowAt.mock.calls.length).toBeLessThan(20_000);
+  expect(index.historyOf(keyOf(1))?.revisions).toHaveLength(2 * 99_996);
+});
+
+it('frees the rows in a pass once more than half of their leaves were used', () => {
+  const rows = new RestoredRows();
+  for (let number = 0; number < 640; number++) addCreation(rows, number, number + 2);
+  const index = indexOf(rows);
+  index.range('', keyOf(300), 1000, 0);
+  finish(index.packIdle());
+  expect(rows.leaves).toEqual({ all: 10, deferred: 5 });
+  index.get(keyOf(330), 1000);
+  finish(index.packIdle());
+  expect(rows.leaves.deferred).toBe(0);
+  expect(index.range('', undefined, 1000, 0).map(({ main }) => main - 2)).toEqual([
+    ...Array(640).keys(),
+  ]);
+});
+
+it('is full long before the leases of its rows exceed the size of a Map', () => {
+  const rows = new RestoredRows();
+  const key = Buffer.alloc(4);
+  let count = 0;
+  while (!rows.isFull && count < 2 ** 23) {
+    key.writeUInt32BE(count++);
+    rows.add(key, 0, key.length, count + 1, 0, false, count + 1, 1);
+    rows.addLease(7n);
+  }
+  expect(count).toBe(2 ** 22);
 });
