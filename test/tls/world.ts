@@ -38,7 +38,10 @@ export interface TlsServer extends TestEtcd {
   readonly lines: readonly Line[];
   /** Address of the peer listener: `127.0.0.1:<port>`. */
   readonly peerEndpoint: string;
-  /** Errors of rejected connections, in order. */
+  /**
+   * Errors of rejected connections, in order. Omits clients that disconnected during the handshake:
+   * a rejected etcdctl tries again until its timeout, which may end any attempt.
+   */
   rejections(endpoint: 'client' | 'peer'): string[];
 }
 
@@ -73,7 +76,8 @@ export async function startTls(
     rejections: (endpoint) =>
       lines
         .filter(({ message }) => message === `rejected connection on ${endpoint} endpoint`)
-        .map(({ fields }) => String(fields.error)),
+        .map(({ fields }) => String(fields.error))
+        .filter((error) => error !== 'EOF'),
   };
 }
 
