@@ -17,6 +17,7 @@ import {
   visitByEtcdctl,
   visitByOpenssl,
   visitByOurs,
+  withoutInterruptedRetries,
 } from './world.js';
 
 if (process.env.ETCDKIT_REQUIRE_ETCD && !(hasEtcdctl && hasCurl && hasOpenssl)) {
@@ -220,8 +221,9 @@ describe.each(CASES)('$name', ({ server, flags, visitor, rejected, refused }) =>
       if (isWelcome) expect(rejections).toEqual([]);
       if (rejected !== undefined) {
         // Each client was rejected for this reason at least once.
-        expect(rejections.length).toBeGreaterThanOrEqual(TOOLS.length);
-        expect(rejections.filter((text) => !text.startsWith(rejected))).toEqual([]);
+        const reasons = withoutInterruptedRetries(rejections);
+        expect(reasons.length).toBeGreaterThanOrEqual(TOOLS.length);
+        expect(reasons.filter((text) => !text.startsWith(rejected))).toEqual([]);
       }
       const ours = visits.find(({ tool }) => tool === 'our etcdctl');
       if (refused !== undefined) expect(ours?.visit.stderr).toContain(refused);

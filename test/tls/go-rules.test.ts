@@ -12,6 +12,7 @@ import {
   type Visitor,
   visitByEtcdctl,
   visitByOurs,
+  withoutInterruptedRetries,
 } from './world.js';
 
 /** Clients that verify by Go’s rules; OpenSSL and curl have others. */
@@ -118,7 +119,7 @@ it.each(CASES)('TLS follows the rules of Go if $name', async ({ server, client, 
       if (refused?.by === 'server')
         expect(stderr, name).toMatch(/remote error: tls: .*certificate/);
     }
-    const rejections = etcd.rejections('client');
+    const rejections = withoutInterruptedRetries(etcd.rejections('client'));
     if (refused?.by !== 'server') return;
     expect(rejections.length).toBeGreaterThanOrEqual(CLIENTS.length);
     for (const text of rejections) {

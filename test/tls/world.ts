@@ -38,10 +38,7 @@ export interface TlsServer extends TestEtcd {
   readonly lines: readonly Line[];
   /** Address of the peer listener: `127.0.0.1:<port>`. */
   readonly peerEndpoint: string;
-  /**
-   * Errors of rejected connections, in order. Omits clients that disconnected during the handshake:
-   * a rejected etcdctl tries again until its timeout, which may end any attempt.
-   */
+  /** Errors of rejected connections, in order. */
   rejections(endpoint: 'client' | 'peer'): string[];
 }
 
@@ -76,9 +73,17 @@ export async function startTls(
     rejections: (endpoint) =>
       lines
         .filter(({ message }) => message === `rejected connection on ${endpoint} endpoint`)
-        .map(({ fields }) => String(fields.error))
-        .filter((error) => error !== 'EOF'),
+        .map(({ fields }) => String(fields.error)),
   };
+}
+
+/**
+ * Removes at most two EOF errors, one for our etcdctl and one for etcd's. A rejected etcdctl tries
+ * again until its timeout, which may interrupt its last handshake.
+ */
+export function withoutInterruptedRetries(rejections: readonly string[]): string[] {
+  let interrupted = 0;
+  return rejections.filter((error) => error !== 'EOF' || ++interrupted > 2);
 }
 
 /** Flags that set the server’s certificate and key. */

@@ -26,18 +26,26 @@ export function packIdleLeaves<V>(
   let leaf: Leaf<V> | undefined = node;
   let bytes = 0;
   for (let visited = 0; visited < STEP_VISITED && bytes < STEP_BYTES; visited++) {
-    // Keep counting after a leaf could not be packed, so that it is not tried again until it has
-    // been used.
-    if (leaf.deferred?.wastesMemory ?? ++leaf.idlePasses === IDLE_PASSES) {
-      leaf.load();
-      leaf.idlePasses = IDLE_PASSES;
-      const packed = leaf.keys.length === 0 ? undefined : pack(leaf);
-      if (packed !== undefined) leaf.unload(packed);
-      // A leaf that is too large to be packed has taken long, too.
-      bytes += packed?.bytes ?? STEP_BYTES;
-    }
+    leaf.idlePasses++;
+    if (isDue(leaf)) bytes += packLeaf(leaf, pack);
     leaf = leaf.next;
     if (leaf === undefined) return undefined;
   }
   return leaf.firstKey;
+}
+
+function isDue<V>(leaf: Leaf<V>): boolean {
+  if (leaf.deferred !== undefined) return leaf.deferred.wastesMemory;
+  // Test for equality, so that a leaf that cannot be packed is tried again only after its next use.
+  return leaf.idlePasses === IDLE_PASSES && leaf.keys.length > 0;
+}
+
+/** Packs a leaf if that is possible. Returns the number of bytes that count towards the step. */
+function packLeaf<V>(leaf: Leaf<V>, pack: Pack<V>): number {
+  if (leaf.deferred !== undefined) leaf.load();
+  const packed = pack(leaf);
+  // End the step after a failed attempt, because the leaf is probably very large.
+  if (packed === undefined) return STEP_BYTES;
+  leaf.unload(packed);
+  return packed.bytes;
 }

@@ -3,6 +3,7 @@ import { compareRanges } from '../../base/compare-ranges.js';
 import { DistinctEstimate } from '../../base/distinct-estimate.js';
 import { grown } from '../../base/growing-memory.js';
 import type { Steps } from '../../base/steps.js';
+import { KeySlots } from './key-slots.js';
 
 /** A batch should be sorted when it has this many keys, or when they add up to this many bytes. */
 const FULL_KEYS = 2 ** 25;
@@ -20,7 +21,7 @@ const MAX_AVERAGE_BYTES = 256;
 const MAX_EXCESS = 2;
 const FIRST_KEYS = 1024;
 const FIRST_BYTES = 16 * 1024;
-/** This leaves room for the key with which the batch becomes overfull, whatever its length. */
+/** Maximum size of the key buffer. The last key of a batch may exceed the limits above. */
 const MAX_BYTES = 2 ** 32;
 
 /**
@@ -99,14 +100,8 @@ export class KeyBatch {
     const next = at + end - start;
     if (next > this.#bytes.length || this.#count === this.#ends.length) this.#grow(next);
     const bytes = this.#bytes;
-    // FNV-1a.
-    let hash = 0x811c9dc5 | 0;
-    for (let from = start, to = at; from < end; from++) {
-      const byte = source[from] as number;
-      bytes[to++] = byte;
-      hash = Math.imul(hash ^ byte, 0x01000193);
-    }
-    this.#distinct.add(hash);
+    for (let from = start, to = at; from < end; from++) bytes[to++] = source[from] as number;
+    this.#distinct.add(KeySlots.hash(source, start, end));
     this.#ends[this.#count++] = next;
   }
 

@@ -107,7 +107,10 @@ export class KeyIndex {
    */
   *packIdle(): Steps<void> {
     let next = this.#tree.packIdle('', packEntries);
-    for (; next !== undefined; next = this.#tree.packIdle(next, packEntries)) yield;
+    while (next !== undefined) {
+      yield;
+      next = this.#tree.packIdle(next, packEntries);
+    }
   }
 
   /** Records a deletion. Returns false if the key does not exist. */

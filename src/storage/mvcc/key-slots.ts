@@ -21,7 +21,7 @@ export class KeySlots {
   #used = 0;
 
   /** Returns a hash of `bytes[start, end)`. */
-  static hash(bytes: Buffer, start: number, end: number): number {
+  static hash(bytes: Uint8Array, start: number, end: number): number {
     let hash = end - start;
     let at = start;
     for (; at + 4 <= end; at += 4) {

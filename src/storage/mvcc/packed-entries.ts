@@ -1,14 +1,16 @@
 import type { KeyText } from '../../base/bytes.js';
+import { sharedPrefixLength } from '../../base/key-coverage.js';
+import { writeVarint } from '../../proto/wire/varint.js';
 import { DeletedRevision, Generation, KeyHistory, SingleRevision } from './key-history.js';
 import type { KeyRecord } from './key-record.js';
 import type { Entries, PackedLeaf } from './key-tree-nodes.js';
 
 /*
- * The entries of a leaf of the key index as one string of bytes. The garbage collector visits a few
+ * Stores the entries of a leaf of the key index as one string. The garbage collector visits a few
  * objects for such a leaf, instead of at least one for each key. The format exists only in memory.
  *
  * All numbers are varints. An entry consists of the number of bytes that its key shares with the
- * key before, the number of the remaining bytes, these bytes, the kind of the record, and the
+ * previous key, the number of the remaining bytes, these bytes, the kind of the record, and the
  * record's numbers.
  */
 
@@ -74,7 +76,7 @@ class EntryWriter {
   /** May exceed the size of the buffer, which ignores writes beyond its end. */
   #at = 0;
   #lastKey: KeyText = '';
-  /** Number of bytes of keys that were not written, because the key before has them too. */
+  /** Number of bytes of keys that were not written, because the previous key has the same prefix. */
   #sharedBytes = 0;
   #hasInvalidNumber = false;
 
@@ -91,10 +93,7 @@ class EntryWriter {
   }
 
   key(key: KeyText): void {
-    const last = this.#lastKey;
-    const most = Math.min(key.length, last.length);
-    let shared = 0;
-    while (shared < most && key.charCodeAt(shared) === last.charCodeAt(shared)) shared++;
+    const shared = sharedPrefixLength(key, this.#lastKey);
     this.#number(shared);
     this.#number(key.length - shared);
     let at = this.#at;
@@ -148,14 +147,8 @@ class EntryWriter {
   }
 
   #number(value: number): void {
-    if (value < 0 || !Number.isSafeInteger(value)) {
-      this.#hasInvalidNumber = true;
-      return;
-    }
-    let rest = value;
-    // Shifts would cut the number to 32 bits.
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes[this.#at++] = (rest & 0x7f) | 0x80;
-    bytes[this.#at++] = rest;
+    if (value < 0 || !Number.isSafeInteger(value)) this.#hasInvalidNumber = true;
+    else this.#at = writeVarint(bytes, this.#at, value);
   }
 }
 

@@ -9,8 +9,8 @@ import { type DeferredLeaf, type Entries, NODE_CAPACITY } from './key-tree-nodes
 /** Rows added to the index in one step. */
 const STEP_ROWS = 16_384;
 /**
- * The rows should be added to the index when this many have a lease, and must be at twice as many.
- * A Map holds at most 2^24 entries.
+ * A batch is full when this many rows have a lease, and overfull at twice this number. The limit
+ * exists because a Map holds at most 2^24 entries.
  */
 const FULL_LEASES = 2 ** 22;
 /** Stands for the version of a tombstone. */
