@@ -89,8 +89,8 @@ const LARGE_VALUES = 10;
 const WATCHERS_PER_CONNECTION = 100;
 const MAX_UNDELIVERED_PUTS = 16;
 /**
- * Number of the first key that transactions use. They need new keys in each run, while the other
- * workloads use keys with lower numbers.
+ * Index of the first key that the txn workload uses. It needs new keys in each run. The other
+ * workloads use keys with lower indexes.
  */
 const FIRST_FRESH_KEY = 100_000_000;
 const FRESH_KEYS_PER_RUN = 10_000_000;
@@ -100,9 +100,12 @@ const FRESH_KEYS_PER_RUN = 10_000_000;
  */
 const SAMPLE_EVERY = 8;
 const WARM_UP_SECONDS = 1;
-/** Gets of each key before reads are measured. etcdkit caches a row when it is read twice. */
+/** Number of warm-up gets per key. etcdkit caches a row on its second read. */
 const WARM_UP_GETS = 2;
-/** The same for ranges, on average. They start at random keys, so they cover the keys unevenly. */
+/**
+ * Average number of times that the warm-up ranges read each key. Ranges start at random keys, so
+ * they cover the keys unevenly.
+ */
 const WARM_UP_RANGE_READS = 5;
 
 export const RATE_WORKLOADS: readonly RateWorkload[] = [

@@ -58,7 +58,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
 
   /**
    * etcd-dump-logs uses Go's `flag` package, where long flags may have one dash: `-start-index 5`.
-   * The command accepts that under its other names too.
+   * This command also accepts one dash when it is run as `etcdkit dump-logs`.
    */
   constructor(argv: readonly string[], invocation?: Invocation) {
     const readsOneDash =

@@ -10,16 +10,17 @@ export interface Field {
   /** Whether an unset time is left out in JSON. */
   readonly omitsZero: boolean;
   /**
-   * The type. Containers come first: `*` is a value that may be missing, `[` a list, `{` a map with
-   * text as keys, `<` a list in a message of its own. The rest is `s` (text), `i` (integer), `b`
-   * (boolean), `d` (number), `y` (bytes), or the name of a message type.
+   * The type, written as zero or more container prefixes and then a base type. The prefixes are `*`
+   * (optional value), `[` (list), `{` (map with string keys) and `<` (list wrapped in a message).
+   * The base type is `s` (string), `i` (integer), `b` (boolean), `d` (number), `y` (bytes), or the
+   * name of a message type.
    */
   readonly shape: string;
 }
 
 /** The generated schema. The fields of a type are parsed when they are first needed. */
 interface Schema {
-  /** Lines of fields by the name of the type. */
+  /** Maps a type name to the unparsed line that lists its fields. */
   readonly lines: ReadonlyMap<string, string>;
   /** Names of types by API version and kind: `apps/v1 Deployment`. */
   readonly kinds: ReadonlyMap<string, string>;
@@ -58,7 +59,7 @@ function readSchema(): Schema {
   return { lines, kinds };
 }
 
-/** Parses a field: `nodeName#10?s`. After the number, `?` and `!` say what is left out. */
+/** Parses a field such as `nodeName#10?s`. `?` sets `omitsEmpty`, and `!` sets `omitsZero`. */
 function parseField(text: string): Field {
   const [, name = '', number = '', omitted = '', shape = ''] =
     /^([^#]*)#(\d+)([?!]*)(.+)$/.exec(text) ?? [];

@@ -5,7 +5,7 @@ const MAX_TEXT_BYTES = 64 * 1024;
 
 /**
  * Reads a short body as text and truncates it at the limit.
- * @throws Error if the body is cut off
+ * @throws Error if the connection fails before the body is complete
  */
 export function readText(message: IncomingMessage): Promise<string> {
   return new Promise((resolve, reject) => {

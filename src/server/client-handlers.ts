@@ -143,7 +143,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     ...served,
     maxConcurrentStreams: config.maxConcurrentStreams,
     keepAlive: config.keepAlive,
-    // Node's HTTP/2 requests and responses have all members that the HTTP/1 handlers use.
+    // Node's HTTP/2 requests and responses have all properties that the HTTP/1 handlers use.
     http: sharesPort ? (http as unknown as Http2Listener) : undefined,
   });
   return {

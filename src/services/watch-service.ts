@@ -78,7 +78,7 @@ const MAX_QUEUED_ANSWERS = 100_000;
 
 /** Event lists of at least this size are sent by reference instead of being copied. */
 const SHARED_LIST_BYTES = 16 * 1024;
-/** Number of bytes that take as long to encode and send as one small response. */
+/** Bytes per unit of work. One unit is the cost of encoding and sending one small response. */
 const BYTES_PER_UNIT = 4096;
 
 /** As a range end, a single zero byte means all keys from the start key on. */
@@ -103,8 +103,8 @@ class WatchSession implements Sender {
   /** Remaining parts of a response that is being sent in fragments. */
   #fragments: Generator<Buffer, void> | undefined;
   /**
-   * Requests that wait until the caller of an earlier request is determined; undefined if no
-   * request has to wait.
+   * Requests that are held back while an earlier request is being authenticated. Undefined if no
+   * authentication is pending.
    */
   #held: Buffer[] | undefined;
 

@@ -8,9 +8,7 @@ import {
   type SourceRevisions,
 } from './source.js';
 
-/**
- * Maximum total size in bytes of the values that are cached as previous values for later changes.
- */
+/** Size limit of the cache, in bytes. The cache supplies the previous value of a changed key. */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024;
 /** Estimated memory overhead of a cached value, in bytes. */
 const KEPT_BYTES = 300;

@@ -1,8 +1,9 @@
 import type { TLSSocket } from 'node:tls';
 
 /**
- * Completes a server-side handshake as `tls.Server` does, through undocumented properties of Node:
- * later errors are emitted as `error`, and HTTP/2 sessions start at once.
+ * Marks a server-side handshake as finished, as `tls.Server` does, through undocumented properties
+ * of Node. After this call, the socket emits errors as `error` events, and an HTTP/2 session on it
+ * starts without waiting for the handshake.
  */
 export function finishServerHandshake(socket: TLSSocket): void {
   const release: unknown = Reflect.get(socket, '_releaseControl');

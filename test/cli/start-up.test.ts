@@ -102,8 +102,8 @@ describe('CodeLoader', () => {
       writeFileSync(cache, damaged);
       const damagedFile = statSync(cache).ino;
       expect(answer()).toBe(42);
-      // The bytes cannot be compared with the first ones, because V8's output depends on when it
-      // collected garbage. The new file is valid if the next start does not replace it.
+      // The new cache file cannot be compared with the original, because V8's output depends on
+      // when it collected garbage. The new file is valid if the next start does not replace it.
       const newFile = statSync(cache).ino;
       expect(newFile).not.toBe(damagedFile);
       expect(answer()).toBe(42);

@@ -28,7 +28,7 @@ describe.skipIf(!hasRealEtcd)('auth, user and role commands', () => {
     expect(new Set(names).size).toBe(names.length);
   });
 
-  it('run often enough, and as different users', () => {
+  it('are covered by enough invocations, run as several different users', () => {
     const commands = AUTH.filter(({ argv }) => {
       return argv.slice(0, 2).some((word) => ['auth', 'user', 'role'].includes(word));
     });

@@ -7,7 +7,7 @@ import { hasRealEtcd, type RealEtcdPorts, startRealEtcd } from '../support/real-
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** The name and ports of a member, which etcd and etcdkit run in turn. */
+/** The name and ports of a member. The test runs the member with etcd and etcdkit in turn. */
 interface MemberSite {
   readonly name: string;
   readonly ports: RealEtcdPorts;

@@ -5,8 +5,8 @@ import type { Outcome } from './command-runner.js';
 const FLAG_LINE = /^ *(?:-\w, )?--([a-z-]+)\b.*\n/gm;
 
 /**
- * Removes the flags and output formats that etcdkit adds from the help pages and completions of our
- * etcdctl. The alignment depends on the longest flag, so it is removed from both outputs.
+ * Removes etcdkit's extra flags and output formats from the help pages and completions of our
+ * etcdctl. Column padding depends on the longest flag, so the padding is removed from both outputs.
  * test/docs/compatibility.test.ts checks that the added flags are documented.
  */
 export function withoutOwnFlags(

@@ -70,7 +70,7 @@ describe.skipIf(!hasRealEtcd)('a restored directory', () => {
     ['the file', ['db.lmdb'], 'db.lmdb'],
     ['the file with its reader table', ['db.lmdb', 'db.lmdb-lock'], 'db.lmdb'],
     ['the directory', ['db.lmdb', 'db.lmdb-lock'], '.'],
-    ['the name that it has under etcd', ['db.lmdb'], 'db'],
+    ['the file, given by its etcd name (db)', ['db.lmdb'], 'db'],
   ])('can be created from a copied database: %s', async (_, copied, named) => {
     const root = await tempDir();
     const kept = await filledMember(join(root, 'source'));

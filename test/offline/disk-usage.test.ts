@@ -71,7 +71,7 @@ describe('the disk usage by prefix', () => {
     ['/a/b/c', 9, '/a/b/'],
     ['a/b', 1, 'a/'],
     ['plain', 3, ''],
-  ])('uses for the key %s at depth %d the prefix "%s"', (key, depth, expected) => {
+  ])('groups the key %s at depth %d under the prefix "%s"', (key, depth, expected) => {
     expect(prefixOf(key, '/', depth)).toBe(expected);
   });
 

@@ -49,7 +49,7 @@ async function keysOf(output: string, bucket: string): Promise<string[]> {
   }
 }
 
-/** Lowers the index up to which the database has applied the log, as after a crash. */
+/** Lowers the database's applied index, so that it lags behind the log as after a crash. */
 async function setBack(data: string, index: number): Promise<void> {
   const directory = join(data, 'member/snap');
   const backend = await LmdbBackend.open({ directory, clock: nodeClock });

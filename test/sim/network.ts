@@ -233,7 +233,7 @@ class SimulatedTransport implements PeerTransport {
         bytes += block.length;
         await this.#process.sleep(SNAPSHOT_BLOCK_MILLIS);
       }
-      if (bytes !== database.bytes) throw new Error(`${bytes} of ${database.bytes} bytes came`);
+      if (bytes !== database.bytes) throw new Error(`${bytes} of ${database.bytes} bytes arrived`);
     } finally {
       database.close();
     }

@@ -40,7 +40,7 @@ export class MessageAssembler {
     return this.#prefixBytes > 0;
   }
 
-  /** Whether a message has begun whose length is known. */
+  /** Whether the length prefix of the current message has been read completely. */
   get hasPrefix(): boolean {
     return this.#prefixBytes === MESSAGE_PREFIX_BYTES;
   }

@@ -31,8 +31,8 @@ export const INDEXING_REPLY: ReplyBlocks = {
 };
 
 /**
- * The same fields as references to the table entries that {@link INDEXING_REPLY} added, so the
- * client need not decode any text.
+ * Encodes the same fields as {@link INDEXING_REPLY}, but by reference to the dynamic table entries
+ * that it added, so the client need not decode any text.
  */
 export const INDEXED_REPLY: ReplyBlocks = {
   headers: Buffer.concat([STATUS_200, encodeTableReference(1)]),

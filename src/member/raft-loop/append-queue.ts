@@ -62,9 +62,9 @@ export class AppendQueue {
       }
       entries = entries.length === 0 ? append.entries : entries.concat(append.entries);
     }
-    // While the disk is fast, a short write may block the event loop: the responses have to wait
-    // for it anyway, the messages to other members have been sent, and a write in another thread
-    // would take longer.
+    // A short write is allowed to block the event loop as long as the disk is fast. The responses
+    // have to wait for the write anyway, the messages to other members have already been sent, and
+    // a write in another thread would take longer.
     await wal.save(hardState, entries, { mayBlock: true });
     if (snapshotIndex === undefined) return;
     // `save` syncs only if there are new entries, a new term or a new vote. A snapshot may arrive

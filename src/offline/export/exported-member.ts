@@ -47,7 +47,8 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
   const { fs, logger, walDirectory, snapshot } = source;
   const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
   const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
-  // The log may be as large as the database, which already contains most of it.
+  // The log can be as large as the database, so load only the data of the entries after `index`.
+  // The database already contains the earlier ones.
   const log = await readWal(fs, walDirectory, start, { logger, dataAfter: index });
   const members = membersOf(source);
   if (index === 0 || log.hardState === undefined) {

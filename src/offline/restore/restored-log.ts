@@ -41,7 +41,7 @@ export async function writeRestoredLog(
   try {
     const vote = peers[0]?.id ?? 0n;
     await wal.save({ term: RESTORED_TERM, vote, commit: index }, entriesOf(peers));
-    // Write the file first, because the record asserts that it exists.
+    // Write the snapshot file first, because the snapshot record in the log implies that it exists.
     const snapshotter = new Snapshotter(fs, snapDirectory, { clock });
     await snapshotter.save({ index, term: RESTORED_TERM, confState, data });
     await wal.saveSnapshot({ index, term: RESTORED_TERM, confState });

@@ -62,7 +62,7 @@ export interface LogReplayOptions {
 /** Statistics about the replayed requests. */
 export interface ReplayCounts {
   sent: number;
-  /** Requests by the error with which the other cluster refused them. */
+  /** Number of requests that the other cluster refused, keyed by error message. */
   readonly refused: Map<string, number>;
   /**
    * Transactions that failed their comparisons in the other cluster, although the log does not show
@@ -71,7 +71,7 @@ export interface ReplayCounts {
   otherBranch: number;
   /** Leases whose grant is not in the log. */
   unknownLeases: number;
-  /** Entries by kind that are not sent, such as compactions and changes of users. */
+  /** Number of skipped entries, such as compactions and user changes, keyed by kind. */
   readonly leftOut: Map<string, number>;
   /** The longest time by which a request was sent too late, ms. */
   lateMillis: number;

@@ -86,7 +86,7 @@ describe('loggedMembership', () => {
     });
     const log = new Log(100)
       .change(ConfChangeType.RemoveNode, 2n)
-      // Refused when it was applied, and refused again here.
+      // Member 4 was removed, so this change was refused when it was applied and is refused here.
       .change(ConfChangeType.AddNode, 4n);
     expect(membershipAt(102, log, store)).toEqual({
       members: [`1 ${encodeMember(member(1n))}`, `3 ${encodeMember(member(3n, true))}`],

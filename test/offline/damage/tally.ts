@@ -1,6 +1,6 @@
 /**
  * The result of an operation on a damaged file:
- * - `same`: the result for the valid file, because the damaged part has no meaning
+ * - `same`: the same result as for the undamaged file, because the damaged bytes are not used
  * - `earlier`: the result for an earlier state of the file, as in etcd (the other meta page of a
  *   bbolt file, a log before its torn record, an older `.snap` file)
  * - `content`: a result with a changed value, because the file format has no checksum for values
