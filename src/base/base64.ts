@@ -1,8 +1,8 @@
 const LETTER = /[A-Za-z0-9+/]/;
 
 /**
- * Returns the position that Go's library reports for text that is not valid base64, or undefined if
- * it is valid. Padding is optional.
+ * Returns the error position that Go's library reports for invalid base64, or undefined if the text
+ * is valid. Padding is optional.
  */
 export function base64Fault(text: string): number | undefined {
   const { length } = text;

@@ -1,6 +1,6 @@
 /**
- * A key as text with one Latin-1 character for each byte, so that string order is byte order. The
- * in-memory indexes use this form, because strings can be keys of a Map.
+ * A key as a string with one Latin-1 character per byte, so that the strings sort in byte order.
+ * The in-memory indexes use this form, because strings can be keys of a Map.
  */
 export type KeyText = string;
 
@@ -17,7 +17,7 @@ export function keyBytes(text: KeyText): Buffer {
   return Buffer.from(text, 'latin1');
 }
 
-/** Writes a key into a buffer that has room for it, and returns its length. */
+/** Writes a key into a buffer that is large enough, and returns the length of the key. */
 export function writeKeyText(target: Buffer, text: KeyText, offset: number): number {
   const { length } = text;
   if (length > SHORT_BYTES) return (target as Latin1Buffer).latin1Write(text, offset);

@@ -1,6 +1,6 @@
 /**
- * Collects clean-up functions and runs them in reverse order. Add the clean-up of a resource as
- * soon as it is opened, so that a failed start and a normal stop close the same resources.
+ * Collects clean-up functions and runs them in reverse order. Add a clean-up as soon as its
+ * resource is opened, so that a failed start and a normal stop close the same resources.
  */
 export class CleanupStack {
   readonly #cleanups: (() => unknown)[] = [];
@@ -12,8 +12,8 @@ export class CleanupStack {
   }
 
   /**
-   * Adds the clean-up of a resource that is still being opened. If the stack is unwound earlier,
-   * the clean-up waits until the resource is open.
+   * Adds the clean-up of a resource that is still being opened. If the stack is unwound in the
+   * meantime, the clean-up waits until the resource is open.
    *
    * @returns `opening`
    */
@@ -32,7 +32,7 @@ export class CleanupStack {
   }
 
   /**
-   * Runs all clean-ups, the latest first, each even if others fail. Further calls return the same
+   * Runs all clean-ups in reverse order, even if some of them fail. Further calls return the same
    * promise.
    *
    * @throws the error of the first clean-up that failed

@@ -50,7 +50,7 @@ export function useNativeCrc32c(implementation: Crc32c | undefined): void {
 /**
  * Returns the CRC-32C (Castagnoli) of `bytes` as an unsigned 32-bit integer. `seed` is the CRC of
  * the preceding data (0 if there is none), so `crc32c(b, crc32c(a))` is the CRC of `a` followed by
- * `b`. Looks up 8 bytes per step, each in its own table, or 16 bytes per step in long inputs.
+ * `b`. Each step processes 8 bytes (16 in long inputs), with a separate lookup table for each byte.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   return crc32cRange(bytes, 0, bytes.length, seed);
@@ -99,8 +99,8 @@ export function crc32cRange(
 }
 
 /**
- * Advances the CRC register over the bytes from `start` to `end`. Their number must be a multiple
- * of 16.
+ * Advances the CRC register over the bytes from `start` to `end`. The number of bytes must be a
+ * multiple of 16.
  */
 function ofWords(view: DataView, start: number, end: number, register: number): number {
   let crc = register;

@@ -7,7 +7,7 @@ export interface DatabaseSize {
   readonly inUse: number;
 }
 
-/** Returns the fields with which etcd's log lines give the size of a database. */
+/** Returns the log fields that etcd uses for the size of a database. */
 export function sizeFields({ allocated, inUse }: DatabaseSize): LogFields {
   return {
     'current-db-size-bytes': allocated,
@@ -17,7 +17,7 @@ export function sizeFields({ allocated, inUse }: DatabaseSize): LogFields {
   };
 }
 
-/** Returns the fields of the line `finished defragmenting directory`. */
+/** Returns the fields of the log line `finished defragmenting directory`. */
 export function defragmentedFields(
   path: string,
   before: DatabaseSize,

@@ -11,10 +11,13 @@ export interface Receiver<T> {
  */
 export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
   #receiver: Receiver<T> | undefined;
-  /** Passes on an outcome that was known before there was a receiver. */
+  /** Delivers the outcome if it arrived before a receiver was set. */
   #deliver: ((receiver: Receiver<T>) => void) | undefined;
 
-  /** Sets the result, or follows a promise. Call this or {@link reject}, and only once. */
+  /**
+   * Sets the result, or adopts the outcome of a promise. Call either this or {@link reject}, and
+   * only once.
+   */
   resolve(value: T | Promise<T>): void {
     if (value instanceof Promise) {
       value.then(
@@ -47,10 +50,10 @@ export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
   }
 
   /**
-   * Passes the outcome to `receiver`: at once if it is known, otherwise within the call of
-   * {@link resolve} or {@link reject}, or when the promise given to {@link resolve} settles. There
-   * can be only one receiver. An error that it throws becomes an unhandled rejection, as in a
-   * function passed to `then`.
+   * Passes the outcome to `receiver`, immediately if the outcome is known. Otherwise the receiver
+   * is called from {@link resolve} or {@link reject}, or when the promise given to {@link resolve}
+   * settles. There can be only one receiver. An error thrown by the receiver becomes an unhandled
+   * rejection, as in a function passed to `then`.
    */
   passTo(receiver: Receiver<T>): void {
     if (this.#receiver !== undefined) throw new Error('the result has a receiver already');

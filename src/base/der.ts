@@ -1,4 +1,4 @@
-/** Writes and reads DER (X.690), as far as certificates and revocation lists need it. */
+/** Writes and reads the subset of DER (X.690) that certificates and revocation lists need. */
 
 export const DerTag = {
   boolean: 0x01,
@@ -116,7 +116,7 @@ function elementAt(bytes: Buffer, offset: number): DerElement | undefined {
   };
 }
 
-/** Reads elements one after another. The caller can test for optional ones. */
+/** Reads elements one after another. The caller can test for optional elements. */
 export class DerReader {
   readonly #bytes: Buffer;
   #offset = 0;
@@ -135,8 +135,8 @@ export class DerReader {
   }
 
   /**
-   * Reads the next element if it is well-formed and has this tag; without `tag`, any element.
-   * Otherwise returns undefined and does not advance.
+   * Reads the next element if it is well-formed and has this tag. Otherwise returns undefined and
+   * does not advance. If `tag` is omitted, any tag matches.
    */
   read(tag?: number): DerElement | undefined {
     const element = elementAt(this.#bytes, this.#offset);

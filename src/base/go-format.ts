@@ -95,7 +95,7 @@ export function parseGoDuration(text: string): number {
 
 /**
  * Like {@link quoteGo}, but writes control characters and all bytes outside of ASCII as `\xNN`, as
- * Go's package time does.
+ * Go's `time` package does.
  */
 function quoteDurationText(text: string): string {
   let out = '"';
@@ -151,7 +151,7 @@ const NAMED_ESCAPES: ReadonlyMap<number, string> = new Map([
 
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]*$/u;
 
-/** Whether a terminal shows all characters of the text, by Go's `unicode.IsPrint`. */
+/** Whether all characters of the text are printable according to Go's `unicode.IsPrint`. */
 export function isPrintable(text: string): boolean {
   return PRINTABLE.test(text);
 }

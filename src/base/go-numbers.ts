@@ -14,8 +14,8 @@ export function readGoBool(text: string): boolean | undefined {
 const WITH_PREFIX = /^(?:0[xX][\da-fA-F_]+|0[bB][01_]+|0[oO][0-7_]+|0[0-7_]*|[1-9][\d_]*)$/;
 
 /**
- * Reads an integer of any size like Go's `strconv.ParseInt`, or like `ParseUint` if it is not
- * `signed`. Returns undefined if the text is not valid.
+ * Reads an integer of any size like Go's `strconv.ParseInt`, or like `ParseUint` if `signed` is
+ * false. Returns undefined if the text is not valid.
  */
 export function readGoInteger(
   text: string,

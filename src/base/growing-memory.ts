@@ -1,5 +1,5 @@
 /**
- * A buffer grows by this factor while it is copied. The operating system allocates physical memory
+ * Factor by which a buffer grows when it is copied. The operating system allocates physical memory
  * only for pages that are written, so a much larger buffer costs less than copying several times.
  */
 const GROWTH = 16;
@@ -7,8 +7,8 @@ const GROWTH = 16;
 const IN_PLACE_BYTES = 16 * 1024 * 1024;
 
 /**
- * Returns a buffer of at least `needed` bytes that starts with the contents of `memory`. It may be
- * `memory` itself. The other bytes are not initialized.
+ * Returns a buffer of at least `needed` bytes that starts with the contents of `memory`. The result
+ * may be `memory` itself. The added bytes are not initialized.
  *
  * @param most the size that the buffer will never exceed. This much address space may be reserved.
  * @throws RangeError if `needed` exceeds `most`

@@ -2,7 +2,7 @@ import { type PlainValue, plainObject } from './plain-value.js';
 
 /** Maximum nesting depth. Kubernetes' own objects have fewer than 100 levels. */
 const MAX_DEPTH = 1_000;
-/** A number that may be beyond 2^53, which JSON.parse would change. */
+/** Matches a number that may exceed 2^53, which JSON.parse would round. */
 const LONG_NUMBER = /\d{16}/;
 const TOKEN =
   /[\s,:]*(?:([{}[\]])|"([^"\\]*(?:\\.[^"\\]*)*)("?)|(-?\d+(?:\.\d*)?(?:[eE][-+]?\d*)?)|(true|false|null))/sy;
@@ -29,7 +29,7 @@ export function readJson(text: string): JsonValue | undefined {
       const value: PlainValue = JSON.parse(text);
       if (!isDeeper(value, MAX_DEPTH)) return { value, fault: undefined };
     } catch {
-      // Damaged: read it as far as possible.
+      // The JSON is damaged, so parse as much of it as possible.
     }
   }
   return new Reader(text).read();
@@ -62,7 +62,9 @@ class Reader {
     this.#fault ??= { end, reason };
   }
 
-  /** Reads a value. Returns undefined at the end of an object or array, and at damage. */
+  /**
+   * Reads a value. Returns undefined at the end of an object or array, or if the JSON is damaged.
+   */
   #value(depth: number): PlainValue | undefined {
     TOKEN.lastIndex = this.#position;
     const match = TOKEN.exec(this.#text);

@@ -8,8 +8,8 @@ import { type KeyRange, KeyRangeSet } from './key-range-set.js';
 export interface Coverage<Range extends KeyRange> {
   readonly isCovered: boolean;
   /**
-   * One range that covers all wanted keys, if there is one. Otherwise all ranges that overlap the
-   * wanted one.
+   * A single range that covers all wanted keys, if such a range exists. Otherwise all ranges that
+   * overlap the wanted range.
    */
   readonly ranges: readonly Range[];
 }

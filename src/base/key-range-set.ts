@@ -19,12 +19,16 @@ function endOf({ key, rangeEnd }: KeyRange): KeyText | undefined {
 }
 
 /**
- * A set of keys given by ranges. They are merged into disjoint intervals, so that a check is one
- * binary search. Adjacent ranges become one interval: `[a,c)` and `[c,e)` together cover `[b,d)`.
+ * A set of keys defined by ranges. The ranges are merged into disjoint intervals, so that a check
+ * is one binary search. Adjacent ranges become one interval: `[a,c)` and `[c,e)` together cover
+ * `[b,d)`.
  */
 export class KeyRangeSet {
   readonly #starts: KeyText[] = [];
-  /** The exclusive end of each interval. The last one is undefined if the interval has no end. */
+  /**
+   * The exclusive end of each interval. The last end is undefined if the last interval is
+   * unbounded.
+   */
   readonly #ends: (KeyText | undefined)[] = [];
 
   constructor(ranges: Iterable<KeyRange>) {
@@ -45,7 +49,7 @@ export class KeyRangeSet {
     return end !== undefined && end <= limit && key < limit;
   }
 
-  /** Adds a range. The ranges must come in the order of their keys. */
+  /** Adds a range. Ranges must be added in the order of their start keys. */
   #append(start: KeyText, end: KeyText | undefined): void {
     if (end !== undefined && end <= start) return;
     const last = this.#starts.length - 1;

@@ -1,8 +1,8 @@
 import type { KeyText } from './bytes.js';
 
 /**
- * The `range_end` of a request: '' selects only the key, '\0' all keys from `key` on, and any other
- * value is the exclusive end. A range whose end is not greater than its key is empty.
+ * The `range_end` of a request: '' selects only the key, '\0' selects all keys from `key` on, and
+ * any other value is the exclusive end. A range whose end is not greater than its key is empty.
  */
 export type RangeEnd = KeyText;
 

@@ -8,7 +8,7 @@ import { writeBytes } from './bytes.js';
 
 /** Size of each margin. */
 const MARGIN_BYTES = 256;
-/** Smaller buffers get no margins, because copying them is cheap. */
+/** Buffers below this size get no margins, because copying them is cheap. */
 const MIN_BYTES = 64 * 1024;
 
 /** The buffers whose margins are still unused. */
@@ -24,8 +24,8 @@ export function allocateWithMargins(length: number): Buffer {
 
 /**
  * Returns a buffer that consists of `before` uninitialized bytes, then `bytes`, then `after`
- * uninitialized bytes. It shares the memory of `bytes` if `bytes` has unused margins that are large
- * enough, and is a copy otherwise.
+ * uninitialized bytes. If `bytes` has unused margins that are large enough, the result shares its
+ * memory. Otherwise the result is a copy.
  */
 export function widen(bytes: Uint8Array, before: number, after: number): Buffer {
   const length = before + bytes.length + after;

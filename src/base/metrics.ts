@@ -18,7 +18,7 @@ export interface Gauge {
 export interface Histogram {
   /**
    * Records a value in the unit that the metric's name states (seconds, bytes, milliseconds).
-   * @param times how often it occurred, for values that were measured together; default 1
+   * @param times how often the value occurred, for values that were measured together; default 1
    */
   observe(value: number, times?: number): void;
 }

@@ -38,8 +38,8 @@ export class MinHeap<Item> {
   }
 
   /**
-   * Removes the items for which `keep` returns false. Builds the heap again, so it is slow if the
-   * heap is large.
+   * Removes the items for which `keep` returns false. This rebuilds the heap, so it is slow for a
+   * large heap.
    */
   retain(keep: (item: Item) => boolean): void {
     const items = this.#items.splice(0);

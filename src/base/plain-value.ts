@@ -13,8 +13,8 @@ export interface PlainObject {
 }
 
 /**
- * Creates an object from its members. It has no prototype, so that `__proto__` is a name like any
- * other.
+ * Creates an object from its members. The object has no prototype, so that `__proto__` is an
+ * ordinary property name.
  */
 export function plainObject(members: Iterable<readonly [string, PlainValue]>): PlainObject {
   const object: Record<string, PlainValue> = Object.create(null);
@@ -44,7 +44,7 @@ export function safeJsonString(text: string): string {
   );
 }
 
-/** Encodes a value as compact JSON, with all digits of integers. */
+/** Encodes a value as compact JSON, keeping all digits of integers. */
 export function plainJson(value: PlainValue): string {
   if (typeof value === 'string') return safeJsonString(value);
   if (typeof value === 'number') return Number.isFinite(value) ? String(value) : 'null';

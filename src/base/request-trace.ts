@@ -1,12 +1,15 @@
 import { formatGoMillis } from './go-format.js';
 import type { Logger } from './logger.js';
 
-/** Requests that take longer are logged with their steps, ms. Not configurable, as in etcd. */
+/**
+ * A request that takes longer than this many milliseconds is logged with its steps. As in etcd, the
+ * threshold is not configurable.
+ */
 export const TRACED_MILLIS = 100;
 
 /** Number of traces per second that are logged before sampling starts. */
 const TRACES_PER_SECOND = 100;
-/** Of further traces in the same second, one out of this many is logged. */
+/** Once sampling has started, one in this many traces is logged for the rest of the second. */
 const FURTHER_TRACES = 100;
 
 /**
@@ -35,7 +38,7 @@ export class TraceLimit {
 /** A part of a request. */
 export interface TraceStep {
   readonly text: string;
-  /** When it ended, monotonic ms. */
+  /** When the step ended, in monotonic ms. */
   readonly ended: number;
 }
 
@@ -44,16 +47,16 @@ export interface RequestTrace {
   readonly operation: 'range' | 'put' | 'delete_range' | 'transaction';
   /** Facts about the request and its response. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** When the request started and ended, monotonic ms. */
+  /** When the request started and ended, in monotonic ms. */
   readonly started: number;
   readonly ended: number;
-  /** In the order of their ends. {@link logTrace} leaves out short ones. */
+  /** The steps, ordered by end time. {@link logTrace} omits short steps. */
   readonly steps: readonly TraceStep[];
 }
 
 /**
  * Logs the steps of a slow request with etcd's texts and fields (etcd: pkg/traceutil/trace.go).
- * @param wallMillis the current time, ms since the Unix epoch
+ * @param wallMillis the current time in ms since the Unix epoch
  */
 export function logTrace(logger: Logger, trace: RequestTrace, wallMillis: number): void {
   const { operation, fields, started, ended, steps } = trace;

@@ -5,11 +5,11 @@ export interface Waiter {
 }
 
 /**
- * Lets many waiters that arrive one after another wait for the same promise. Unlike `then`, it
- * creates no promise and no functions for each of them. The caller limits their number.
+ * Lets many consecutive waiters wait for the same promise. Unlike `then`, it does not allocate a
+ * promise and closures per waiter. The caller must limit the number of waiters.
  */
 export class SharedWait {
-  /** The promise of the last call, until it has settled, and its waiters. */
+  /** The promise last passed to {@link add}, and its waiters. Cleared when the promise settles. */
   #last: { readonly promise: Promise<void>; readonly waiters: Waiter[] } | undefined;
 
   /** Calls one method of `waiter` after the promise has settled, never during this call. */

@@ -44,7 +44,9 @@ export async function sortIndexesInSteps(
   return from;
 }
 
-/** Returns how many items can be sorted with this number of comparisons: a power of two. */
+/**
+ * Returns how many items can be sorted with `compares` comparisons. The result is a power of two.
+ */
 function runLengthOf(compares: number): number {
   let length = 1;
   while (2 * length * Math.log2(2 * length) <= compares) length *= 2;

@@ -14,7 +14,7 @@ const SORTED_PER_STEP = 2048;
 
 const compareStrings = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Sorts strings like `sort()`, in short steps for any number of strings. */
+/** Sorts strings like `sort()`. Each step is short, however many strings there are. */
 export function sortInSteps(items: Iterable<string>): Steps<string[]> {
   return sortByInSteps(items, compareStrings);
 }

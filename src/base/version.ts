@@ -1,6 +1,6 @@
 /**
- * The version of etcd whose behaviour, formats and protocol this package implements. Servers and
- * the programs with etcd's names report it.
+ * The version of etcd whose behaviour, formats and protocol this package implements. Servers report
+ * this version, and so do the programs that run under etcd's names.
  */
 export const ETCD_VERSION = '3.7.1';
 

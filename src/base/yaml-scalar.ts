@@ -43,7 +43,7 @@ const ESCAPES: ReadonlyMap<string, string> = new Map([
   ['\u2029', 'P'],
 ]);
 
-/** Formats a number so that YAML reads the same value. Integers below 1e21 have all digits. */
+/** Formats a number so that YAML reads the same value. Integers below 1e21 are written in full. */
 export function yamlNumber(value: number | bigint): string {
   if (typeof value === 'bigint' || (Number.isInteger(value) && Math.abs(value) < 1e21)) {
     return BigInt(value).toString();
@@ -55,15 +55,15 @@ export function yamlNumber(value: number | bigint): string {
 
 /** Where a scalar is written. */
 export interface ScalarPlace {
-  /** The number of characters before it in its line. */
+  /** The number of characters that precede the scalar on its line. */
   readonly column: number;
-  /** The indentation of its further lines. */
+  /** The indentation of the scalar's continuation lines. */
   readonly indent: string;
 }
 
 /**
  * Writes a text as a scalar of one or more lines: plain, quoted, or literal if it has line breaks.
- * @param place undefined for a name, which is written in one line
+ * @param place undefined for a mapping key, which is written on one line
  */
 export function yamlText(text: string, place?: ScalarPlace): string {
   if (text.includes('\n')) {
@@ -79,7 +79,7 @@ export function yamlText(text: string, place?: ScalarPlace): string {
 
 /**
  * Breaks a long line at single spaces, which YAML reads as spaces again. In double quotes, a
- * backslash keeps the spaces at the start of a line.
+ * backslash preserves the spaces at the start of a line.
  * @param quotes the number of quotation marks before the content
  */
 function folded(
@@ -124,7 +124,7 @@ function literal(text: string, indent: string): string {
   return `|${hint}${chomp}\n${content}`;
 }
 
-/** Whether YAML would read the text, written plainly, as a number, a time, a boolean or null. */
+/** Whether YAML would read the unquoted text as a number, a time, a boolean or null. */
 function isOtherType(text: string): boolean {
   if (RESERVED.has(text)) return true;
   if (!/^[-+.\d]/.test(text)) return false;

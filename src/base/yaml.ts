@@ -1,15 +1,15 @@
 import { isPlainList, isPlainObject, type PlainObject, type PlainValue } from './plain-value.js';
 import { yamlNumber, yamlText } from './yaml-scalar.js';
 
-/** Maximum length in bytes of a name that is written before a colon. */
+/** Maximum length in bytes of a mapping key that is written in the simple form `key: value`. */
 const MAX_SIMPLE_KEY = 128;
 const LINE_BREAK = /[\n\r\x85\u2028\u2029]/;
 const INDENT = '  ';
 
 export interface YamlOptions {
   /**
-   * Whether to keep the order of the outermost names. All others are sorted as by Kubernetes'
-   * tools.
+   * Whether to keep the order of the top-level keys. All other keys are sorted the way Kubernetes'
+   * tools sort them.
    */
   readonly keepOrder?: boolean;
 }
@@ -23,7 +23,7 @@ export function toYaml(value: PlainValue, options: YamlOptions = {}): string {
   return `${node(value, '', 'start', 0, options.keepOrder)}\n`;
 }
 
-/** What stands before a value in its line: nothing, a name with a colon, or an indicator. */
+/** What precedes a value on its line: nothing, a key with a colon, or an indicator such as `-`. */
 type Place = 'start' | 'name' | 'indicator';
 
 /** @param column the number of characters before the value in its line */
@@ -37,7 +37,7 @@ function node(
   const space = place === 'start' ? '' : ' ';
   if (isPlainList(value)) {
     if (value.length === 0) return `${space}[]`;
-    // In an object, the dashes are not indented.
+    // If the list is the value of a mapping key, its dashes are not indented.
     const own = place === 'indicator' ? indent + INDENT : indent;
     const items = value.map((item) => `-${node(item, own, 'indicator', own.length + 1)}`);
     return lead(place, own) + items.join(`\n${own}`);
@@ -77,7 +77,10 @@ function lead(place: Place, indent: string): string {
 const LETTER = /^\p{L}/u;
 const DIGITS = /\d*/y;
 
-/** Compares names as go-yaml does: numbers in them by value, letters after other characters. */
+/**
+ * Compares mapping keys as go-yaml does: embedded numbers are compared by value, and letters sort
+ * after other characters.
+ */
 function compareNames(left: string, right: string): number {
   let at = 0;
   while (at < left.length && left[at] === right[at]) at++;
@@ -90,7 +93,7 @@ function compareNames(left: string, right: string): number {
   const bIsLetter = LETTER.test(String.fromCodePoint(b));
   if (aIsLetter && bIsLetter) return a - b;
   if (aIsLetter || bIsLetter) return aIsLetter ? 1 : -1;
-  // If the names differ at a zero inside a number (`100` and `12`), prepend a 1 to the remaining
+  // If the keys differ at a zero inside a number (`100` and `12`), prepend a 1 to the remaining
   // digits of both, so that the zero is not dropped as a leading zero.
   const hasZero = left[at] === '0' || right[at] === '0';
   const isInside = hasZero && /[1-9]\d*$/.test(left.slice(0, at)) ? '1' : '';

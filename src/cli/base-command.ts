@@ -26,7 +26,10 @@ export interface Invocation {
 
 /** What the commands of a batch have in common. */
 export interface BatchContext {
-  /** The command line of `batch`. Its global flags apply to each command that does not set them. */
+  /**
+   * The command line of `batch`. Its global flags apply to each command, unless the command sets
+   * them itself.
+   */
   readonly input: ParsedArguments<Flags>;
   readonly clients: SharedClients;
 }
@@ -36,9 +39,9 @@ const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 /**
  * Base of all commands. Subclasses declare `flags` and implement {@link execute}.
  *
- * The static fields are those that oclif's loader reads when it writes the manifest. The class does
- * not extend oclif's `Command`, because that loads oclif's configuration, parser and help code at
- * every start. The command line follows pflag's rules, not oclif's.
+ * oclif's loader reads the static fields when it writes the manifest. The class does not extend
+ * oclif's `Command`, because `Command` loads oclif's configuration, parser and help code at every
+ * start. The command line follows pflag's rules, not oclif's.
  */
 export abstract class BaseCommand<Declared extends Flags> {
   /** The id that oclif gives to the command: `lease:grant`. */
@@ -47,7 +50,7 @@ export abstract class BaseCommand<Declared extends Flags> {
   static description: string | undefined;
   /** The usage line as in cobra: the command word and its arguments. */
   static usage: string;
-  /** Heading of the root help page under which the command is listed. */
+  /** The heading under which the root help page lists the command. */
   static section: Section = 'Utility commands';
   static flags: Flags = {};
   static programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
@@ -98,7 +101,7 @@ export abstract class BaseCommand<Declared extends Flags> {
     return batch === undefined ? input : withGlobalFlags(input, batch.input, program);
   }
 
-  /** The parsed command line with all flags, also those that the type of `execute` omits. */
+  /** The parsed command line with all flags, including those that the type of `execute` omits. */
   protected get parsedArguments(): ParsedArguments<Flags> {
     if (this.#parsed === undefined) throw new Error('the command line has not been parsed yet');
     return this.#parsed;
@@ -109,7 +112,7 @@ export abstract class BaseCommand<Declared extends Flags> {
     return supportedFormat(this.parsedArguments.flags['write-out'], supported);
   }
 
-  /** Writes to stdout and waits until it accepts more. */
+  /** Writes to stdout and waits until stdout accepts more data. */
   protected async write(content: string | Uint8Array): Promise<void> {
     this.terminal.out(content);
     await this.terminal.outDrained?.();

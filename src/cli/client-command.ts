@@ -34,12 +34,17 @@ export interface ClientContext {
 /** Base of the commands that connect to a cluster. */
 export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<Declared> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. Therefore this class declares one.
+  // declares none. This class therefore has to declare a static property.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
 
-  /** ETCDCTL_* variables that the command reads itself, in addition to those of its flags. */
+  /**
+   * ETCDCTL_* variables that the command reads itself, in addition to the variables that set its
+   * flags.
+   */
   protected readonly ownVariables: readonly string[] = [];
-  /** Name of the client in log lines; undefined if the command expects errors and logs none. */
+  /**
+   * Name of the client in log lines; undefined if the command expects errors and does not log them.
+   */
   protected readonly loggerName: string | undefined = 'etcd-client';
   /** The output formats that this command supports in addition to etcdctl's. */
   protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
@@ -72,7 +77,7 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
     }
   }
 
-  /** Runs `work` with a client of all endpoints. */
+  /** Runs `work` with a client that uses all endpoints. */
   protected async withClient(
     rule: DeadlineRule,
     work: (context: ClientContext) => Promise<void>,
@@ -98,7 +103,7 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   }
 
   /**
-   * Rejects an etcdkit-only format that this command does not support, before the request is sent.
+   * Before the request is sent, rejects an etcdkit-only format that this command does not support.
    * An unsupported etcdctl format fails only after the request, as it does in etcdctl.
    * @throws CommandFailure
    */
@@ -108,8 +113,8 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   }
 
   /**
-   * Prints which layer of the connection failed, after the command has printed its own line about
-   * the failed call.
+   * Prints which layer of the connection failed. Called after the command has printed its own line
+   * about the failed call.
    */
   protected async tellBrokenLayer(session: Session, error: unknown): Promise<void> {
     const cause = error instanceof CommandFailure ? error.cause : error;
@@ -129,8 +134,8 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   }
 
   /**
-   * Returns the flags that environment variables can set: the global ones and those of the parent
-   * command.
+   * Returns the flags that environment variables can set: the global flags and the flags of the
+   * parent command.
    */
   #inheritedFlags(): Flags {
     const inherited = Object.entries(this.ownFlags()).filter(

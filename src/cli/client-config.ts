@@ -8,8 +8,8 @@ import type { TlsOptions } from './tls-options.js';
 export type AuthOptions = Pick<ClientOptions, 'user' | 'password' | 'token'>;
 
 /**
- * Returns the TLS options that the flags ask for, or undefined if they ask for none. The code that
- * reads certificates is loaded only if a flag concerns TLS.
+ * Returns the TLS options that the flags ask for, or undefined if the flags do not ask for TLS. The
+ * code that reads certificates is loaded only if a flag concerns TLS.
  * @param discoveryName with `--insecure-discovery=false`, the domain that the server's certificate
  *   must name
  * @throws CommandFailure
@@ -31,7 +31,7 @@ export async function clientTls(
 }
 
 /**
- * Returns the credentials that the flags give, and asks for a password if it is missing. `--user
+ * Returns the credentials from the flags, and prompts for the password if it is missing. `--user
  * u:` gives an empty password; the client then does not log in.
  */
 export async function authOptions(flags: GlobalValues, terminal: Terminal): Promise<AuthOptions> {
@@ -39,7 +39,7 @@ export async function authOptions(flags: GlobalValues, terminal: Terminal): Prom
   return token === '' ? userOptions(flags, terminal, 'Password: ') : { token };
 }
 
-/** Returns a user and a password, which may be part of `user`. Asks for a missing password. */
+/** Returns a user name and a password. `user` may contain both. Prompts for a missing password. */
 export async function userOptions(
   { user, password }: { readonly user: string; readonly password: string },
   terminal: Terminal,

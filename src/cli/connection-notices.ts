@@ -7,8 +7,8 @@ import type { Terminal } from './terminal.js';
 const INTERVAL_MILLIS = 5_000;
 
 /**
- * Reports on stderr when a client of a long-running command has had no connection for a while, once
- * for each interruption.
+ * Prints a notice on stderr when a client of a long-running command has been disconnected for a
+ * while. Each interruption is reported once.
  */
 export class ConnectionNotices {
   readonly #terminal: Terminal;

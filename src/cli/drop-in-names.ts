@@ -14,8 +14,8 @@ export const DROP_IN_NAMES = [
 export type DropInName = (typeof DROP_IN_NAMES)[number];
 
 /**
- * What happened to a name: it was `linked` or `removed`, was already `present` or `absent`, or is
- * `taken` by another program, which was left alone.
+ * What happened to the link for a name: it was created (`linked`) or `removed`, or it was already
+ * `present` or `absent`. `taken` means that another program uses the name and was left alone.
  */
 export type LinkOutcome = 'linked' | 'present' | 'removed' | 'absent' | 'taken';
 
@@ -28,7 +28,7 @@ export interface LinkOptions {
   readonly force?: boolean;
 }
 
-/** Returns the directory of this package's programs, given the path by which one was started. */
+/** Returns the directory of this package's programs, given the path used to start one of them. */
 export function programsOf(program: string): string {
   return dirname(realpathSync(program));
 }
@@ -52,7 +52,7 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
 }
 
 /**
- * Removes a link, but only if it leads to this package.
+ * Removes a link, but only if it points to this package.
  * @throws Error of the file system
  */
 export function unlinkName(name: DropInName, { programs, directory }: LinkOptions): LinkOutcome {
@@ -77,8 +77,9 @@ function linkTarget(path: string): string | undefined {
 /**
  * Restores the links with etcd's program names, which releases up to 0.1.0 installed. In a project,
  * this links every name that no other program uses. In a global installation, it links only the
- * names that such a release had installed. These can be recognized because npm, during an update,
- * renames the old links to `.NAME-RANDOM` and deletes them only when the installation ends.
+ * names that one of those releases had installed. These names can be recognized because during an
+ * update npm renames the old links to `.NAME-RANDOM` and deletes them only when the installation
+ * ends.
  * @param root directory of the installed package
  * @param isGlobal whether npm installs the package globally
  * @returns the names that were linked

@@ -8,12 +8,12 @@ const PREFIX = 'ETCDCTL_';
 
 /** The flags that {@link applyEnvironment} reads and sets. */
 export interface EnvironmentTarget {
-  /** The flags that variables can set: the global ones and those of the command's group. */
+  /** The flags that variables can set: the global flags and the flags of the command's group. */
   readonly flags: Flags;
   readonly values: Record<string, unknown>;
   /**
-   * Names of the flags that the command line sets; {@link applyEnvironment} adds those that it
-   * sets.
+   * Names of the flags that the command line sets. {@link applyEnvironment} adds the flags that it
+   * sets from variables.
    */
   readonly given: Set<string>;
 }
@@ -31,7 +31,7 @@ function flagOf(variable: string, flags: Flags): string | undefined {
 /**
  * Sets flags from ETCDCTL_* variables. A value that cannot be parsed is ignored silently, as in
  * etcdctl. An unknown or empty variable only causes a warning: many scripts still set
- * ETCDCTL_API=3, which etcdctl no longer knows since 3.6.
+ * ETCDCTL_API=3, which etcdctl has not recognized since 3.6.
  * @param known variables that the command reads itself
  * @throws CommandFailure if both a variable and its flag are set, even if the variable is empty
  */

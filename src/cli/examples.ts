@@ -3,7 +3,7 @@ import { PROGRAMS, type ProgramName } from './programs.js';
 /** Stands for the name of the program in an example. */
 const PROGRAM = /\bPROGRAM\b/g;
 
-/** Command lines for the help page of each command, by its oclif id. */
+/** Maps the oclif id of a command to the example command lines on its help page. */
 const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'alarm:disarm': ['PROGRAM alarm disarm'],
   'alarm:list': ['PROGRAM alarm list'],
@@ -222,7 +222,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Returns the examples of a command with the name of the program. */
+/** Returns the examples for a command, with the program's name filled in. */
 export function commandExamples(program: ProgramName, id: string): string[] {
   const { root } = PROGRAMS[program];
   const full = root === undefined ? PROGRAM : new RegExp(`\\bPROGRAM ${root}\\b`, 'g');

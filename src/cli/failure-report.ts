@@ -4,7 +4,7 @@ import type { Terminal } from './terminal.js';
 
 /**
  * Prints the error that ended a command, then a hint if there is one. Stack traces are shown only
- * with `--debug`, because users can do nothing with them.
+ * with `--debug`, because they are of no use to users.
  * @param prefix text before the error message
  * @returns the exit code
  */

@@ -6,7 +6,7 @@ export function failurePrefix(program: ProgramName): string {
   return PROGRAMS[program].logsLikeGo ? goLogTime() : 'Error: ';
 }
 
-/** Formats a line for stderr, with the time if the program's messages have one. */
+/** Formats a line for stderr, with a timestamp if the program's messages have timestamps. */
 export function logLine(program: ProgramName, text: string): string {
   return `${PROGRAMS[program].logsLikeGo ? goLogTime() : ''}${text}\n`;
 }

@@ -22,7 +22,7 @@ export function helpPage(
 }
 
 /**
- * Returns how a command is used, without its description. Printed after a parse error.
+ * Returns the usage text of a command, without the description. Printed after a parse error.
  * @param examples the text to print below the usage line
  */
 export function usagePage(
@@ -71,7 +71,8 @@ export function goFlagUsage(
 
 /**
  * Returns the usage that is printed after an invalid request line of a txn. The space before the
- * command comes from cobra, whose name of the parent command is empty here.
+ * command comes from cobra, which prints the name of the parent command first. That name is empty
+ * here.
  */
 export function commandUsage(usage: string, flags: Flags): string {
   const [name] = usage.split(' ', 1);
@@ -176,7 +177,7 @@ function childList(
   }).join('');
 }
 
-/** Returns the line that lists of commands show for a command or group. */
+/** Returns the summary line of a command or group, as shown in a list of commands. */
 export function commandSummary(
   program: ProgramName,
   child: CommandNode,

@@ -29,7 +29,7 @@ export async function undoneBySignals(work: (signal: AbortSignal) => Promise<voi
 }
 
 /**
- * Returns an AbortSignal that the first SIGINT or SIGTERM aborts, so that a command can stop
+ * Returns an AbortSignal that is aborted by the first SIGINT or SIGTERM, so that a command can stop
  * gracefully. A second SIGINT or SIGTERM ends the process at once.
  */
 export function abortedBySignals(): AbortSignal {

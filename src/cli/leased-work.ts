@@ -8,7 +8,7 @@ import { abortedBySignals } from './interruption.js';
 
 /**
  * Waits for the requests of `lock` and `elect`, and fails if the lease is lost first. After a
- * signal, the command has a limited time to delete its key, so that it also ends if no server
+ * signal, the command has a limited time to delete its key, so that it ends even if no server
  * answers.
  */
 export class LeasedWork {

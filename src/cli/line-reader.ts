@@ -4,7 +4,7 @@ import { argumentText } from './args/argument-bytes.js';
 const NEWLINE = 0x0a;
 
 /**
- * Reads a stream line by line, or reads the rest of it at once. Bytes that are not UTF-8 are
+ * Reads a stream line by line, or reads all remaining input at once. Bytes that are not UTF-8 are
  * preserved.
  */
 export class LineReader {

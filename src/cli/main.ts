@@ -93,8 +93,9 @@ function commandsOf(program: ProgramName): ProgramCommands {
 }
 
 /**
- * Finds the command that a command line selects. Searches a partial tree of the commands that match
- * one of the arguments first, and builds the whole tree only if that finds no command.
+ * Finds the command that a command line selects. First searches a partial tree with only the
+ * commands that match one of the arguments. Builds the whole tree only if that search finds no
+ * command.
  * @throws UnknownCommandError
  */
 function find(known: ProgramCommands, argv: readonly string[]): FoundCommand {
@@ -104,7 +105,7 @@ function find(known: ProgramCommands, argv: readonly string[]): FoundCommand {
 }
 
 /**
- * Finds the command, loads and runs it.
+ * Finds, loads and runs the command.
  * @returns the exit code; errors are printed, not thrown
  */
 export async function runCommandLine(

@@ -37,7 +37,7 @@ export interface ManifestFlag {
   readonly options?: readonly string[];
 }
 
-/** The commands of the program by their oclif ids (`lease:grant`). */
+/** The commands of the program, keyed by oclif id (`lease:grant`). */
 export type ManifestCommands = Readonly<Record<string, ManifestCommand>>;
 
 /** The sorted ids of each program's commands. */
@@ -93,7 +93,10 @@ export interface HelpFlag {
   readonly hidden: boolean;
 }
 
-/** Converts a flag, declared in code or read from the manifest, for help pages. */
+/**
+ * Converts a flag to the form that help pages need. The flag may be declared in code or read from
+ * the manifest.
+ */
 export function helpFlag(name: string, flag: Flag | ManifestFlag): HelpFlag {
   const valueName = flag.type === 'boolean' ? '' : (flag.helpValue ?? 'string');
   const defaultText = 'defaultText' in flag ? flag.defaultText : (flag.default ?? 'false');

@@ -3,7 +3,7 @@ import { quoteGo } from '../base/go-format.js';
 const SERVER_VERSION = 'etcd_server_version';
 const GRPC_CODE = /grpc_code="([^"]*)"/;
 
-/** A metric of Prometheus' text format, without its values. */
+/** A metric in Prometheus' text format, without its values. */
 interface MetricFamily {
   readonly name: string;
   readonly description: string;

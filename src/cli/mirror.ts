@@ -12,11 +12,11 @@ const MAX_PAGE_KEYS = 1000;
  * Number of keys in the first response. It is small because the size of the keys is not known yet.
  */
 const FIRST_PAGE_KEYS = 100;
-/** Size of a response to aim for. */
+/** Target size of a response in bytes. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of puts that may wait for the destination at the same time. */
 const OPEN_PUTS = 32;
-/** Pause before a write is repeated. It doubles up to the maximum. */
+/** Initial pause before a write is retried. The pause doubles until it reaches the maximum. */
 const MIN_PAUSE_MILLIS = 50;
 const MAX_PAUSE_MILLIS = 2000;
 
@@ -34,8 +34,9 @@ export interface MirrorOptions {
 }
 
 /**
- * Copies keys to another cluster, then every later change in order. All changes of one revision are
- * written in one transaction, unless their number exceeds `maxTxnOps` (etcd: client/v3/mirror).
+ * Copies keys to another cluster, then copies every later change in order. All changes of one
+ * revision are written in one transaction, unless their number exceeds `maxTxnOps` (etcd:
+ * client/v3/mirror).
  */
 export class Mirror {
   readonly #options: MirrorOptions;
@@ -65,7 +66,7 @@ export class Mirror {
     let limit = FIRST_PAGE_KEYS;
     for (;;) {
       const { header, kvs, more } = await source.kv.range({ key, rangeEnd, revision, limit });
-      // All pages show the keys at the revision of the first one.
+      // Read all pages at the revision of the first page.
       if (revision === 0) revision = header?.revision ?? 0;
       await this.#putAll(kvs);
       const last = kvs.at(-1);
@@ -76,8 +77,8 @@ export class Mirror {
   }
 
   /**
-   * Copies every change from a revision on.
-   * @throws Error if the watch or a write fails; otherwise it never ends
+   * Copies every change, starting at `startRevision`.
+   * @throws Error if the watch or a write fails; otherwise the method runs forever
    */
   async copyChanges(startRevision: number): Promise<never> {
     const { source } = this.#options;
@@ -122,8 +123,9 @@ export class Mirror {
   }
 
   /**
-   * Repeats a write while the destination is unavailable. An attempt that failed may still have
-   * been applied. Repeating it is harmless, because later writes of the same keys wait for it.
+   * Retries a write as long as the destination is unavailable. An attempt that failed may still
+   * have been applied. Retrying is harmless, because later writes to the same keys wait until this
+   * write has succeeded.
    */
   async #repeated(write: () => Promise<unknown>): Promise<void> {
     for (let pause = MIN_PAUSE_MILLIS; ; pause = Math.min(2 * pause, MAX_PAUSE_MILLIS)) {

@@ -10,12 +10,12 @@ import type { ProgramName } from './programs.js';
 /** Base of the commands that work on files and need no server. */
 export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand<Declared> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. Therefore this class declares one.
+  // declares none. This class therefore has to declare a static property.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   /**
    * Runs `work` and prints its result in the requested format.
-   * @throws CommandFailure, for an unknown format before `work` starts
+   * @throws CommandFailure; an unknown format is rejected before `work` starts
    */
   protected async print(work: (printer: Printer) => Promise<Uint8Array>): Promise<void> {
     const { 'write-out': wanted, hex } = this.parsedArguments.flags;

@@ -9,7 +9,7 @@ interface MutableNode extends CommandNode {
   children: Map<string, MutableNode>;
 }
 
-/** Most words have no subcommands. */
+/** Empty map shared by all words without subcommands, which are the majority. */
 const NO_CHILDREN = new Map<string, MutableNode>();
 
 /** Builds the tree of command words of a program. Children are in alphabetical order. */
@@ -56,7 +56,10 @@ function treeOfIds(program: ProgramName, ids: readonly string[]): MutableNode {
   return root;
 }
 
-/** Returns the words that select a command of a program; none if the program is that command. */
+/**
+ * Returns the words that select a command of a program. The list is empty if the program runs that
+ * command directly.
+ */
 export function commandWords(program: ProgramName, id: string): string[] {
   const words = id.split(':');
   return words[0] === PROGRAMS[program].root ? words.slice(1) : words;

@@ -3,14 +3,17 @@ import type { Clock } from '../platform/clock.js';
 import { WIPE_LINE } from './status-line.js';
 import type { Terminal } from './terminal.js';
 
-/** Milliseconds between updates of the bar on a terminal, and between progress lines otherwise. */
+/**
+ * Milliseconds between updates of the bar on a terminal, and between progress lines if stderr is
+ * not a terminal.
+ */
 const BAR_MILLIS = 100;
 const LINE_MILLIS = 10_000;
 const BAR_CHARACTERS = 30;
 
 /**
  * Shows the progress of long work on stderr: a bar on a terminal, otherwise a line every ten
- * seconds. Short work shows nothing.
+ * seconds. Nothing is shown if the work finishes quickly.
  */
 export class ProgressLine {
   readonly #terminal: Terminal;
@@ -29,8 +32,8 @@ export class ProgressLine {
   }
 
   /**
-   * @param done bytes done
-   * @param total all bytes
+   * @param done number of bytes processed
+   * @param total total number of bytes
    * @param facts text to show after the label instead of the percentage and the bytes per second
    */
   update(done: number, total: number, facts?: string): void {

@@ -22,7 +22,7 @@ const DELETE = 0x7f;
 export async function askSecret(terminal: Terminal, prompt: string): Promise<string> {
   const { stdin } = terminal;
   const cut = stdin instanceof ReadStream ? editedLine : plainLine;
-  // Switch the echo off before the prompt appears, so that not even the first key is shown.
+  // Switch the echo off before the prompt appears, so that not even the first keystroke is shown.
   if (stdin instanceof ReadStream) stdin.setRawMode(true);
   try {
     terminal.out(prompt);
@@ -93,7 +93,7 @@ function plainLine(bytes: Buffer): CutInput | undefined {
   return end < 0 ? undefined : { line: bytes.subarray(0, end), rest: bytes.subarray(end + 1) };
 }
 
-/** Applies the keys pressed so far. Returns the line once a key has ended it. */
+/** Applies the keystrokes so far. Returns the line once it is complete. */
 function editedLine(keys: Buffer): CutInput | undefined {
   const line: number[] = [];
   for (const [at, key] of keys.entries()) {

@@ -38,7 +38,9 @@ export abstract class ProxyCommand<Declared extends Flags> extends BaseCommand<D
   }
 }
 
-/** Compares the name, because the class is loaded only with the proxy. */
+/**
+ * Checks the error's name instead of its class, because the class is loaded only with the proxy.
+ */
 function isStartError(error: unknown): error is ProxyStartError {
   return error instanceof Error && error.name === 'ProxyStartError';
 }

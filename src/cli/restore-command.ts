@@ -64,7 +64,7 @@ export type RestoreFlags = ParsedArguments<typeof RESTORE_FLAGS>['flags'];
 /** Base of the commands that create a data directory from a snapshot. */
 export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. Therefore this class declares one.
+  // declares none. This class therefore has to declare a static property.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
 
   /**
@@ -134,7 +134,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     logger.info('verification of persisted state successful', fields);
   }
 
-  /** etcdctl logs in JSON lines, etcdutl in columns. */
+  /** etcdctl writes its log as JSON lines, and etcdutl writes it in columns. */
   #logger(): ToolLogger {
     const caller = 'snapshot/restore.ts';
     const encoder = this.invocation.program === 'etcdctl' ? [] : [consoleLine];
@@ -151,7 +151,7 @@ function formatOf(text: string): RestoreFormat {
   throw badArguments(`unknown --format "${text}": it is etcdkit or etcd`);
 }
 
-/** Returns the ids of the cluster and its members. Errors in the flags have etcd's messages. */
+/** Returns the ids of the cluster and its members. Invalid flags fail with etcd's messages. */
 async function plannedCluster(flags: RestoreFlags) {
   const { parseInitialCluster, parseUrlList } = await import('../net/urls.js');
   const { planCluster } = await import('../member/bootstrap/new-member.js');

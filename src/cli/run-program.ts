@@ -21,15 +21,18 @@ export interface ProgramFailure {
 }
 
 export interface RunOptions {
-  /** `inherit` if the program reads the stdin of this process; by default it has none. */
+  /**
+   * `inherit` if the program reads the stdin of this process; by default the program has no stdin.
+   */
   readonly stdin?: 'ignore' | 'inherit' | undefined;
   /** Whether to pass on SIGTERM, which reaches only this process. Default: false. */
   readonly passesTermination?: boolean | undefined;
 }
 
 /**
- * Runs a program to its end, without a shell. It writes to the stdout and stderr of this process.
- * @returns undefined if it succeeded
+ * Runs a program without a shell and waits until it exits. The program writes to the stdout and
+ * stderr of this process.
+ * @returns undefined if the program succeeded
  */
 export async function runProgram(
   [program = '', ...rest]: readonly string[],

@@ -38,7 +38,10 @@ export function processServeHost(): ServeHost {
   };
 }
 
-/** Returns the function that notifies the service manager of this process, if there is one. */
+/**
+ * Returns a function that notifies the service manager, if this process runs under a service
+ * manager.
+ */
 export function processNotifier(): { readonly notifyServiceManager?: NotifyServiceManager } {
   const socket = process.env.NOTIFY_SOCKET ?? '';
   if (socket === '') return {};

@@ -25,6 +25,6 @@ function nameProcess(): void {
   try {
     writeFileSync('/proc/self/comm', 'etcd');
   } catch {
-    // Without /proc the process is called node, which has no other effect.
+    // Without /proc the process keeps the name `node`, which is harmless.
   }
 }

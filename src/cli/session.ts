@@ -25,7 +25,9 @@ export interface SessionOptions {
   readonly ownVariables: readonly string[];
   /** Name of the client in log lines; undefined for a client that logs nothing. */
   readonly loggerName: string | undefined;
-  /** The clients that the commands of a batch share; absent if the session creates its own. */
+  /**
+   * The clients that the commands of a batch share; absent if the session creates its own clients.
+   */
   readonly sharedClients?: SharedClients | undefined;
 }
 
@@ -88,8 +90,8 @@ export class Session {
   }
 
   /**
-   * Creates a client, and logs in if the flags give credentials.
-   * @param endpoints default: all endpoints of the command line or of discovery
+   * Creates a client, and logs in if the flags contain credentials.
+   * @param endpoints default: all endpoints from the command line or from discovery
    * @param exitCode exit code if the login fails
    * @throws CommandFailure
    */
@@ -115,7 +117,7 @@ export class Session {
   }
 
   /**
-   * Creates a client of another cluster, with the time and size limits of this session.
+   * Creates a client for another cluster, with the time and size limits of this session.
    * @param access TLS settings and credentials for that cluster
    * @throws CommandFailure if the login fails
    */
@@ -141,8 +143,8 @@ export class Session {
   }
 
   /**
-   * Returns options for a call that starts now. `--command-timeout` limits it, unless `rule` is
-   * `none`.
+   * Returns options for a call that starts now. `--command-timeout` limits the call, unless `rule`
+   * is `none`.
    */
   deadline(rule: 'after-setup' | 'none' = 'after-setup'): CallOptions {
     if (rule === 'none') return {};
@@ -150,8 +152,8 @@ export class Session {
   }
 
   /**
-   * Returns which layer of the connections failed. For calls without an answer, also asks the
-   * members whether they have a leader.
+   * Returns which layer of the connections failed. If the call got no answer, also asks the members
+   * whether they have a leader.
    */
   async diagnoses(error: unknown): Promise<readonly ConnectionDiagnosis[]> {
     const known = diagnosesOf(error);
@@ -166,7 +168,7 @@ export class Session {
     return known;
   }
 
-  /** Adds the diagnoses of the connections to a failure, as its hint. */
+  /** Adds the connection diagnoses to a failure as its hint. */
   async explained(failure: CommandFailure): Promise<CommandFailure> {
     const { exitCode, message, cause } = failure;
     const diagnoses = await this.diagnoses(cause);
@@ -185,7 +187,7 @@ export class Session {
 
 /**
  * Turns the error of a call into the failure that ends the command: etcdctl's message, with the
- * diagnoses of the connections as a hint.
+ * connection diagnoses as a hint.
  * @param message builds the message from the error's text
  */
 export function callFailure(
@@ -205,7 +207,7 @@ export function callFailure(
   });
 }
 
-/** Logs changes of connections in grpc's format, as etcdctl does with `--debug`. */
+/** Logs connection state changes in grpc's format, as etcdctl does with `--debug`. */
 function connectionLog(terminal: Terminal): NonNullable<ClientOptions['onConnectionChange']> {
   return ({ endpoint, state, failure }) => {
     const cause = failure === undefined ? '' : `, last error: ${diagnosisText(failure)}`;

@@ -7,8 +7,8 @@ export class SharedClients {
 
   /** Returns the client with these settings. */
   get(options: ClientOptions): Client {
-    // Leave the environment and the logger out of the key: all commands of a batch have the same
-    // environment, and every logger writes to whichever command is currently running.
+    // Leave the environment and the logger out of the cache key: all commands of a batch have the
+    // same environment, and every logger writes to whichever command is currently running.
     const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });
     const known = this.#clients.get(key);
     if (known !== undefined) return known;
@@ -17,7 +17,7 @@ export class SharedClients {
     return client;
   }
 
-  /** Logs in, unless an earlier command has done so. A login that fails is repeated next time. */
+  /** Logs in, unless an earlier command has done so. A failed login is retried next time. */
   async logIn(client: Client): Promise<void> {
     const login = this.#logins.get(client) ?? client.authenticate();
     this.#logins.set(client, login);

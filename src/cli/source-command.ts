@@ -86,7 +86,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   }
 
   /**
-   * Returns the state of a source at a revision; default: the current one.
+   * Returns the state of a source at revision `wanted`, which defaults to the current revision.
    * @throws CommandFailure if the revision cannot be read
    */
   protected async stateOf(source: KeySource, wanted: number | undefined): Promise<SourceState> {
@@ -150,8 +150,8 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   async #fetch(endpoint: string, path: string): Promise<string> {
     await this.withSession(async (session) => {
       const client = await session.client([endpoint]);
-      // The snapshot stream may take any time and has no deadline, so check first that the server
-      // answers.
+      // The snapshot stream may take arbitrarily long and has no deadline, so check first that the
+      // server answers.
       await client.maintenance.status(session.deadline());
       await this.saveSnapshot(client.maintenance, path, endpoint);
     });

@@ -2,8 +2,8 @@ import { ExitCode } from './exit.js';
 import { callFailure, type Session } from './session.js';
 
 /**
- * Returns the endpoints that a command queries one by one: those of `--endpoints`, or with
- * `--cluster` the client URLs of all members.
+ * Returns the endpoints that a command queries one by one: the client URLs of all members if
+ * `--cluster` is set, otherwise the value of `--endpoints`.
  * @throws CommandFailure if the members cannot be listed
  */
 export async function targetEndpoints(

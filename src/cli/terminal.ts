@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import { EXIT_BROKEN_PIPE, ExitCode } from './exit.js';
 import { StatusLineWriter } from './status-line.js';
 
-/** The streams and the environment of a command. Tests pass their own. */
+/** The streams and the environment of a command. Tests pass their own implementation. */
 export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: Readable;
@@ -11,17 +11,20 @@ export interface Terminal {
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
   readonly outIsTerminal?: boolean;
-  /** Writes to stdout, in the order of the calls. Text is written as UTF-8, bytes unchanged. */
+  /**
+   * Writes to stdout, in the order of the calls. Text is written as UTF-8, and bytes are written
+   * unchanged.
+   */
   out(content: string | Uint8Array): void;
   /** Writes to stderr. */
   error(content: string | Uint8Array): void;
-  /** Resolves when stdout accepts more; absent if it always does. */
+  /** Resolves when stdout accepts more data. Absent if stdout never blocks. */
   readonly outDrained?: () => Promise<void>;
 }
 
 type StreamName = 'stdout' | 'stderr';
 
-/** The streams that have been used. Node.js creates each one at its first use, which takes time. */
+/** The streams that have been used. Node.js creates a stream on first use, which takes time. */
 const used = new Map<StreamName, NodeJS.WriteStream>();
 
 /**
@@ -65,7 +68,7 @@ export const processTerminal: Terminal = {
   },
 };
 
-/** Prepares both streams for commands that write to them without a {@link Terminal}. */
+/** Prepares stdout and stderr for commands that write to them without a {@link Terminal}. */
 export function prepareStreams(): void {
   use('stdout');
   use('stderr');

@@ -16,8 +16,8 @@ type TlsFlags = Pick<
 >;
 
 /**
- * Returns the TLS options that the flags ask for, or undefined if they ask for none. The client
- * still uses plaintext if the scheme of the first endpoint says so.
+ * Returns the TLS options that the flags ask for, or undefined if the flags do not ask for TLS. The
+ * client still uses plaintext if the scheme of the first endpoint says so.
  * @param discoveryName with `--insecure-discovery=false`, the domain that the server's certificate
  *   must name
  * @throws CommandFailure

@@ -29,7 +29,7 @@ interface LogLine {
 /** Formats a log line, without the newline. */
 export type LogLineEncoder = (line: LogLine) => string;
 
-/** Logs to stderr: in JSON lines like etcdctl, which uses Go's zap library, or in columns. */
+/** Logs to stderr, either in columns or as JSON lines like etcdctl, which uses Go's zap library. */
 export class ToolLogger implements Logger {
   readonly #terminal: Terminal;
   readonly #least: LogLevel;
@@ -99,8 +99,8 @@ function jsonLine({ level, time, name, caller, message, fields }: LogLine): stri
 }
 
 /**
- * Formats a line like etcdutl: columns separated by tabs, with the fields as spaced JSON at the end
- * if there are any.
+ * Formats a line like etcdutl: in columns separated by tabs. Any fields follow at the end, as JSON
+ * with spaces.
  */
 export const consoleLine: LogLineEncoder = ({ level, time, name, caller, message, fields }) => {
   const columns = [rfc3339(time), level, ...(name === undefined ? [] : [name]), caller, message];

@@ -34,7 +34,7 @@ export class AsyncQueue<Item> implements AsyncIterableIterator<Item> {
     return this.#items.length - this.#taken;
   }
 
-  /** Adds an item. After the end it is dropped. */
+  /** Adds an item, or drops it if the queue has ended. */
   push(item: Item): void {
     if (this.#ended) return;
     if (this.#waiting !== undefined) {

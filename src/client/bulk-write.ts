@@ -26,20 +26,20 @@ const WRITE_BYTES = 100;
 /** A put or a deletion of one key. */
 export interface GuardedWrite {
   readonly key: Buffer;
-  /** Undefined deletes the key. */
+  /** The new value and lease, or undefined to delete the key. */
   readonly content: { readonly value: Buffer; readonly lease: bigint } | undefined;
   /**
    * The key is written only if its mod_revision is at most this value. 0 means that the key must
    * not exist. If this is undefined, the key is written unconditionally.
    */
   readonly notAfter: number | undefined;
-  /** Whether the key must have exactly this mod_revision, so that a deleted key stays deleted. */
+  /** Whether the key's mod_revision must equal `notAfter`, so that a deleted key stays deleted. */
   readonly isExact?: boolean | undefined;
 }
 
 /**
  * The outcome of a write: `unchanged` if the key was already in the desired state, `newer` if the
- * guard refused the write, `no-lease` if its lease no longer exists.
+ * guard refused the write, `no-lease` if the key's lease no longer exists.
  */
 export type WriteResult = 'written' | 'unchanged' | 'newer' | 'no-lease';
 
@@ -53,7 +53,7 @@ export interface BulkWriteOptions {
   readonly lease: Pick<LeaseClient, 'timeToLive'>;
   /** Whether a key whose lease is gone is written without a lease. By default it is skipped. */
   readonly dropsLostLeases?: boolean | undefined;
-  /** Whether to write nothing, and only find out the results. Default: false. */
+  /** Whether to only determine the results, without writing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
@@ -64,7 +64,7 @@ export interface BulkWriteOptions {
  * own guard, so a key that was changed concurrently does not block the other writes. Repeating all
  * writes, for example after a lost connection, has no further effect. The exception is an unguarded
  * value above 0.7 MiB, which is written again.
- * @param writes in batches of any size
+ * @param writes the writes, in batches of any size
  * @yields the outcomes in the order of the writes, after each transaction
  * @throws EtcdError, CallError
  */
@@ -98,7 +98,7 @@ export async function* bulkWrite<Write extends GuardedWrite>(
 
 class BulkWriter {
   readonly #options: BulkWriteOptions;
-  /** For each lease that the server was asked about, whether it exists. */
+  /** Maps each lease that was looked up on the server to whether it exists. */
   readonly #leases = new Map<bigint, boolean>();
   /** Number of writes in a transaction; lowered if the server allows fewer operations. */
   limit = MAX_WRITES;
@@ -165,7 +165,7 @@ class BulkWriter {
 
   /**
    * Asks the server which leases of a batch exist. Returns true if any lease is missing.
-   * @param again whether to ask again for leases that existed before
+   * @param again whether to ask again about leases that existed before
    */
   async #askForLeases(batch: readonly GuardedWrite[], again: boolean): Promise<boolean> {
     const { lease, callOptions } = this.#options;

@@ -5,7 +5,7 @@ import { type CallError, canceledError, deadlineError } from './errors.js';
 
 /** Time limit and cancellation of a call. */
 export interface CallBounds {
-  /** When to give up the call, in milliseconds on the client clock's monotonic scale. */
+  /** When to abandon the call, in milliseconds on the client's monotonic clock. */
   readonly deadlineMillis?: number | undefined;
   /** How long the call may take. If there is also a deadline, the earlier time counts. */
   readonly timeoutMillis?: number | undefined;
@@ -14,8 +14,8 @@ export interface CallBounds {
 }
 
 /**
- * Tracks one call over all its attempts. It ends when the deadline passes or the caller aborts. The
- * creator must call {@link CallContext.dispose}.
+ * Tracks one call across all its attempts. The context ends when the deadline passes or the caller
+ * aborts. The creator must call {@link CallContext.dispose}.
  */
 export class CallContext {
   readonly deadlineMillis: number | undefined;
@@ -25,7 +25,7 @@ export class CallContext {
   readonly #timer: Timer | undefined;
   #endedBy: 'deadline' | 'signal' | undefined;
 
-  /** @param defaultTimeoutMillis time limit if `bounds` has none */
+  /** @param defaultTimeoutMillis time limit to use if `bounds` does not set one */
   constructor(clock: Clock, bounds: CallBounds, defaultTimeoutMillis?: number) {
     this.#clock = clock;
     this.deadlineMillis = deadlineOf(bounds, clock, defaultTimeoutMillis);
@@ -35,7 +35,7 @@ export class CallContext {
       return;
     }
     if (this.#signal !== undefined) {
-      // Many calls may share a signal, but Node warns of a leak from the eleventh listener on.
+      // Many calls may share a signal, so disable Node's leak warning for more than ten listeners.
       setMaxListeners(0, this.#signal);
       this.#signal.addEventListener('abort', this.#onAbort);
     }

@@ -23,7 +23,7 @@ const STREAM_QUEUE_BOUND = 16;
 export interface CallOptions extends CallBounds {
   /** Whether to fail with `etcdserver: no leader` if the member has no leader. */
   readonly requireLeader?: boolean;
-  /** The reason of an error that the caller handles itself, or `any`. That error is not logged. */
+  /** Errors with this reason are not logged, because the caller handles them. `any` matches all. */
   readonly expected?: EtcdError['reason'] | 'any';
 }
 
@@ -56,7 +56,7 @@ export interface CallerOptions {
   readonly credentials: Credentials;
   /** Time limit of a login, in milliseconds. */
   readonly dialTimeoutMillis: number;
-  /** Time limit of unary calls that do not set their own. */
+  /** Time limit of unary calls that do not set their own limit. */
   readonly callTimeoutMillis?: number | undefined;
   /** Name of the client in log lines. */
   readonly target: string;
@@ -101,7 +101,7 @@ export class RpcCaller {
     }
   }
 
-  /** Returns a caller with the same connections that sends this token, or none if it is empty. */
+  /** Returns a caller that shares the connections and sends `token` (no token if it is empty). */
   withToken(token: string): RpcCaller {
     return new RpcCaller({ ...this.#options, credentials: new Credentials({ token }) });
   }
@@ -347,7 +347,7 @@ export class RpcCaller {
     if (isOld && path !== AUTHENTICATE_PATH) {
       await this.#logIn(context);
     }
-    // There is still no token: authentication is disabled, so the error had another reason.
+    // There is still no token: authentication is disabled, so the error had another cause.
     if (credentials.concernsCertificate(error, credentials.token)) throw error;
   }
 
@@ -405,7 +405,7 @@ type AttemptOutcome =
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate';
 /**
  * Calls that do not log in first. A login needs a leader, and Status is used to find out whether
- * there is one.
+ * the cluster has a leader.
  */
 const NEEDS_NO_USER = new Set([AUTHENTICATE_PATH, '/etcdserverpb.Maintenance/Status']);
 

@@ -35,11 +35,11 @@ export interface ClientOptions extends CredentialOptions {
   /** TLS settings. If present, endpoints without a scheme use TLS too. */
   readonly tls?: ClientTlsOptions | undefined;
   /**
-   * Time limit of a login. A lease that is kept alive must get its first answer within this time
+   * Time limit of a login. The first keepalive response for a lease must arrive within this time
    * plus one second. Default: 5000.
    */
   readonly dialTimeoutMillis?: number;
-  /** Time limit of calls with one response, unless the call sets its own. Default: none. */
+  /** Time limit of unary calls that do not set their own limit. Default: none. */
   readonly callTimeoutMillis?: number;
   /** Interval of keepalive pings while calls are open, at least 10000. Default: no pings. */
   readonly keepaliveMillis?: number;
@@ -60,13 +60,15 @@ export interface ClientOptions extends CredentialOptions {
   /** Size limit of a response. 0 or absent: 2 GiB - 1. */
   readonly maxReceiveBytes?: number;
   /**
-   * Environment variables from which `HTTPS_PROXY` and `NO_PROXY` are read. Default: those of this
-   * process.
+   * Environment variables from which `HTTPS_PROXY` and `NO_PROXY` are read. Default: the
+   * environment of this process.
    */
   readonly environment?: Environment;
   /** Called when the state of a connection changes. */
   readonly onConnectionChange?: (change: ConnectionChange) => void;
-  /** Receives a debug message for each attempt of a unary call, and a warning if it fails. */
+  /**
+   * Receives a debug message for each attempt of a unary call, and a warning if the attempt fails.
+   */
   readonly logger?: Logger;
   readonly clock?: Clock;
   readonly random?: Random;
@@ -84,7 +86,7 @@ const NO_LEADER = {
 };
 
 const DEFAULT_DIAL_TIMEOUT_MILLIS = 5_000;
-/** Minimum interval between pings, as in grpc-go. Shorter ones are raised to it. */
+/** Minimum interval between pings, as in grpc-go. Shorter intervals are raised to this value. */
 const MIN_KEEPALIVE_MILLIS = 10_000;
 const DEFAULT_KEEPALIVE_TIMEOUT_MILLIS = 20_000;
 const DEFAULT_MAX_SEND_BYTES = 2 * 1024 * 1024;
@@ -100,7 +102,7 @@ export class Client {
   readonly kv: KvClient;
   /** Calls any method, including streaming methods. */
   readonly caller: RpcCaller;
-  // These are created when they are first used, because most programs use few of them.
+  // These clients are created on first use, because most programs need only a few of them.
   #lease: LeaseClient | undefined;
   #watch: WatchClient | undefined;
   #cluster: ClusterClient | undefined;
@@ -269,8 +271,8 @@ export class Client {
   }
 
   /**
-   * Asks up to five members. Returns false only if there are answers and all of them report no
-   * leader.
+   * Asks up to five members whether they have a leader. Returns false only if at least one member
+   * answers and no answer reports a leader.
    */
   async #hasLeader(): Promise<boolean> {
     const options = { deadlineMillis: this.deadlineIn(LEADER_QUESTION_MILLIS) };

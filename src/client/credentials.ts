@@ -14,7 +14,7 @@ export interface CredentialOptions {
   readonly token?: string;
 }
 
-/** How long after a login a new stream may still use its token, in milliseconds. */
+/** Maximum age in milliseconds of a token that a new stream may use. */
 const NEW_TOKEN_MILLIS = 10_000;
 
 /**
@@ -33,8 +33,8 @@ export class Credentials {
   #refreshing: Promise<void> | undefined;
   #hasLoggedIn = false;
   /**
-   * Time of the last login, as passed to {@link refresh}. Undefined once a stream has used its
-   * token.
+   * Time of the last login, as passed to {@link refresh}. Undefined once a stream has used the
+   * token from that login.
    */
   #unusedSince: number | undefined;
 
@@ -60,9 +60,9 @@ export class Credentials {
   }
 
   /**
-   * Returns true if the server rejected our identity but may accept it when the call is repeated:
-   * with a new token or, for a user identified by a certificate, once the server has applied
-   * changes of users and roles.
+   * Returns true if the server rejected our identity but may accept it on a retry. The retry can
+   * succeed with a new token or, if a certificate identifies the user, once the server has applied
+   * pending changes to users and roles.
    * @param token the token that the call was sent with
    */
   mayPassAgain(error: unknown, token: string | undefined): error is EtcdError {
@@ -89,7 +89,7 @@ export class Credentials {
   /**
    * Returns whether a new stream may use the current token, and marks the token as used. Every
    * stream gets its own login: a stream keeps the token that it was opened with, and some servers
-   * answer "permission denied" to a token that they no longer know.
+   * answer "permission denied" if they no longer know the token.
    */
   takeForStream(nowMillis: number): boolean {
     const isNew =

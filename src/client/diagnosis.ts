@@ -1,7 +1,7 @@
 /** The layer at which a connection failed. */
 export type ConnectionLayer = 'address' | 'dns' | 'proxy' | 'tcp' | 'tls' | 'http2' | 'deadline';
 
-/** The problem of an endpoint that neither refuses the connection nor answers. */
+/** The `problem` text for an endpoint that neither refuses the connection nor answers. */
 export const SILENCE = 'no answer yet';
 
 /** Why an endpoint cannot be used, in words that help the user. */
@@ -13,7 +13,10 @@ export interface ConnectionDiagnosis {
   readonly problem: string;
   /** What the user can do about it, if anything. */
   readonly hint?: string;
-  /** The message that etcd's own client logs for this failure. Absent if it has none. */
+  /**
+   * The message that etcd's own client logs for this failure. Absent if that client has no such
+   * message.
+   */
   readonly cause?: string;
 }
 

@@ -43,8 +43,9 @@ export interface InvalidTarget {
 const SECURE_SCHEMES: ReadonlySet<string> = new Set(['https', 'unixs']);
 
 /**
- * Parses endpoints. The scheme of the first one decides for all: `https` and `unixs` use TLS,
- * `http` uses plaintext, and `unix` or no scheme uses TLS only if `tlsConfigured`.
+ * Parses endpoints. The scheme of the first endpoint decides whether all of them use TLS: `https`
+ * and `unixs` use TLS, `http` uses plaintext, and `unix` or no scheme uses TLS only if
+ * `tlsConfigured`.
  */
 export function parseEndpoints(texts: readonly string[], tlsConfigured: boolean): Endpoint[] {
   const trimmed = texts.map((text) => text.trim());
@@ -53,8 +54,8 @@ export function parseEndpoints(texts: readonly string[], tlsConfigured: boolean)
 }
 
 /**
- * Parses an endpoint, and explains the mistake if brackets were copied with a list, as in
- * `--endpoints=[127.0.0.1:2379]`.
+ * Parses an endpoint. If the user copied the brackets of a list, as in
+ * `--endpoints=[127.0.0.1:2379]`, the result explains the mistake.
  */
 function parseWithBrackets(text: string, secure: boolean): Endpoint {
   const endpoint = parseEndpoint(text, secure);

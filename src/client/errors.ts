@@ -16,7 +16,7 @@ export interface CallErrorDetails {
   readonly contextEnded?: boolean;
   /** The server certainly did not process the request, so even a write can be repeated. */
   readonly unprocessed?: boolean;
-  /** No endpoint was connected in the time that a call may wait, so a retry would not help. */
+  /** No endpoint connected within the time that a call may wait, so a retry would not help. */
   readonly unreachable?: boolean;
   /** What is known about the connections that the call waited for. */
   readonly diagnoses?: readonly ConnectionDiagnosis[];
@@ -44,7 +44,7 @@ export class CallError extends RpcError {
  * revision of that read plus one.
  */
 export class CompactedError extends EtcdError {
-  /** The first revision whose events are still there. */
+  /** The first revision whose events are still available. */
   readonly compactRevision: number;
 
   constructor(compactRevision: number) {
@@ -137,7 +137,8 @@ export function errorFromStatus(code: GrpcCode, message: string): RpcError {
 }
 
 /**
- * Returns the error for a reason in Go's text form, such as `rpc error: code = Unknown desc = ...`.
+ * Converts a reason string in Go's format, such as `rpc error: code = Unknown desc = ...`, to an
+ * error.
  */
 export function errorFromReason(reason: string): RpcError {
   return errorFromStatus(GrpcCode.Unknown, reason.replace(/^rpc error: code = \w+ desc = /, ''));
@@ -159,7 +160,7 @@ export function logText(error: RpcError): string {
   return grpcErrorText(new RpcError(error.code, description));
 }
 
-/** Returns the connection diagnoses of an error; empty if it has none. */
+/** Returns the connection diagnoses of an error; the list may be empty. */
 export function diagnosesOf(error: unknown): readonly ConnectionDiagnosis[] {
   return error instanceof CallError ? error.diagnoses : [];
 }

@@ -162,7 +162,7 @@ function wrongName({ certificate, host = 'this host name' }: CertificateError): 
   };
 }
 
-/** Returns whether a connection ended without an error that tells why. */
+/** Returns whether a connection ended without an error that gives the reason. */
 export function hasEnded(error: NodeJS.ErrnoException | undefined): boolean {
   return error === undefined || error.code === 'ECONNRESET';
 }
@@ -174,7 +174,7 @@ export interface AttemptFacts {
   readonly hasCertificate: boolean;
 }
 
-/** Determines why a connection attempt failed. `stage` is the stage that it had reached. */
+/** Determines why a connection attempt failed. `stage` is how far the attempt got. */
 export function diagnoseFailure(
   endpoint: string,
   stage: ConnectionStage,
@@ -187,7 +187,8 @@ export function diagnoseFailure(
 }
 
 /**
- * Returns the message that etcd's own client logs. It has such a message only for TLS connections.
+ * Returns the message that etcd's own client logs. That client has such a message only for TLS
+ * connections.
  */
 function causeText(
   stage: ConnectionStage,

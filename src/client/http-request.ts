@@ -22,14 +22,14 @@ export interface HttpServer {
 export interface HttpCall {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The body of a POST request. Without one, the method is GET. */
+  /** The body of a POST request. Without a body, the method is GET. */
   readonly body?: string;
 }
 
 export interface HttpAnswer {
   readonly status: number;
   readonly body: string;
-  /** The time of the server, in whole seconds, as in the header `Date`. */
+  /** The server's time from the `Date` header, with a resolution of one second. */
   readonly date?: string | undefined;
 }
 

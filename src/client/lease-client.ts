@@ -24,7 +24,7 @@ export class LeaseClient {
     this.#keeper = new LeaseKeeper(caller, firstDeadlineMillis);
   }
 
-  /** Grants a lease. `TTL` is in seconds; with an `ID` of 0 the server chooses one. */
+  /** Grants a lease. `TTL` is in seconds. If `ID` is 0, the server chooses the id. */
   grant(request: Partial<LeaseGrantRequest>, options?: CallOptions): Promise<LeaseGrantResponse> {
     return this.#caller.call(lease.leaseGrant, request, options);
   }
@@ -46,7 +46,7 @@ export class LeaseClient {
 
   /**
    * Renews a lease once.
-   * @throws EtcdError LeaseNotFound if it does not exist
+   * @throws EtcdError LeaseNotFound if the lease does not exist
    */
   keepAliveOnce(id: bigint, options?: CallOptions): Promise<LeaseKeepAliveResponse> {
     return keepAliveOnce(this.#caller, BigInt(id), options);

@@ -14,8 +14,8 @@ import { isHaltError } from './halt.js';
 const { leaseKeepAlive } = SERVICES.lease;
 
 /**
- * Maximum number of answers queued for a reader. Further ones are dropped, but the lease is still
- * renewed.
+ * Maximum number of answers queued for a reader. Further answers are dropped, but the lease is
+ * still renewed.
  */
 const RESPONSE_BOUND = 16;
 /** Pause before a broken stream is reopened. */

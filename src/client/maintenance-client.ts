@@ -18,8 +18,8 @@ import type { CallOptions, RpcCaller } from './caller.js';
 const { maintenance } = SERVICES;
 
 /**
- * Calls of etcdserverpb.Maintenance. Status, hashes, snapshots and defragmentation concern the member
- * that answers, so use a client with a single endpoint for them.
+ * Calls of etcdserverpb.Maintenance. Status, hashes, snapshots and defragmentation apply to the
+ * member that answers, so use a client with a single endpoint for them.
  */
 export class MaintenanceClient {
   readonly #caller: RpcCaller;
@@ -62,7 +62,10 @@ export class MaintenanceClient {
     return this.#caller.call(maintenance.hash, {}, options);
   }
 
-  /** Returns the hash of the keys up to `revision`, or up to the current revision for 0. */
+  /**
+   * Returns the hash of the keys up to `revision`, or up to the current revision if `revision` is
+   * 0.
+   */
   hashKv(revision: number, options?: CallOptions): Promise<HashKVResponse> {
     return this.#caller.call(maintenance.hashKV, { revision }, options);
   }

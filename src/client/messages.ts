@@ -1,4 +1,4 @@
-/** The messages and constants of etcd's API that users of the client need, under short names. */
+/** Short names for the etcd API messages and constants that users of the client need. */
 export {
   type Permission,
   Permission_Type as PermissionType,

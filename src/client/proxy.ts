@@ -9,9 +9,9 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const DEFAULT_PORT = 443;
 
 /**
- * Assigns to each endpoint the proxy that `HTTPS_PROXY` and `NO_PROXY` select. The rules are those
- * of Go (golang.org/x/net/http/httpproxy) and of grpc-go, which uses no proxy at all if the first
- * endpoint needs none. Loopback addresses and `localhost` never use a proxy.
+ * Assigns to each endpoint the proxy that `HTTPS_PROXY` and `NO_PROXY` select. Follows the rules of
+ * Go (golang.org/x/net/http/httpproxy) and of grpc-go, which uses no proxy at all if the first
+ * endpoint does not need a proxy. Loopback addresses and `localhost` never use a proxy.
  */
 export function withProxies(endpoints: readonly Endpoint[], environment: Environment): Endpoint[] {
   const proxy = parseProxy(environment.HTTPS_PROXY || environment.https_proxy || '');
@@ -32,7 +32,7 @@ export function withProxies(endpoints: readonly Endpoint[], environment: Environ
 function parseProxy(text: string): HttpProxy | undefined {
   if (text === '') return undefined;
   const rest = text.replace(/^[a-z][a-z0-9+.-]*:\/\//i, '');
-  // Replace the scheme, because URL omits a port that is the default of the scheme.
+  // Replace the scheme, because `URL` drops the port if it is the scheme's default port.
   const address = `proxy://${rest}`;
   if (!URL.canParse(address)) return undefined;
   const { hostname, port, username, password } = new URL(address);

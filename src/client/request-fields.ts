@@ -1,7 +1,7 @@
 import { asBuffer } from '../base/bytes.js';
 import { prefixRange as rangeOfPrefix } from '../base/key-range.js';
 
-/** Bytes as a user may give them. Text is encoded as UTF-8. */
+/** The accepted forms of a key or value. Text is encoded as UTF-8. */
 export type BytesInput = string | Uint8Array;
 
 /** The fields of a request. A bytes field also accepts a string. */
@@ -9,7 +9,7 @@ export type TextFields<Message> = Partial<{
   [Field in keyof Message]: Message[Field] extends Buffer ? BytesInput : Message[Field];
 }>;
 
-/** @throws TypeError if a caller without type checks gives something else */
+/** @throws TypeError if an untyped caller passes neither a string nor bytes */
 export function bytesOf(input: BytesInput): Buffer {
   if (typeof input === 'string') return Buffer.from(input);
   if (ArrayBuffer.isView(input)) return asBuffer(input);

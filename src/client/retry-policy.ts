@@ -37,8 +37,8 @@ function repeatablePaths(): ReadonlySet<string> {
 }
 
 /**
- * Messages of Unavailable errors that mean that no server was reached, so that a write can be
- * repeated safely.
+ * An Unavailable error with one of these messages means that no server was reached, so a write can
+ * be repeated safely.
  */
 const NEVER_SENT: ReadonlySet<string> = new Set([
   'there is no address available',
@@ -64,7 +64,7 @@ export function isContextCode(error: RpcError): boolean {
 
 /**
  * Returns the milliseconds to wait before an attempt. Attempts are numbered from 0. There is a
- * pause only after every N attempts, where N is a quorum of the endpoints.
+ * pause only after every N attempts, where N is the quorum size for the number of endpoints.
  */
 export function backoffMillis(attempt: number, endpointCount: number, random: Random): number {
   const quorum = Math.floor(endpointCount / 2) + 1;

@@ -14,7 +14,7 @@ import { verifyServer } from './transport/verify-server.js';
 
 /** The certificates that a server presents in a TLS handshake. */
 export interface ServerCertificates {
-  /** The server's own certificate first, then the others that it sent. */
+  /** The server's own certificate first, then the other certificates that the server sent. */
   readonly chain: readonly X509Certificate[];
   /**
    * Why a client would reject the certificate, as a message for users; undefined if it is valid.
@@ -42,7 +42,7 @@ export async function serverCertificates(
       throw new Error(diagnosisText(proxyFailure(text, cause.message)), { cause });
     },
   );
-  // Offer HTTP/1.1 too, because ports for peers do not accept HTTP/2.
+  // Offer HTTP/1.1 too, because peer ports do not accept HTTP/2.
   const socket = dial(endpoint, tls, tunnel, ['h2', 'http/1.1']);
   let timer: { cancel(): void } | undefined;
   try {

@@ -1,7 +1,7 @@
 import { nodeClock } from '../platform/node-clock.js';
 import { type HttpAnswer, type HttpServer, httpRequest } from './http-request.js';
 
-/** Where metrics are read. */
+/** The server from which metrics are read. */
 export interface MetricsSource extends HttpServer {
   readonly path: string;
 }

@@ -23,7 +23,7 @@ export class DiscoveryError extends Error {
 }
 
 /**
- * Returns the URLs of the client endpoints in the SRV records of a domain, those with TLS first.
+ * Returns the client URLs listed in a domain's SRV records. URLs with TLS come first.
  * @param serviceSuffix appended to the service names after a dash; empty for none
  * @throws DiscoveryError if both lookups fail
  */

@@ -40,7 +40,7 @@ const TARGETS: Readonly<Record<keyof ComparedProperties, Target>> = {
 /**
  * Returns a condition of a transaction: `compare('lock', 'version', '=', 0)` is true if the key does
  * not exist.
- * @param rangeEnd if given, the condition must be true for all keys from `key` up to it
+ * @param rangeEnd if given, the condition must be true for all keys from `key` up to `rangeEnd`
  */
 export function compare<Property extends keyof ComparedProperties>(
   key: BytesInput,

@@ -32,8 +32,8 @@ export class WatchClient {
   }
 
   /**
-   * Requests the progress of the watches on one stream. Each gets an update without events. The
-   * server does not answer while one of the watches is behind.
+   * Requests the progress of the watches on one stream. Each watch gets an update without events.
+   * The server does not answer while one of the watches is behind.
    */
   requestProgress(requireLeader = false): void {
     this.#stream(requireLeader).requestProgress();
@@ -107,7 +107,7 @@ class WatchStream {
 
   /**
    * Sends the progress request once all watchers are created: etcd may report progress before it
-   * reports that a watcher was created, and that watcher would miss it.
+   * reports that a watcher was created, and that watcher would miss the progress report.
    */
   #sendProgressRequest(): void {
     if (this.#call === undefined || !this.#progressWanted || this.#pending.length > 0) return;
@@ -217,7 +217,8 @@ class WatchStream {
       this.#active.delete(id);
       this.#cancelOnServer(id);
     }
-    // Keep a watch whose creation was already requested, so that the answer can be matched to it.
+    // Keep a watch whose creation was already requested, so that the server's answer can be matched
+    // to the watch.
     this.#pending = this.#pending.filter(
       (candidate, index) => candidate !== watcher || (index === 0 && this.#createUnderWay),
     );

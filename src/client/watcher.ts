@@ -11,7 +11,7 @@ import { AsyncQueue, type QueueHooks } from './async-queue.js';
 import { CompactedError, errorFromStatus } from './errors.js';
 import { type BytesInput, bytesOf } from './request-fields.js';
 
-/** Number of updates queued for a reader at which the stream is paused. */
+/** The stream is paused when this many updates are queued for a reader. */
 const UPDATE_BOUND = 1024;
 
 /** What to watch. */
@@ -21,11 +21,11 @@ export interface WatchOptions
   readonly rangeEnd?: BytesInput;
   /** Whether to end the watch if the member has had no leader for three election timeouts. */
   readonly requireLeader?: boolean;
-  /** Number of updates queued for a slow reader at which the stream is paused. Default: 1024. */
+  /** The stream is paused when this many updates are queued for a slow reader. Default: 1024. */
   readonly maxQueued?: number;
   /**
    * Whether to pass on the fragments of a large response as they arrive, to limit memory use. Set
-   * `fragment` too. Default: they are joined.
+   * `fragment` too. By default, fragments are joined.
    */
   readonly separateFragments?: boolean;
 }
@@ -95,7 +95,8 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
 
   constructor(options: WatchOptions, hooks: WatcherHooks, { signal }: WatchBounds = {}) {
     const { requireLeader: _ofTheStream, maxQueued, separateFragments, ...fields } = options;
-    // Bad input must fail here. On the shared stream it would stop the other watches.
+    // Invalid input must fail here, because an error on the shared stream would stop the other
+    // watches.
     this.#request = WatchCreateRequestCodec.create({
       ...fields,
       key: bytesOf(options.key),
@@ -117,21 +118,24 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
     this.#queue = new AsyncQueue(maxQueued ?? UPDATE_BOUND, queueHooks);
     this.#signal = signal;
     if (signal === undefined) return;
-    // Many watches may share a signal, but Node warns of a leak from the eleventh listener on.
+    // Many watches may share a signal, so disable Node's leak warning for more than ten listeners.
     setMaxListeners(0, signal);
     signal.addEventListener('abort', this.#onAbort);
     if (signal.aborted) this.finish();
   }
 
   /**
-   * The header of the response that confirmed the watch; undefined before that. It is replaced
-   * after a reconnect.
+   * The header of the response that confirmed the watch; undefined until then. The header is
+   * replaced after a reconnect.
    */
   get header(): ResponseHeader | undefined {
     return this.#header;
   }
 
-  /** The id that the server gave the watch on its latest stream; undefined before the first. */
+  /**
+   * The id that the server gave the watch on its latest stream; undefined until the watch is
+   * created.
+   */
   get id(): bigint | undefined {
     return this.#id;
   }
@@ -161,8 +165,8 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
 
   /**
    * Handles the response that confirms the creation of the watch. Events up to the revision in the
-   * header may still follow, so a watch that starts "now" must continue at that revision, not after
-   * it.
+   * header may still follow, so a watch that starts "now" must continue at that revision, not at
+   * the next revision.
    */
   accept(response: WatchResponse): void {
     this.#fragments = [];
@@ -177,7 +181,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
   /** Handles any other response. */
   take(response: WatchResponse): void {
     if (response.fragment && this.#separatesFragments) {
-      // The position stays, so that a new stream begins with the first fragment again.
+      // Do not advance the position, so that a new stream begins with the first fragment again.
       this.#queue.push({ ...toUpdate(response, response.events), isFragment: true });
       return;
     }
@@ -217,8 +221,8 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
 
   /**
    * Advances the position of the watch. While the server sends old events, the revision in the
-   * header may be higher than the last event although events in between still follow. Only a
-   * response without events confirms that all events up to that revision were sent.
+   * header may be higher than the revision of the last event, and the events in between are sent
+   * later. Only a response without events confirms that all events up to that revision were sent.
    */
   #advance(events: readonly Event[], response: WatchResponse): void {
     const last = events.at(-1)?.kv;

@@ -87,7 +87,10 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     throw new CommandFailure(first.exitCode, `the command in line ${first.line} failed${others}`);
   }
 
-  /** Returns a function that runs a line, or returns undefined if the line has no command. */
+  /**
+   * Returns a function that runs a line. That function returns undefined if the line has no
+   * command.
+   */
   #runner(context: BatchContext, keepsOutput: boolean) {
     const { program, commands, runLine } = this.invocation;
     if (runLine === undefined) throw new Error('batch can only be run from the command line');

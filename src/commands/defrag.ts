@@ -17,7 +17,7 @@ const FLAGS = {
   ),
 };
 
-/** Milliseconds to wait for the lock of a file if the program has no flag `--timeout`. */
+/** Milliseconds to wait for a file lock if the program has no `--timeout` flag. */
 const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /**

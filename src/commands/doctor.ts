@@ -17,7 +17,7 @@ const FLAGS = {
   'key-names': boolFlag('include key prefixes in the bundle'),
 };
 
-/** `doctor`, which only etcdkit has: says what is wrong with a cluster, and how to mend it. */
+/** `doctor`, which only etcdkit has: says what is wrong with a cluster, and how to fix it. */
 export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Says why a cluster is slow, full or down, and what to do';
   static override description =

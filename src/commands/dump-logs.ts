@@ -143,7 +143,10 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
 interface EntryParts {
   readonly asJson: boolean;
   readonly entryText: EntryText;
-  /** Converts the lines around the entries from JSON. Undefined if they are plain text. */
+  /**
+   * Converts the JSON heading and footer to the output format. Undefined if they are printed as
+   * plain text.
+   */
   readonly jsonText: ((json: string) => string) | undefined;
 }
 

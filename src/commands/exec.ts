@@ -116,9 +116,9 @@ function endpointsOf({ members }: TestCluster): readonly string[] {
 }
 
 /**
- * Whether a file has JSON lines: it starts like a JSON object, is empty, or is a pipe or stdin.
- * Snapshots and databases start with a binary page.
- * @throws CommandFailure if it cannot be read
+ * Whether a file is treated as JSON lines. This is the case if it starts like a JSON object, is
+ * empty, or is a pipe or stdin. Snapshots and databases start with a binary page.
+ * @throws CommandFailure if the file cannot be read
  */
 async function hasJsonLines(path: string): Promise<boolean> {
   try {

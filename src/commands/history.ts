@@ -57,7 +57,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
       const revisions = await source.revisions();
       const found = this.#changes(source, revisions, range, flags);
       // Log entries are matched to the changes of a single key, working backwards from the latest
-      // change. This works only if the list is not cut off by `--to`.
+      // change. This works only if the list is not truncated by `--to`.
       const isWhole = !flags.prefix && flags.to === 0n;
       const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
       const count = await this.#show(changes, flags, recordFormat);

@@ -24,7 +24,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const read = () => readRecordFile(path, this.terminal);
-    // Find faults before anything is written.
+    // Read the whole file first, to find errors before anything is written.
     if (await isRepeatable(path)) for await (const _writes of read());
     await this.withSession(async (session) => {
       const writes = flags.overwrite ? withoutGuards(read()) : read();

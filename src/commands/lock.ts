@@ -87,8 +87,8 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
       await release;
       return;
     }
-    // Report why the program failed. If the lock cannot be released, it is free when the lease
-    // expires.
+    // Ignore release errors, so that the program's failure is reported. If the lock cannot be
+    // released, it becomes free when the lease expires.
     await release.catch(() => undefined);
     throw new CommandFailure(failure.exitCode, failure.message);
   }

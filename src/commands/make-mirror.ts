@@ -52,7 +52,7 @@ const FLAGS = {
 
 type Values = FlagValues<typeof FLAGS>;
 
-/** Time between two lines with the number of changes copied so far. */
+/** Interval at which the number of changes copied so far is printed. */
 const COUNT_MILLIS = 30_000;
 
 /**

@@ -21,7 +21,7 @@ const FLAGS = {
 };
 
 const REQUIRED = ['data-dir', 'target-version'] as const;
-/** Milliseconds to wait for the lock of a file if the program has no flag `--timeout`. */
+/** Milliseconds to wait for a file lock if the program has no `--timeout` flag. */
 const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /** `migrate` (etcd: etcdutl/etcdutl/migrate_command.go). */

@@ -40,7 +40,7 @@ function targetArgument(positionals: readonly string[]): bigint {
 }
 
 /**
- * Finds the endpoint of the leader by asking one after another: only the leader can transfer its
+ * Finds the leader by asking each endpoint in turn, because only the leader can transfer its
  * leadership.
  */
 async function findLeader(

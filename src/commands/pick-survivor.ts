@@ -12,7 +12,7 @@ type NoFlags = Record<string, never>;
 
 const COLUMNS = ['DIRECTORY', 'MEMBER', 'COMMITTED', 'LAST ENTRY', 'TERM', 'PROBLEM'];
 
-/** `pick-survivor`, which only etcdkit has: compares the data of members after a lost quorum. */
+/** `pick-survivor`, which only etcdkit has: compares the data of members after a loss of quorum. */
 export default class PickSurvivor extends DatabaseCommand<NoFlags> {
   static override summary = 'Says which of several stopped members has the most data';
   static override description =

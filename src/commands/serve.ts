@@ -5,7 +5,7 @@ import { exitAs, processServeHost } from '../cli/serve-host.js';
 import type * as serverProgram from '../cli/server-program.js';
 
 /**
- * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the form of Go's `flag`
+ * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the syntax of Go's `flag`
  * package.
  */
 export default class Serve extends BaseCommand<Record<string, never>> {

@@ -33,7 +33,7 @@ const FLAGS = {
 
 type Values = FlagValues<typeof FLAGS>;
 
-/** Shortest `--interval`, which keeps the cost for the cluster small. */
+/** Minimum of `--interval`. It limits the load on the cluster. */
 const MIN_INTERVAL_MILLIS = 500;
 /** Time between two redraws of the screen while a file is being read. */
 const PROGRESS_MILLIS = 250;
@@ -204,7 +204,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     for await (const text of listingReport(listing, format)) await this.write(text);
   }
 
-  /** Connects to one member, with its own session because each retry needs a new client. */
+  /** Connects to one member. Uses a separate session, because each retry needs a new client. */
   async #connect(session: Session, endpoint: string): Promise<MemberConnection> {
     const own = session.another();
     try {

@@ -20,7 +20,7 @@ const FLAGS = {
 
 type Input = ParsedArguments<typeof FLAGS>;
 
-/** `undelete`, which only etcdkit has: brings back deleted keys. */
+/** `undelete`, which only etcdkit has: restores deleted keys. */
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back the deleted keys with a prefix as they were at a revision';
   static override description =

@@ -40,8 +40,8 @@ export function argumentText(bytes: Uint8Array): string {
 
 /**
  * Restores the bytes that Node replaced by U+FFFD when it decoded the command line.
- * @param commandLine content of /proc/self/cmdline: NUL-terminated arguments, the last ones being
- *   `argv`
+ * @param commandLine content of /proc/self/cmdline: a list of NUL-terminated arguments that ends
+ *   with `argv`
  */
 export function restoreArguments(argv: readonly string[], commandLine: Uint8Array): string[] {
   const raw: string[] = [];
@@ -53,7 +53,7 @@ export function restoreArguments(argv: readonly string[], commandLine: Uint8Arra
   return raw.length < argv.length ? [...argv] : raw.slice(raw.length - argv.length);
 }
 
-/** Returns the length of the UTF-8 sequence at `at`, or 0 if there is no valid one. */
+/** Returns the length of the UTF-8 sequence at `at`, or 0 if the sequence is invalid. */
 function runeLength(bytes: Buffer, at: number): number {
   for (let length = 1; length <= 4 && at + length <= bytes.length; length++) {
     if (isUtf8(bytes.subarray(at, at + length))) return length;

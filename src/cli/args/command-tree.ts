@@ -34,12 +34,12 @@ export class UnknownCommandError extends Error {
 }
 
 /**
- * Finds the command of a command line by cobra's rules: flags may stand before the command words, a
- * unique prefix of a word is enough, and an exact match wins over a prefix. A flag that none of the
- * words found so far declares is assumed to take a value, even `--help`. Therefore `etcdctl
- * --prefix get k` searches for a command `k`. If a command takes arguments and also has
- * subcommands, like etcd-dump-logs, a word is a subcommand only if it comes first and others follow
- * it: `etcd-dump-logs completion` reads the directory `completion`.
+ * Finds the command of a command line by cobra's rules: flags may precede the command words, a
+ * unique prefix of a word is enough, and an exact match wins over a prefix. A flag is assumed to
+ * take a value unless one of the words found so far declares it. This applies even to `--help`.
+ * Therefore `etcdctl --prefix get k` searches for a command `k`. If a command takes arguments and
+ * also has subcommands, like etcd-dump-logs, a word is a subcommand only if it comes first and
+ * further arguments follow it: `etcd-dump-logs completion` reads the directory `completion`.
  * @throws UnknownCommandError if a word names no command where one is required
  */
 export function findCommand(root: CommandNode, argv: readonly string[]): FoundCommand {

@@ -4,7 +4,7 @@ import { argumentBytes } from './argument-bytes.js';
 import { parseFlagValue } from './flag-values.js';
 import type { Flag, Flags, FlagValues } from './flags.js';
 
-/** The command line cannot be parsed. The message is that of Go's flag parser (pflag or flag). */
+/** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
   override readonly name = 'ParseError';
 }
@@ -34,7 +34,7 @@ export function standsAlone(flag: Flag | undefined): boolean {
 }
 
 /**
- * Parses a command line by the rules of Go's pflag library. Flags may stand anywhere before `--`,
+ * Parses a command line by the rules of Go's pflag library. Flags may appear anywhere before `--`,
  * as `--name=value`, `--name value`, `-wjson`, `-w json` or `-w=json`, and short flags can be
  * grouped. If a flag is repeated, the last value counts; lists are appended. Boolean flags take a
  * value only after `=`: `--hex false` sets hex and adds a positional `false`.

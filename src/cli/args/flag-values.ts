@@ -49,8 +49,8 @@ export function parseGoUint(text: string, base: 0 | 10 | 16): bigint {
 }
 
 /**
- * Limits a number to the safe integers. No store has a revision or a number of keys beyond 2^53, so
- * a larger revision or limit has the same effect as the nearest safe integer.
+ * Clamps a number to the range of safe integers. No store has a revision or a number of keys beyond
+ * 2^53, so a larger revision or limit has the same effect as the nearest safe integer.
  */
 export function clampToSafe(value: bigint): number {
   if (value > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER;

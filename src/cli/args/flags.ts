@@ -1,6 +1,6 @@
 import type { BooleanFlag, OptionFlag } from '@oclif/core/interfaces';
 
-/** Types of flag values by their Go names, which help pages show for all but booleans. */
+/** The Go names of the flag value types. Help pages show these names, except for boolean flags. */
 export type FlagKind = 'bool' | 'string' | 'int' | 'uint' | 'duration' | 'strings';
 
 /** The JavaScript type for each kind of flag. Durations are in milliseconds. */
@@ -25,7 +25,7 @@ export type Flag<Kind extends FlagKind = FlagKind> = OclifFlag & {
 // oclif's FlagInput accepts exactly this union.
 type OclifFlag = BooleanFlag<boolean> | OptionFlag<string>;
 
-/** Flags of a command by their long names. */
+/** The flags of a command, keyed by long name. */
 export type Flags = Readonly<Record<string, Flag>>;
 
 /** The values of a set of flags after parsing. */

@@ -12,8 +12,8 @@ import type { Flags, FlagValues } from './flags.js';
 
 /**
  * Parses the command line of a tool that uses Go's `flag` package: flags start with one dash or two
- * and must stand before all positionals. If a flag is repeated, the last value counts.
- * @throws ParseError with the message of that package, HelpRequested
+ * and must precede all positionals. If a flag is repeated, the last value counts.
+ * @throws ParseError with Go's message; HelpRequested
  */
 export function parseGoArguments<Declared extends Flags>(
   flags: Declared,

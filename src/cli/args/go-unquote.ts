@@ -16,7 +16,7 @@ const ESCAPE = /^(?:x([\da-fA-F]{2})|u([\da-fA-F]{4})|U([\da-fA-F]{8})|([0-7]{3}
 
 /**
  * Resolves the escapes in the text between the double quotes of a Go string literal. The result may
- * contain any bytes, represented as by {@link argumentText}.
+ * contain any bytes, represented the same way as in {@link argumentText}.
  * @returns undefined if an escape is invalid
  */
 export function unquoteGo(content: string): string | undefined {

@@ -2,8 +2,8 @@ import { quoteGo } from '../../base/go-format.js';
 import { argumentBytes } from './argument-bytes.js';
 
 /**
- * Formats words like Go's `%q` (`["a" "b"]`) or `%#q`, which uses back quotes except for words that
- * contain one or a control character.
+ * Formats words like Go's `%q` (`["a" "b"]`) or `%#q`. `%#q` uses back quotes, unless the word
+ * contains a back quote or a control character.
  */
 export function quoteWords(words: readonly string[], quote: '"' | '`' = '"'): string {
   const quoted = words.map((word) =>

@@ -3,8 +3,9 @@ import { isPrintable } from '../../base/go-format.js';
 import { argumentBytes } from './argument-bytes.js';
 
 /**
- * Writes an argument so that a shell passes it on unchanged: as it is, in single quotes, or,
- * if it has control characters or is not valid UTF-8, in `$'...'`, which bash, zsh and ksh know.
+ * Quotes an argument, if necessary, so that a shell passes it on unchanged. Normally uses single
+ * quotes. An argument with control characters or invalid UTF-8 is written as `$'...'`, which bash,
+ * zsh and ksh support.
  */
 export function shellWord(argument: string): string {
   if (/^[\w./:@%+=,-]+$/.test(argument)) return argument;

@@ -2,8 +2,8 @@
 const MAX_DISTANCE = 2;
 
 /**
- * Returns the names that a mistyped word may stand for: those that begin with it or differ from it
- * by at most `MAX_DISTANCE` edits.
+ * Returns the names that a mistyped word may stand for: names that begin with the word or differ
+ * from it by at most `MAX_DISTANCE` edits.
  */
 export function suggestionsFor(word: string, names: readonly string[]): string[] {
   const lower = word.toLowerCase();

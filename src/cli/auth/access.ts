@@ -28,7 +28,8 @@ export type Reason =
   | 'no-roles'
   | 'no-permissions'
   /**
-   * The permissions cover the whole range, but some of them allow only the other kind of access.
+   * The permissions cover the whole range, but some of them allow only the opposite kind of access
+   * (reading instead of writing, or vice versa).
    */
   | 'other-access'
   /** The permissions for this kind of access cover only a part of the range. */
@@ -53,7 +54,10 @@ interface RuleRange extends KeyRange {
   readonly rule: Rule;
 }
 
-/** Decides whether roles allow an access, by the rules of an etcd with authentication enabled. */
+/**
+ * Decides whether the roles allow an access, by the rules that etcd applies when authentication is
+ * enabled.
+ */
 export function judge(roles: RolePermissions, access: Access, wanted: KeyRange): Verdict {
   if (roles.length === 0) return refused('no-roles', []);
   const all = roles.flatMap(({ role, permissions }) =>

@@ -6,7 +6,7 @@ import { rangeText } from './range-text.js';
 const ORDINARY = /[\p{L}\p{N}]/u;
 const DEFAULT_SEPARATOR = '/';
 
-/** Describes the keys that a grant covers. Printed to stderr for people. */
+/** Describes the keys that a grant covers. The note is printed to stderr for the user. */
 export function grantNote(range: KeyRange): string {
   return `Covers ${rangeText(range)}\n`;
 }

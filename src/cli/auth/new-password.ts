@@ -5,8 +5,9 @@ import type { Terminal } from '../terminal.js';
 
 /**
  * Reads the new password of a user. If `interactive`, asks for it twice. Otherwise reads a line of
- * stdin and returns its first word, or an empty string if it has none.
- * @throws CommandFailure if a typed password is empty or cannot be read, or if the two differ
+ * stdin and returns its first word, or an empty string if the line has no words.
+ * @throws CommandFailure if a typed password is empty or cannot be read, or if the two typed
+ *   passwords differ
  */
 export async function newPassword(
   terminal: Terminal,

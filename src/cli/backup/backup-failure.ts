@@ -15,8 +15,8 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure } from '../session.js';
 
 /**
- * Turns an error of a backup into the failure that ends the command. The exit codes are documented
- * in docs/backups.md.
+ * Turns a backup error into the failure that ends the command. The exit codes are documented in
+ * docs/backups.md.
  */
 export function backupFailure(error: unknown): unknown {
   if (error instanceof CommandFailure) return error;

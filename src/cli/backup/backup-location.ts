@@ -7,7 +7,7 @@ import type { BackupStore } from '../../backup/store.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/** In a bucket, a name with one of these endings is a file, and any other one a prefix. */
+/** In a bucket, a name with one of these extensions is a file. Any other name is a prefix. */
 const FILE_IN_BUCKET = /^([^?]*\/)([^/?]+\.(?:db|gz|age|json))(\?.*)?$/i;
 
 export { openStore };
@@ -18,7 +18,7 @@ export interface BackupTarget {
   /** The name of the backup, or of a file without a manifest. */
   readonly name: string;
   readonly file: string;
-  /** The manifest, or why it cannot be used; undefined for a snapshot without one. */
+  /** The manifest, or why it cannot be used; undefined if the snapshot has no manifest. */
   readonly manifest: Manifest | ManifestError | undefined;
   /**
    * True if the command line names this backup directly, not just its store, and the backup has a
@@ -30,7 +30,7 @@ export interface BackupTarget {
 /**
  * Returns the backups in a store, oldest first. If the location is a file, returns only the backup
  * that the file belongs to.
- * @throws CommandFailure if there is none; StoreError
+ * @throws CommandFailure if there are no backups; StoreError
  */
 export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {
   const file = await fileAt(location);
@@ -49,7 +49,7 @@ interface FileLocation {
   readonly file: string;
 }
 
-/** Returns undefined if the location is that of a store. */
+/** Returns undefined if the location names a store rather than a file. */
 async function fileAt(location: string): Promise<FileLocation | undefined> {
   if (isBucket(location)) {
     const [, parent = '', file = '', options = ''] = FILE_IN_BUCKET.exec(location) ?? [];

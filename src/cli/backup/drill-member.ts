@@ -8,7 +8,10 @@ const NAME = 'default';
 /** Nothing connects to these URLs: a single member has no peers. */
 const PEER_URLS = ['http://127.0.0.1:2380'];
 
-/** Returns the options of a drill whose member runs in this process, on free loopback ports. */
+/**
+ * Returns the options for a restore drill that runs its member in this process, on free loopback
+ * ports.
+ */
 export async function drillInProcess(temporaryDirectory: string): Promise<DrillOptions> {
   const { planCluster } = await import('../../member/bootstrap/new-member.js');
   const { startEtcd } = await import('../../testing.js');
@@ -26,7 +29,7 @@ export async function drillInProcess(temporaryDirectory: string): Promise<DrillO
       token: 'etcdkit-drill',
     }),
     // Nothing has to be durable, because the directory is removed afterwards. A database above the
-    // default quota must not fail the drill.
+    // default quota must not cause the drill to fail.
     start: () =>
       startEtcd({
         storage: { directory },

@@ -72,7 +72,7 @@ export function decryptionKeysOf(
   );
 }
 
-/** Returns the secret that the user's home directory holds; see machineSecret. */
+/** Returns the machine secret stored in the user's home directory; see machineSecret. */
 export async function machineSecretOf({ environment }: Terminal): Promise<Buffer | undefined> {
   const { machineSecret, machineSecretPath } = await import('../../backup/machine-secret.js');
   return machineSecret(nodeFs, nodeRandom, machineSecretPath(environment));

@@ -4,7 +4,7 @@ import { nodeFs } from '../../platform/node-fs.js';
 import { nodeRandom } from '../../platform/node-random.js';
 import { valueFlag } from '../args/flags.js';
 
-/** Flag of the commands whose outcome node_exporter can show. */
+/** Flag of the commands that can write their outcome to a metrics file for node_exporter. */
 export const METRICS_FLAG = {
   'metrics-file': valueFlag(
     'string',

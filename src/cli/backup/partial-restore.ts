@@ -42,9 +42,9 @@ export interface PutBackOptions {
 }
 
 /**
- * Shows how the keys with a prefix differ between a backup and a cluster, and then puts them back,
- * unless `--dry-run` is set.
- * @throws CommandFailure, also if some keys were not put back
+ * Shows how the keys with a prefix differ between a backup and a cluster, and then restores those
+ * keys, unless `--dry-run` is set.
+ * @throws CommandFailure for errors, including keys that were not restored
  */
 export async function putBackKeys(options: PutBackOptions): Promise<void> {
   const { snapshot, flags, session, directory, reading } = options;
@@ -91,7 +91,7 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
   });
 }
 
-/** Returns the number of conflicts that will not be written. */
+/** Prints the differences. Returns the number of conflicting keys that will not be restored. */
 async function showDifferences(
   differences: AsyncIterable<KeyDifference>,
   { flags, isJson, write }: PutBackOptions,

@@ -26,7 +26,7 @@ export interface RecoveredSnapshot {
   readonly manifest: Manifest | undefined;
   /** The restored revision; undefined for a snapshot without a manifest. */
   readonly revision: number | undefined;
-  /** The highest revision of the cluster in any of the backups; 0 without a manifest. */
+  /** The highest cluster revision found in any backup; 0 without a manifest. */
   readonly knownRevision: number;
   /** When the cluster was at `knownRevision`; undefined without a manifest. */
   readonly knownMillis: number | undefined;
@@ -76,7 +76,8 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
   const snapshot = await unpack(target, options);
   const path =
     revision === manifest.revision ? snapshot : await rebuild(plan, target, snapshot, options);
-  // Clients have also seen the revisions of other backups, such as those after an earlier restore.
+  // Consider all backups in the store, because clients have seen their revisions too. This includes
+  // backups made after an earlier restore.
   const known = latest.isNamed === true ? await readChains(store) : chains;
   return { path, manifest, revision, ...latestKnown(known) };
 }
@@ -129,7 +130,7 @@ async function unpack(
   }
 }
 
-/** Writes the state at the revision of the plan, and removes the snapshot. */
+/** Builds a database with the state at the plan's revision, then removes the `snapshot` file. */
 async function rebuild(
   plan: RecoveryPlan,
   { store }: BackupTarget,

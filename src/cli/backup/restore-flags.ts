@@ -56,7 +56,7 @@ export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
 export type StateFlags = FlagValues<typeof STATE_FLAGS>;
 
 /**
- * Checks that the flags belong together.
+ * Checks that the flags can be used together.
  * @throws CommandFailure
  */
 export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<string>): void {

@@ -7,7 +7,7 @@ export interface RestoreReport {
   readonly bumpRevision: bigint;
   readonly isForKubernetes: boolean;
   readonly members: readonly { readonly name: string; readonly directory: string }[];
-  /** Whether these are all members of the cluster. */
+  /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
 }
 

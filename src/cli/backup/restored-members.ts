@@ -10,8 +10,8 @@ export interface RestoredMember {
 }
 
 /**
- * Returns the members that a snapshot names, without learners.
- * @throws CommandFailure if it names none, or one has no name
+ * Returns the members recorded in a snapshot, excluding learners.
+ * @throws CommandFailure if there are no members, or a member has no name
  */
 export async function membersIn(snapshot: string): Promise<readonly RestoredMember[]> {
   const { decodeMember } = await import('../../member/membership/member.js');
@@ -50,7 +50,7 @@ export async function membersOf(initialCluster: string): Promise<readonly Restor
   }
 }
 
-/** Returns the flags with which one member is restored. The WAL is in the data directory. */
+/** Returns the flags for restoring one member. The WAL is in the data directory. */
 export function flagsOfMember(
   { name, peerUrls }: RestoredMember,
   members: readonly RestoredMember[],

@@ -3,9 +3,9 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import type { Session } from '../session.js';
 
 /**
- * Returns the first endpoint in the list that is up to date, as the source of a backup. All are
- * asked at the same time.
- * @throws CommandFailure with the reason of each endpoint
+ * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are
+ * queried concurrently.
+ * @throws CommandFailure that says why each endpoint cannot be used
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
   const { memberSource } = await import('../../backup/snapshot-source.js');

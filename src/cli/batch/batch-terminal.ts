@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal.js';
 
-/** Maximum output of a command that is kept in memory, bytes. */
+/** Maximum number of bytes of a command's output that are kept in memory. */
 const MAX_KEPT_BYTES = 256 * 1024 * 1024;
 
 /** The output of a command. */
@@ -49,7 +49,7 @@ export class BatchTerminal implements Terminal {
     this.outIsTerminal = terminal.outIsTerminal === true && !keepsOutput;
   }
 
-  /** Runs a command whose output is kept. */
+  /** Runs a command and collects its output in `output`. */
   keeping<Result>(output: KeptOutput, run: () => Promise<Result>): Promise<Result> {
     return this.#output.run(output, run);
   }
@@ -62,7 +62,7 @@ export class BatchTerminal implements Terminal {
     );
   }
 
-  /** An arrow function, because `top` calls it on an object derived from this one. */
+  /** This is an arrow function because `top` calls it on an object derived from this one. */
   readonly out = (content: string | Uint8Array): void => {
     const output = this.#output.getStore();
     if (output === undefined) this.#terminal.out(content);
@@ -80,7 +80,7 @@ export class BatchTerminal implements Terminal {
   };
 }
 
-/** Returns the fields of a JSON object for an output: text, or base64 if it is not text. */
+/** Returns the JSON fields for a command's stdout or stderr. Binary output is encoded in base64. */
 export function outputFields(name: 'stdout' | 'stderr', parts: readonly Buffer[]): object {
   const bytes = Buffer.concat(parts);
   if (isUtf8(bytes)) return { [name]: bytes.toString() };

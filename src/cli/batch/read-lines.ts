@@ -6,7 +6,7 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../offline-command.js';
 import type { Terminal } from '../terminal.js';
 
-/** Maximum length of a line, bytes. Far above etcd's default limit for a request. */
+/** Maximum length of a line in bytes. This is far above etcd's default request size limit. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
 
 /**

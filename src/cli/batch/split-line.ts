@@ -1,6 +1,6 @@
 import { argumentBytes, argumentText } from '../args/argument-bytes.js';
 
-/** A line of a batch whose quotes are not closed, or which ends with a backslash. */
+/** A batch line has an unclosed quote or ends with a backslash. */
 export class LineError extends Error {
   override readonly name = 'LineError';
 }
@@ -21,7 +21,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 /**
  * Splits a line into words as a POSIX shell does, with `'...'`, `"..."`, `$'...'`, backslashes and
- * comments. Nothing is expanded: `$HOME`, `*` and `;` are text.
+ * comments. Nothing is expanded: `$HOME`, `*` and `;` are taken literally.
  * @throws LineError
  */
 export function splitLine(line: string): string[] {
@@ -55,7 +55,7 @@ export function splitLine(line: string): string[] {
   return word === undefined ? words : [...words, word];
 }
 
-/** Returns the position of the quote that ends the quoted text which starts at `start`. */
+/** Returns the position of the closing quote of the quoted text at `start`. */
 function closingQuote(line: string, start: number, hasEscapes: boolean): number {
   const quote = line.charAt(start);
   for (let at = start + 1; at < line.length; at++) {
@@ -71,7 +71,10 @@ function unescapeDouble(text: string): string {
   );
 }
 
-/** Decodes the text of `$'...'`. Escapes with `\x` are bytes, which together may be UTF-8. */
+/**
+ * Decodes the text of `$'...'`. Each `\x` escape is one byte, and several of them may form a UTF-8
+ * character.
+ */
 function unescapeAnsi(text: string): string {
   const parts = text.split(/(\\x[0-9a-fA-F]{1,2}|\\.)/s).map((part) => {
     if (!part.startsWith('\\')) return argumentBytes(part);

@@ -1,4 +1,4 @@
-/** Commands that run until they are interrupted, by their oclif ids. */
+/** The oclif ids of the commands that run until they are interrupted. */
 const ENDLESS: ReadonlySet<string> = new Set([
   'backup:follow',
   'elect',

@@ -36,7 +36,7 @@ export abstract class BboltCommand<Declared extends Flags> extends DatabaseComma
 
   /**
    * Opens a file for `work` and closes it afterwards.
-   * @throws CommandFailure if it does not exist
+   * @throws CommandFailure if the file does not exist
    */
   protected async withFile<Result>(
     path: string,
@@ -59,7 +59,7 @@ export abstract class BboltCommand<Declared extends Flags> extends DatabaseComma
    */
   protected async bucketAt(file: BboltFile, names: readonly string[]): Promise<BboltBucket> {
     const [name = ''] = names;
-    // The names of a file's buckets are compared byte by byte.
+    // Bucket names are compared byte by byte.
     const bucket = await file.bucket(argumentBytes(name).toString('latin1'));
     if (bucket !== undefined && names.length === 1) return bucket;
     throw new CommandFailure(ExitCode.Error, 'bucket not found');

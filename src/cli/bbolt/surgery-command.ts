@@ -26,7 +26,7 @@ export abstract class SurgeryCommand<Declared extends OutputFlags> extends Bbolt
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   /**
-   * Checks that there is one file and that the command line sets the required flags.
+   * Checks that the command line names exactly one file and sets the required flags.
    * @param required names of flags in alphabetical order
    * @returns the path of the file
    * @throws CommandFailure
@@ -53,8 +53,8 @@ export abstract class SurgeryCommand<Declared extends OutputFlags> extends Bbolt
   }
 
   /**
-   * Copies a file to the path of the flag `output` and changes the copy. After an error there is no
-   * copy.
+   * Copies a file to the path given by `--output` and changes the copy. If an error occurs, no copy
+   * is left behind.
    * @param name name of the operation in error messages
    * @throws CommandFailure
    */

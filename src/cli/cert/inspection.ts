@@ -21,7 +21,7 @@ const ADDRESS = /^[^/]+:\d+$/;
 
 /**
  * Reads the certificates of a file. If `target` is a URL, or looks like an address and there is no
- * such file, reads those of the server there.
+ * such file, reads the certificates of the server at that address.
  * @throws Error with a one-line message for users
  */
 export async function inspect(

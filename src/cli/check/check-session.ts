@@ -9,7 +9,7 @@ import type { Terminal } from '../terminal.js';
 /** Time limit of a deletion, compaction or defragmentation after a check. */
 const CLEAN_UP_MILLIS = 30_000;
 
-/** The clients of a check, and the requests before and after its load. */
+/** Holds the clients of a check and makes the requests that precede and follow the load test. */
 export class CheckSession {
   readonly clients: readonly Client[];
   readonly #first: Client;
@@ -30,7 +30,10 @@ export class CheckSession {
     this.#range = { key: prefix, rangeEnd: prefixEnd(prefix) };
   }
 
-  /** Creates the clients, one after another, because a server delays many logins at once. */
+  /**
+   * Creates the clients one after another, because a server is slow to answer many concurrent
+   * logins.
+   */
   static async open(
     session: Session,
     terminal: Terminal,
@@ -42,8 +45,8 @@ export class CheckSession {
   }
 
   /**
-   * Refuses to write over existing keys.
-   * @param advice the command that deletes them, as etcdctl words it
+   * Fails if the check would overwrite existing keys.
+   * @param advice the command that deletes the keys, in etcdctl's wording
    * @throws CommandFailure, RpcError
    */
   async requireNoKeys(advice: string, deadlineMillis?: number): Promise<void> {
@@ -57,7 +60,7 @@ export class CheckSession {
   }
 
   /**
-   * Waits until all clients are connected, so that the load measures only the requests.
+   * Waits until all clients are connected, so that the load test measures only the requests.
    * @throws CallError when the deadline passes
    */
   async connect(deadlineMillis?: number): Promise<void> {
@@ -99,7 +102,7 @@ export class CheckSession {
   }
 }
 
-/** Prints the errors of a load. Returns whether there were any. */
+/** Prints the errors of a load test. Returns whether there were any. */
 export function printErrors(terminal: Terminal, errors: ReadonlyMap<string, number>): boolean {
   if (errors.size === 0) return false;
   terminal.out('FAIL: too many errors\n');

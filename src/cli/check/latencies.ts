@@ -1,4 +1,6 @@
-/** Statistics of requests: how many succeeded, how long these took, and why the others failed. */
+/**
+ * Request statistics: how many requests succeeded, how long they took, and why the others failed.
+ */
 export class Latencies {
   /** Number of failed requests for each error message. */
   readonly errors = new Map<string, number>();

@@ -1,9 +1,9 @@
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/** The size of the load of a check. */
+/** The workload size of a check. */
 export type LoadModel = 's' | 'm' | 'l' | 'xl';
 
-/** The names that shells offer for `--load`. */
+/** The values that shell completion offers for `--load`. */
 export const LOAD_NAMES = ['small', 'medium', 'large', 'xLarge'];
 
 const MODELS: ReadonlyMap<string, LoadModel> = new Map([

@@ -4,8 +4,8 @@ import type { Clock } from '../../platform/clock.js';
 const CATCH_UP_MILLIS = 20;
 
 /**
- * Spreads writes evenly over time. If the server is too slow for the rate, overdue writes are left
- * out.
+ * Spreads writes evenly over time. If the server is too slow for the rate, overdue writes are
+ * skipped.
  */
 export class Pace {
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
@@ -28,7 +28,7 @@ export class Pace {
   }
 
   /**
-   * Resolves with true when the next write may start, or with false if the time is over or `signal`
+   * Resolves with true when the next write may start, or with false if the time is up or `signal`
    * is aborted.
    */
   async next(): Promise<boolean> {

@@ -21,7 +21,7 @@ export interface WriteLoadOptions {
 }
 
 /**
- * Puts random keys with many clients at the same time. Each client has one open request.
+ * Puts random keys with many clients at the same time. Each client has one request in flight.
  * @param next resolves when the next put may start; false ends the load
  * @param latencies counts the results while the load runs
  */

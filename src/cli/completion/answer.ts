@@ -17,14 +17,14 @@ const NO_FILES = { value: 4, name: 'ShellCompDirectiveNoFileComp' };
 const DEFAULT_DIRECTIVE = 'ShellCompDirectiveDefault';
 
 /**
- * Words that no shell changes or executes. Cobra's scripts insert words without quotes, and pass the
- * line to `eval` when the next word is completed.
+ * Matches words that no shell expands or executes. Cobra's scripts insert words without quotes, and
+ * pass the line to `eval` when the next word is completed.
  */
 const NEEDS_NO_QUOTES = /^[\p{L}\p{N}_:./-][\p{L}\p{N}_@%+=:,./-]*$/u;
 
 type Find = (words: readonly string[]) => Promise<Completions>;
 
-/** Answers the hidden commands with which shells ask for completions, by the name of the command. */
+/** Maps each hidden command that shells use to request completions to its handler. */
 const ANSWERS: Readonly<
   Record<string, (words: readonly string[], find: Find, terminal: Terminal) => Promise<void>>
 > = {
@@ -36,7 +36,7 @@ const ANSWERS: Readonly<
 };
 
 /**
- * Prints the words that can stand at the cursor.
+ * Prints the possible completions of the word at the cursor.
  * @param argv the hidden command and its arguments
  * @returns the exit code
  */
@@ -73,8 +73,9 @@ function isWrongLine(error: unknown): error is UnknownCommandError | ParseError 
 }
 
 /**
- * Prints one word a line, with its description after a tab, and a directive in the last line. As in
- * cobra, the exit code is 0 even if the command line is wrong, and stderr explains the directive.
+ * Prints one word per line, with its description after a tab, and a directive in the last line. As
+ * in cobra, the exit code is 0 even if the command line is wrong, and stderr explains the
+ * directive.
  */
 async function answerCobra(
   words: readonly string[],
@@ -102,9 +103,9 @@ async function answerCobra(
 }
 
 /**
- * Answers `__complete_bash LINE REPLACED`. REPLACED is the last part of LINE, the one that bash
- * will replace. The first line of the answer is `files` if bash has to complete the name of a file;
- * otherwise it says whether bash adds a space after the word: `nospace` or `space`. The other lines
+ * Answers `__complete_bash LINE REPLACED`. REPLACED is the suffix of LINE that bash will replace.
+ * The first line of the answer is `files` if bash has to complete the name of a file; otherwise
+ * that line says whether bash adds a space after the word: `nospace` or `space`. The other lines
  * are the possible replacements, with quotes.
  */
 async function answerBash(
@@ -123,9 +124,9 @@ async function answerBash(
 
 /**
  * Answers `__complete_zsh WORD...`, or `__completeNoDesc_zsh WORD...`, which asks for no
- * descriptions. Each item of the answer ends with a zero byte. The first is `files` if zsh has to
- * complete the name of a file, `values` if words follow, or `described` if words with descriptions
- * follow, in the format of zsh's `_describe`.
+ * descriptions. Each item of the answer ends with a zero byte. The first item is `files` if zsh has
+ * to complete the name of a file, `values` if words follow, or `described` if words with
+ * descriptions follow, in the format of zsh's `_describe`.
  */
 async function answerZsh(
   words: readonly string[],
@@ -143,7 +144,10 @@ async function answerZsh(
   return Buffer.concat([kind, ...items].flatMap((item) => [argumentBytes(item), Buffer.alloc(1)]));
 }
 
-/** Returns the first line without control characters. Descriptions can come from the server. */
+/**
+ * Returns the first line of a description and replaces unprintable characters with spaces, because
+ * descriptions can come from the server.
+ */
 function oneLine(text: string): string {
   const [line = ''] = text.split('\n', 1);
   return [...line].map((rune) => (isPrintable(rune) ? rune : ' ')).join('');

@@ -3,7 +3,7 @@ import type { ServerSource } from './server-values.js';
 /** The possible values of an argument: either a fixed list, or the kind of thing to complete. */
 export type ArgumentValues = readonly string[] | ServerSource | 'files' | 'commands';
 
-/** The values of arguments, by the names that the usage lines of the commands give to them. */
+/** Maps the name of an argument, as written in the usage lines, to its possible values. */
 const VALUES: Readonly<Record<string, ArgumentValues>> = {
   key: 'keys',
   'key or prefix': 'keys',

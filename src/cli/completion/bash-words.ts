@@ -4,14 +4,14 @@ import { argumentBytes, argumentText } from '../args/argument-bytes.js';
 /** The quotes that are open at the end of a line. */
 type Quote = '' | "'" | '"' | "$'";
 
-/** The words of an unfinished line of bash. */
+/** The words of an unfinished bash command line. */
 export interface BashLine {
-  /** The words without their quotes. The last one is empty if the line ends with a space. */
+  /** The words without their quotes. The last word is empty if the line ends with a space. */
   readonly words: readonly string[];
   readonly quote: Quote;
 }
 
-/** Letters after a backslash in `$'...'`. */
+/** Maps the letter after a backslash in `$'...'` to the byte that the escape stands for. */
 const LETTERS: Readonly<Record<string, number>> = {
   a: 0x07,
   b: 0x08,
@@ -27,7 +27,7 @@ const LETTERS: Readonly<Record<string, number>> = {
 const BLANK = /[ \t\n]/;
 /** Characters that are escaped by a backslash in double quotes. */
 const ESCAPED_IN_DOUBLE_QUOTES = /["$`\\]/;
-/** ASCII characters that mean nothing to bash anywhere in a word. */
+/** ASCII characters that have no special meaning to bash anywhere in a word. */
 const PLAIN = /[\w@%+=:,./-]/;
 
 /**
@@ -80,7 +80,7 @@ export function splitBashLine(line: string): BashLine {
   return { words, quote };
 }
 
-/** Decodes what follows a backslash in `$'...'`. Returns its length and its bytes. */
+/** Decodes what follows a backslash in `$'...'`. Returns the escape, its length and its bytes. */
 function escapeSequence(text: string): [escape: string, length: number, bytes: Buffer | string] {
   const [whole = '', octal, hex, unicode] =
     /^(?:([0-7]{1,3})|x([\da-fA-F]{1,2})|(?:u([\da-fA-F]{1,4})))/.exec(text) ?? [];
@@ -95,11 +95,11 @@ function escapeSequence(text: string): [escape: string, length: number, bytes: B
 }
 
 /**
- * Returns the replacement for the end of a line that turns the line's last word into `word`.
+ * Returns the text that must replace the end of a line so that its last word becomes `word`.
  * Returns undefined if the part of the last word that bash keeps is not a prefix of `word`.
  * @param replaced the end of the line that bash replaces: only what follows the last `:`, `=` or
  *   quotation mark
- * @param isOnly whether `word` is the only candidate, so that open quotes are closed after it
+ * @param isOnly whether `word` is the only candidate, in which case open quotes are closed after it
  */
 export function continueBashLine(
   line: string,
@@ -126,10 +126,10 @@ function quoteRune(rune: string, quote: Quote): string {
     if (rune === "'" || rune === '\\') return `\\${rune}`;
     return isText && rune !== '!' ? rune : escaped(rune);
   }
-  // Control characters can only be written in `$'...'`, so other open quotes are closed before.
+  // Control characters can only be written in `$'...'`, so close any other open quote first.
   if (!isText) return `${quote}$'${escaped(rune)}'${quote}`;
   if (quote === "'") return rune === "'" ? "'\\''" : rune;
-  // An interactive shell replaces `!` in double quotes.
+  // An interactive shell expands `!` in double quotes.
   if (quote === '"') return rune === '!' ? `"'!'"` : escapeIf(ESCAPED_IN_DOUBLE_QUOTES, rune);
   return rune.length === 1 && rune < '\x80' && !PLAIN.test(rune) ? `\\${rune}` : rune;
 }

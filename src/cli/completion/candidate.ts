@@ -8,7 +8,7 @@ export interface Candidate {
 
 /** The possible completions of the word at the cursor. */
 export interface Completions {
-  /** What stands before the candidate in the current word: `--order=` in `--order=ASC`. */
+  /** The text that precedes the candidate in the current word: `--order=` in `--order=ASC`. */
   readonly lead: string;
   readonly candidates: readonly Candidate[];
   /** Whether the word is the name of a file, which the shell completes itself. */

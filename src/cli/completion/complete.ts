@@ -21,13 +21,16 @@ export interface CompletionRequest {
   readonly environment: Terminal['environment'];
 }
 
-/** Stands for the current word. No argument of a program can contain a zero byte. */
+/**
+ * Placeholder for the current word. It is unambiguous, because arguments cannot contain a zero
+ * byte.
+ */
 const CURSOR = '\0';
-/** The command with the flags of the server, which the manifest does not list. */
+/** The command that takes the server's flags. The manifest does not list these flags. */
 const SERVER = 'serve';
 
 /**
- * Returns what can stand at the cursor.
+ * Returns the possible completions of the word at the cursor.
  * @throws UnknownCommandError, ParseError if the words before the cursor are wrong
  */
 export async function complete(request: CompletionRequest): Promise<Completions> {
@@ -66,7 +69,7 @@ async function allCompletions(request: CompletionRequest): Promise<Completions> 
     argv: found.argv,
     environment,
   });
-  // The program would take a key like `--endpoints=host` for a flag.
+  // Before `--`, omit keys such as `--endpoints=host`, which the program would mistake for flags.
   return only(onServer.filter(({ text }) => cursor.isAfterDash || !text.startsWith('-')));
 }
 
@@ -74,7 +77,7 @@ function only(candidates: readonly Candidate[]): Completions {
   return { lead: '', candidates, isFile: false };
 }
 
-/** Returns all flags that can stand on the command line. */
+/** Returns all flags that the command line may contain. */
 async function flagsOf(
   { program, commands }: CompletionRequest,
   found: FoundCommand,
@@ -90,17 +93,21 @@ async function flagsOf(
 interface CursorPlace {
   /** The flag that takes the current word as its value, if any. */
   readonly flag: Flag | undefined;
-  /** The number of arguments before the current word, if it is an argument itself. */
+  /** The number of arguments before the current word, if that word is itself an argument. */
   readonly index: number;
-  /** Whether `--` stands before the current word, so that it cannot be a flag. */
+  /** Whether `--` precedes the current word, in which case the word cannot be a flag. */
   readonly isAfterDash: boolean;
-  /** Names of the flags that the command line has already. */
+  /** Names of the flags that are already on the command line. */
   readonly given: ReadonlySet<string>;
 }
 
-/** Finds out what the current word is, by parsing the command line with a mark in its place. */
+/**
+ * Determines the role of the current word by parsing the command line with a placeholder instead of
+ * that word.
+ */
 function cursorPlace(hasGoFlags: boolean, flags: Flags, argv: readonly string[]): CursorPlace {
-  // Values need not be valid yet, so that any word can follow a flag.
+  // Treat all flag values as strings, so that any word can follow a flag even if it is not valid
+  // yet.
   const lenient: Flags = Object.fromEntries(
     Object.entries(flags).map(([name, flag]) => [
       name,

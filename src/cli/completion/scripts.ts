@@ -22,7 +22,7 @@ function functionName(program: ProgramName): string {
 /*
  * The scripts run the program that is being completed, if it can be found under the typed name, and
  * never evaluate what is on the command line. Bash passes the line as it is, because its own list
- * of words contains the quotes and is split at `=` and `:`; the program returns text with quotes.
+ * of words contains the quotes and is split at `=` and `:`; the program then returns quoted text.
  * The other shells remove and add the quotes themselves.
  */
 const SCRIPTS: Readonly<Record<Shell, (program: ProgramName, request: string) => string>> = {

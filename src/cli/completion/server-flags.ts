@@ -1,8 +1,8 @@
 import { boolFlag, type Flags, valueFlag } from '../args/flags.js';
 
 /**
- * Returns the flags of the server, except ignored ones, in the same form as the flag declarations
- * of commands.
+ * Returns the server's flags in the form in which commands declare their flags. Flags that the
+ * server ignores are omitted.
  */
 export async function serverFlags(): Promise<Flags> {
   const { FLAG_SPECS } = await import('../../server/config/flag-table.js');

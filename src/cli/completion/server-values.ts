@@ -25,14 +25,14 @@ const SLASH = 0x2f;
 export interface ServerQuery {
   readonly program: ProgramName;
   readonly flags: Flags;
-  /** The command line before the cursor, for the endpoints and credentials that it names. */
+  /** The command line before the cursor. It supplies the endpoints and credentials. */
   readonly argv: readonly string[];
   readonly environment: Terminal['environment'];
 }
 
 /**
- * Returns the values on the server that start with `current`; none if the server does not answer in
- * time or refuses. The user is never asked for a password.
+ * Returns the values on the server that start with `current`. Returns an empty list if the server
+ * does not answer in time or refuses the request. The user is never asked for a password.
  */
 export async function serverValues(
   source: ServerSource,
@@ -42,7 +42,7 @@ export async function serverValues(
   const silence = new Promise<readonly Candidate[]>((resolve) => {
     nodeClock.setTimer(TIMEOUT_MILLIS, () => resolve([]));
   });
-  // A failure counts as no values, because a shell has no place to report it.
+  // Return no values on failure, because a shell has nowhere to report an error.
   return Promise.race([ask(source, current, query).catch(() => []), silence]);
 }
 
@@ -78,7 +78,7 @@ type Reader = (client: Client, current: string) => Promise<readonly Candidate[]>
 const READERS: Readonly<Record<ServerSource, Reader>> = {
   keys: async (client, current) => {
     const keys = await keysFrom(client, argumentBytes(current), MAX_PARTS);
-    // No argument of a program can contain a zero byte.
+    // Omit keys with a zero byte, because a command-line argument cannot contain one.
     return keys.filter((key) => !key.includes(0)).map((key) => ({ text: argumentText(key) }));
   },
   members: async ({ cluster }) => {
@@ -136,7 +136,7 @@ async function nextOther(
   const different = first.findIndex((byte, at) => byte !== last[at]);
   const common = first.subarray(0, different < 0 ? first.length : different);
   const key = prefixEnd(common);
-  // The common prefix is empty or all 0xff bytes, so no key sorts after the keys that have it.
+  // The common prefix is empty or all 0xff bytes, so no key sorts after the keys with that prefix.
   if (key.equals(FROM_KEY_END)) return [];
   const { kvs } = await client.kv.range({
     key,

@@ -10,7 +10,7 @@ import type { OutputFormat } from '../printers/output-format.js';
 
 const STATES: readonly CheckState[] = ['ok', 'missing', 'not in this release', 'not checked'];
 
-/** Returns a report as text. `simple` lists what is missing, `table` all results. */
+/** Returns a report as text. `simple` lists what is missing, and `table` lists all results. */
 export async function formatReport(report: Report, format: OutputFormat): Promise<string> {
   if (format === 'junit') return junitXml(report);
   if (format === 'json') return `${plainJson(jsonOf(report))}\n`;

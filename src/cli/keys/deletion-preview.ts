@@ -5,7 +5,7 @@ import { shownKey } from '../printers/shown-value.js';
 
 const SAMPLE_KEYS = 10;
 
-/** Describes what a deletion would remove: the number of keys and the first ones. */
+/** Describes what a deletion would remove: the number of keys, and the first few keys. */
 export async function deletionPreview(
   { key, rangeEnd }: DeleteRangeRequest,
   { client, options }: ClientContext,

@@ -17,8 +17,9 @@ import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { type FieldOptions, keyValueFields, type Members } from '../printers/record-fields.js';
 
 /**
- * Formats of records: one JSON object a line, or one YAML document each, with values of Kubernetes
- * decoded. `json` has all bytes in base64 and leases as numbers.
+ * Record formats. `json` and `jsonl` write one JSON object per line; `json` writes all bytes in
+ * base64 and leases as numbers. `yaml` writes one document per record and decodes Kubernetes
+ * values.
  */
 export const RECORD_FORMATS = ['json', 'jsonl', 'yaml'] as const;
 
@@ -61,12 +62,12 @@ export class RecordError extends Error {
 
 /**
  * Decodes a line of JSON:
- * - a key with its value, as {@link encodeRecord} and `get -w jsonl` write it. It is written only
- *   if the key has not been changed since its `mod_revision`;
+ * - a key with its value, as {@link encodeRecord} and `get -w jsonl` write it. The key is written
+ *   only if it has not been changed since its `mod_revision`;
  * - the response that `get -w json` prints, with several keys;
- * - a difference that `diff` printed. It is written only if the key still is what it was before.
+ * - a difference that `diff` printed. It is applied only if the key is still in its earlier state.
  *
- * Empty lines and summaries give no writes.
+ * Empty lines and summaries produce no writes.
  * @throws RecordError
  */
 export function decodeRecord(line: string): GuardedWrite[] {
@@ -113,7 +114,7 @@ function contentOf(record: PlainObject): GuardedWrite['content'] {
   return { value: bytesOf(record, 'value'), lease: leaseOf(record.lease ?? 0) };
 }
 
-/** Leases are numbers, or text in hexadecimal. */
+/** Parses a lease id, which is either a number or a hexadecimal string. */
 function leaseOf(lease: PlainValue): bigint {
   if (typeof lease === 'bigint') return lease;
   if (typeof lease === 'number' && Number.isSafeInteger(lease)) return BigInt(lease);
@@ -158,7 +159,7 @@ function revisionOf({ mod_revision: revision = 0 }: PlainObject): number {
 }
 
 const NEWLINE = 0x0a;
-/** Longest line that is read. */
+/** Maximum length of a line in bytes. */
 const MAX_LINE_BYTES = 256 * 1024 * 1024;
 
 /**

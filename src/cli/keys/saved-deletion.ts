@@ -83,7 +83,10 @@ async function createFile(path: string): Promise<FileHandle> {
   }
 }
 
-/** Writes all keys of a range durably. Returns their revision. */
+/**
+ * Writes all keys of a range to `file` and syncs it. Returns the revision at which the keys were
+ * read.
+ */
 async function save(
   file: FileHandle,
   source: ClusterSource,

@@ -1,7 +1,10 @@
 import { shellWord } from '../args/shell-word.js';
 import type { DelFlags } from '../kv/del.js';
 
-/** Global flags that say which cluster a command talks to. Passwords are asked for again. */
+/**
+ * Global flags that say which cluster a command talks to. Passwords are left out, so the user is
+ * prompted again.
+ */
 const CONNECTION_FLAGS = [
   'endpoints',
   'cacert',
@@ -23,7 +26,7 @@ export interface DeletionCommand {
 }
 
 /**
- * Returns the command that brings back what a deletion removed.
+ * Returns the command that restores the keys removed by a deletion.
  * @param revision the revision of the deletion
  */
 export function undeleteCommand(deletion: DeletionCommand, revision: number): string {
@@ -33,7 +36,7 @@ export function undeleteCommand(deletion: DeletionCommand, revision: number): st
   return commandLine('undelete', options, positionals);
 }
 
-/** Returns the command that writes the keys of a file again. */
+/** Returns the command that imports the saved keys from a file. */
 export function importCommand(deletion: DeletionCommand, path: string): string {
   return commandLine('import', connectionFlags(deletion), [path]);
 }
@@ -48,7 +51,10 @@ function commandLine(
   return `etcdkit ${command} ${words.map(shellWord).join(' ')}`;
 }
 
-/** Returns the flags from a command line that another command needs to reach the same cluster. */
+/**
+ * Extracts the connection flags from a command line, so that another command can reach the same
+ * cluster.
+ */
 export function connectionFlags({
   flags,
   given,

@@ -21,8 +21,8 @@ export type WriteCounts = Record<WriteResult, number>;
 
 /**
  * Writes keys with {@link bulkWrite}, shows the progress, and counts the results.
- * @throws the error of a call; if some keys were written before, a CommandFailure whose hint says
- *   how many
+ * @throws the error of a failed call or, if some keys were already written, a CommandFailure whose
+ *   hint says how many
  */
 export async function writeKeys(
   writes: AsyncIterable<readonly GuardedWrite[]>,

@@ -3,7 +3,7 @@ import { argumentBytes } from '../args/argument-bytes.js';
 
 /**
  * A key and the end of the range that starts there. If the end is empty, the range contains only
- * the key; if it is a zero byte, all keys from `key` on.
+ * the key. If the end is a zero byte, the range contains all keys from `key` on.
  */
 export interface KeyRange {
   readonly key: Buffer;
@@ -16,7 +16,7 @@ export interface RangeFlags {
   readonly 'from-key': boolean;
 }
 
-/** Returns the range that `<key> [range_end]` means together with `--prefix` and `--from-key`. */
+/** Returns the range selected by `<key> [range_end]`, `--prefix` and `--from-key`. */
 export function keyRange(key: string, end: string | undefined, flags: RangeFlags): KeyRange {
   const bytes = argumentBytes(key);
   const open = flags.prefix || flags['from-key'];

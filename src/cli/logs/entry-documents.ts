@@ -9,7 +9,8 @@ import type { EntryText } from './entry-dump.js';
 import { entryJson } from './entry-rows.js';
 
 /**
- * Fields whose ids are printed in hexadecimal, as commands accept them. Request ids stay decimal.
+ * Fields with ids that are printed in hexadecimal, the form that commands accept. Request ids stay
+ * decimal.
  */
 const ID_FIELDS = new Set(['ID', 'lease', 'member_ID']);
 /** Fields that hold a put, either as a standalone request or as an operation of a transaction. */

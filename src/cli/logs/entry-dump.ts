@@ -26,7 +26,7 @@ export interface EntryDumpOptions {
   readonly decoder: string;
 }
 
-/** Prints the entries of a log that pass a filter, with the output of a decoder if there is one. */
+/** Prints the log entries that pass a filter. If a decoder is set, its output is printed too. */
 export class EntryDump {
   readonly #options: EntryDumpOptions;
   readonly #lines: LineBatch;

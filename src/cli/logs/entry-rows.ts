@@ -39,8 +39,8 @@ function contentText(content: EntryContent): string {
 }
 
 /**
- * Removes the password of a password change. The password of a new user stays visible, as in
- * etcd-dump-logs.
+ * Removes the password from a request that changes a password. The password of a new user stays
+ * visible, as in etcd-dump-logs.
  */
 function withoutNewPassword(request: DecodedMessage): DecodedMessage {
   const change = messageOf(request, 'auth_user_change_password');
@@ -121,7 +121,8 @@ export function entryJson(entry: EntryFields, content: EntryContent): JsonObject
 }
 
 /**
- * Adds the request. `kind` is the name of the request in the message, or `noop` if there is none.
+ * Adds the request to `json`. The field `kind` is the name of the request, or `noop` if the message
+ * contains no request.
  */
 function addRequest(json: JsonObject, message: DecodedMessage): JsonObject {
   const header = messageOf(message, 'header');
@@ -167,7 +168,7 @@ function contextJson(context: Buffer): string | undefined {
     JSON.parse(text);
     return text;
   } catch {
-    // Not JSON: the caller shows the bytes.
+    // The context is not JSON, so the caller shows the bytes.
     return undefined;
   }
 }

@@ -8,7 +8,7 @@ import { ROW_HEADER } from './entry-rows.js';
 export interface Heading {
   /** The snapshot after which the dump starts, if there is one. */
   readonly snapshot: LogSnapshot | undefined;
-  /** The index of the first entry, if the user gave one. */
+  /** The index of the first entry, if the user specified it. */
   readonly startIndex: number | undefined;
   readonly outline: LogOutline;
   /** Entries from this index on are left out. */

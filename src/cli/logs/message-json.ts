@@ -14,9 +14,9 @@ const SECRET_FIELDS: ReadonlySet<string> = new Set(['password', 'hashedPassword'
 const REMOVED = '<value removed>';
 
 /**
- * Formats a message as JSON: field names of the .proto files, zero values omitted, enums by name,
- * and bytes in base64, as etcdctl writes them. If a key is readable, `key_text` has its text.
- * Passwords, their hashes and tokens are removed.
+ * Formats a message as JSON with the field names from the .proto files. Zero values are omitted,
+ * enums are written by name, and bytes are written in base64, as in etcdctl. If a key is readable,
+ * `key_text` has its text. Passwords, password hashes and tokens are removed.
  */
 export function messageJson(message: DecodedMessage): string {
   const json = new JsonObject();

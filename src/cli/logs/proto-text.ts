@@ -30,7 +30,7 @@ function valueText({ type }: FieldSchema, value: FieldValue): string {
   return String(value);
 }
 
-/** Formats a field that only a later release of etcd knows, with its number as the name. */
+/** Formats an unknown field from a later etcd release, using the field number as its name. */
 function unknownText(field: Buffer): string {
   const reader = new BinaryReader(field);
   const tag = reader.tag();

@@ -30,7 +30,7 @@ const FORMS: Readonly<Record<Exclude<RawKind, 'crc'>, Form>> = {
 
 /**
  * Formats a record like `etcd-dump-logs -raw`. Returns undefined for records below `startIndex` and
- * for those of unknown kind.
+ * for records of unknown kind.
  */
 export function rawLine(record: RawRecord, startIndex: bigint): string | undefined {
   const { kind, crc, data } = record;

@@ -29,7 +29,8 @@ export function searchOf(flags: Values): EntrySearch {
 }
 
 /**
- * Returns the kind with this name, or all kinds whose names start with it, such as `lease`.
+ * Returns the kind with this name, or all kinds whose names start with `name`, for example with
+ * `lease`.
  * @throws CommandFailure
  */
 function kindsOf(name: string): string[] {

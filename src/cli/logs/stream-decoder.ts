@@ -50,8 +50,8 @@ export class StreamDecoder {
   }
 
   /**
-   * Ends the decoder. Unless it failed, prints what it wrote to stderr.
-   * @throws CommandFailure if it failed
+   * Ends the decoder and, if it succeeded, prints its stderr output.
+   * @throws CommandFailure if the decoder failed
    */
   async end(terminal: Terminal): Promise<void> {
     this.#child.stdin.end();

@@ -36,7 +36,7 @@ export interface Plan {
   readonly state: ClusterState;
   readonly members: readonly ConnectedMember[];
   readonly steps: readonly Step[];
-  /** Further facts, printed before the steps. */
+  /** Additional information that is printed before the steps. */
   readonly text?: string | undefined;
   readonly json?: object | undefined;
 }
@@ -47,7 +47,8 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
 
   /**
    * Connects to all members and reads their state.
-   * @throws CommandFailure if the cluster is not healthy; a lack of space does not matter
+   * @throws CommandFailure if the cluster is not healthy; being out of space does not count as
+   *   unhealthy
    */
   protected async examine(
     session: Session,
@@ -97,7 +98,8 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
   }
 
   /**
-   * Asks for confirmation on a terminal. Without a terminal nobody can answer, so returns false.
+   * Asks for confirmation on a terminal. Returns false if there is no terminal, because nobody
+   * could answer.
    */
   async #agrees(): Promise<boolean> {
     if (!this.terminal.errorIsTerminal) return false;

@@ -65,7 +65,7 @@ function percent(part: number, whole: number): string {
   return `${whole === 0 ? 0 : Math.round((100 * part) / whole)}%`;
 }
 
-/** Returns the total by which the databases became smaller. */
+/** Returns the total number of bytes by which the databases shrank. */
 export function freedBytes(results: readonly StepResult[]): number {
   return results.reduce((sum, { bytes }) => sum + (bytes ? bytes.before - bytes.after : 0), 0);
 }

@@ -13,7 +13,7 @@ export interface PrinterOptions {
   readonly isTerminal?: boolean | undefined;
 }
 
-/** Returns the printer of a format. Code that few formats need is loaded only for them. */
+/** Returns the printer for a format. Code that only a few formats need is loaded on demand. */
 export async function createPrinter(
   format: OutputFormat,
   hex: boolean,

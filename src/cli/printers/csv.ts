@@ -16,7 +16,7 @@ const CONVERTED =
  * already been encoded, so this affects only other text, such as member names.
  */
 const CONTROL = /(?![\n\t])[\p{Cc}\p{Cf}\u2028\u2029]/gu;
-/** Numbers that a spreadsheet shows as they are. */
+/** Matches numbers that a spreadsheet displays unchanged. */
 const KEPT_NUMBER = /^(?:0|[1-9]\d{0,14})$/;
 
 /**

@@ -30,7 +30,7 @@ export interface ByteOptions {
   readonly keyEncoding: ByteEncoding;
   readonly valueEncoding: ByteEncoding;
   readonly showSecrets: boolean;
-  /** Whether an encoding was chosen. If not, `simple` prints bytes as they are, like etcdctl. */
+  /** Whether an encoding was chosen. If not, `simple` prints bytes unchanged, like etcdctl. */
   readonly isChosen: boolean;
 }
 
@@ -42,8 +42,8 @@ export const DEFAULT_BYTE_OPTIONS: ByteOptions = {
 };
 
 /**
- * Reads {@link ENCODING_FLAGS}, if the command has them. If one of the two encoding flags is not
- * given, `--hex` makes it default to `hex`.
+ * Reads {@link ENCODING_FLAGS}, if the command has them. With `--hex`, both encoding flags default
+ * to `hex`.
  * @throws CommandFailure if an encoding is unknown or the format does not support encodings
  */
 export function byteOptions(

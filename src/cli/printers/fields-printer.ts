@@ -289,7 +289,7 @@ export class FieldsPrinter extends Printer {
     return lines([...this.#headerLines(response.header), ...rest]);
   }
 
-  /** Omits a revision of 0, as etcdctl does since 3.6. A missing header prints zeros. */
+  /** Omits a revision of 0, as etcdctl does since 3.6. If the header is missing, prints zeros. */
   #headerLines(header: ResponseHeader | undefined): string[] {
     const revision = header?.revision ?? 0;
     return [

@@ -18,8 +18,8 @@ export function jsonArray(items: readonly string[]): string {
 
 /**
  * Builds an object in the compact form of Go's encoding/json. The methods omit zero values like
- * `omitempty`; those named `required...` write them. 64-bit numbers are written with all digits,
- * even ids beyond 2^53.
+ * `omitempty`, except for the methods named `required...`. 64-bit numbers are written with all
+ * digits, even ids beyond 2^53.
  */
 export class JsonObject {
   readonly #members: string[] = [];

@@ -31,7 +31,7 @@ export function hexBytes(bytes: Buffer): string {
   return bytes.toString('hex').replace(/../g, '\\x$&');
 }
 
-/** Joins lines and ends each with a newline. Returns an empty buffer if there are none. */
+/** Joins lines, each followed by a newline. Returns an empty buffer if there are no lines. */
 export function lines(texts: readonly string[]): Buffer {
   return Buffer.from(texts.map((text) => `${text}\n`).join(''));
 }

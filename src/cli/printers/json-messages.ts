@@ -18,11 +18,11 @@ import { JsonObject } from './go-json.js';
 import { hexId } from './go-text.js';
 
 /*
- * Encodes messages like Go's encoding/json encodes etcd's structs: field names and order of the
- * .proto files, zero values omitted, enums as numbers.
+ * Encodes messages the way Go's encoding/json encodes etcd's structs. Fields have the same names
+ * and order as in the .proto files, zero values are omitted, and enums are numbers.
  */
 
-/** Adds the fields of a header to an object that contains them directly. */
+/** Adds the fields of a header directly to `object`, without nesting them. */
 export function addHeader(object: JsonObject, header: ResponseHeader | undefined): JsonObject {
   if (header === undefined) return object;
   return object

@@ -27,8 +27,9 @@ export function outputFormat(value: unknown): OutputFormat {
 
 /**
  * Checks that the command supports the value of `--write-out`. A command that supports `json` but
- * not `jsonl` already prints one object per line, so `jsonl` is treated as `json` for it.
- * @throws CommandFailure with a hint that lists the formats that the command supports
+ * not `jsonl` already prints one object per line, so for such a command `jsonl` is treated as
+ * `json`.
+ * @throws CommandFailure with a hint that lists the supported formats
  */
 export function supportedFormat(value: unknown, supported: readonly OutputFormat[]): OutputFormat {
   const format = outputFormat(value);

@@ -60,7 +60,7 @@ export interface EndpointHealth {
   readonly health: boolean;
   /** Duration in Go's format: `903.138µs`. */
   readonly took: string;
-  /** Empty if healthy. */
+  /** Empty if the endpoint is healthy. */
   readonly error: string;
 }
 

@@ -29,7 +29,7 @@ export class ProtobufPrinter extends Printer {
     return encode(
       rpc.WatchResponse,
       rpc.WatchResponse.create({
-        // etcd's client always has a header here, so an empty one is written too.
+        // etcd's client always has a header here, so write an empty header if it is missing.
         header: update.header ?? rpc.ResponseHeader.create(),
         events: [...update.events],
         compactRevision: update.compactRevision,

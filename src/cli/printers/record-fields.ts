@@ -41,8 +41,9 @@ export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix
 }
 
 /**
- * Returns bytes as a field. If they are not written as text, a second field such as
- * `value_encoding` says how: `base64`, `hex`, or `quoted` for a text in quotes with escapes.
+ * Returns bytes as a field. If the bytes are not written as text, a second field such as
+ * `value_encoding` names the encoding: `base64`, `hex`, or `quoted` for a quoted string with
+ * escapes.
  */
 function bytesField(
   name: string,
@@ -73,16 +74,16 @@ function valueField(name: string, key: Buffer, value: Buffer, options: FieldOpti
   return [[name, object], ...(damage === undefined ? [] : [[`${name}_damage`, damage] as const])];
 }
 
-/** Names of ids in etcd's JSON. */
+/** Names of the id fields in etcd's JSON. */
 const ID_FIELDS = new Set(['ID', 'id', 'cluster_id', 'member_id', 'memberID', 'leader', 'lease']);
-/** Names of fields with bytes in etcd's JSON, where they are in base64. */
+/** Names of the bytes fields, which etcd's JSON encodes in base64. */
 const BYTES_FIELDS = new Set(['key', 'range_end', 'value']);
-/** Copies of keys as text, which dump-logs adds to its JSON. */
+/** Fields that repeat a key as text. `dump-logs` adds them to its JSON. */
 const TEXT_FIELDS = new Set(['key_text', 'range_end_text']);
 
 /**
  * Converts a result from etcd's JSON form to a readable form: keys and values are decoded, and ids
- * are hexadecimal, as the commands accept them.
+ * are hexadecimal, the form that commands accept.
  * @param ids the names of the fields with ids
  */
 export function readableResult(

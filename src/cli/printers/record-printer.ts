@@ -114,7 +114,7 @@ abstract class RecordPrinter extends JsonPrinter {
   }
 }
 
-/** Prints one JSON object a line. */
+/** Prints one JSON object per line. */
 export class JsonLinesPrinter extends RecordPrinter {
   override readonly format: OutputFormat = 'jsonl';
 

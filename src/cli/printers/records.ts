@@ -5,7 +5,7 @@ import type { EndpointHashKv, EndpointHealth, EndpointStatus } from './printer.j
 
 /*
  * Converts list items to records for the formats csv, jsonl and yaml. All records of a list have
- * the same fields, and ids are hexadecimal, as the commands accept them.
+ * the same fields, and ids are hexadecimal, the form that commands accept.
  */
 
 export function memberRecord({ ID, name, peerURLs, clientURLs, isLearner }: Member): PlainObject {

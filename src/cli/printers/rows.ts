@@ -4,7 +4,7 @@ import type { Member } from '../../proto/gen/etcdserverpb/rpc.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus, FileHashKv } from './printer.js';
 
-/** Columns that the simple and the table format share. */
+/** Columns that the formats `simple` and `table` share. */
 export const MEMBER_COLUMNS = [
   'ID',
   'STATUS',
@@ -72,7 +72,7 @@ export function statusRow({ endpoint, status }: EndpointStatus): string[] {
   ];
 }
 
-/** etcdctl divides by zero for a size of 0; this returns 0%. */
+/** Returns 0% for a size of 0, where etcdctl divides by zero. */
 function percentageNotInUse(size: number, inUse: number): string {
   return size === 0 ? '0%' : `${100 - Math.trunc((inUse * 100) / size)}%`;
 }

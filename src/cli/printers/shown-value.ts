@@ -8,9 +8,9 @@ import { plainText, shownKey } from './shown-key.js';
 export { plainText, shownKey };
 
 /**
- * Returns a value as text that is safe to print on a terminal. The text may have several lines and
- * gets no final line break. With `auto`, a Kubernetes object is returned as YAML and binary data as
- * base64. The contents of Secrets are hidden unless `options` ask for them.
+ * Returns a value as text that is safe to print on a terminal. The text may have several lines, and
+ * no line break is added at the end. With `auto`, a Kubernetes object is returned as YAML and
+ * binary data as base64. The contents of Secrets are hidden unless `options` ask for them.
  */
 export function shownValue(
   key: Uint8Array,

@@ -44,7 +44,7 @@ type HasHeader = { readonly header: ResponseHeader | undefined };
 
 const NEWLINE = Buffer.from('\n');
 
-/** Prints text for people. Keys and values are written as they are, unless `hex` is set. */
+/** Prints human-readable text. Keys and values are written unchanged, unless `hex` is set. */
 export class SimplePrinter extends Printer {
   override readonly format = 'simple';
   readonly #hex: boolean;

@@ -24,7 +24,7 @@ export function valueDiff(before: string | undefined, after: string | undefined)
   ]);
 }
 
-/** Formats a range of a hunk header. An empty range has the number of the line before it. */
+/** Formats a line range for a hunk header. An empty range uses the number of the preceding line. */
 function placeOf(start: number, lines: number): string {
   return `${lines === 0 ? start - 1 : start},${lines}`;
 }

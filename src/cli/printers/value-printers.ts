@@ -21,7 +21,9 @@ export class RawPrinter extends Printer {
     this.#isTerminal = isTerminal;
   }
 
-  /** @throws CommandFailure if there are several values, which could not be told apart */
+  /**
+   * @throws CommandFailure if there are several values, because the output would not separate them
+   */
   override get({ kvs }: RangeResponse): Buffer {
     if (kvs.length > 1) {
       const text = `-w raw prints one value, but there are ${kvs.length} keys: use -w jsonl or csv`;
@@ -55,7 +57,7 @@ export class JunitPrinter extends Printer {
   override readonly format: OutputFormat = 'junit';
 }
 
-/** Prints the objects that Kubernetes stored, as its own tools print them. */
+/** Prints the objects that Kubernetes stored, the way Kubernetes' own tools print them. */
 export class KubernetesPrinter extends Printer {
   override readonly format: OutputFormat = 'k8s';
   readonly #options: DecodeOptions;
@@ -99,8 +101,8 @@ export class KubernetesPrinter extends Printer {
 }
 
 /**
- * Returns an object as YAML, with a comment if it is damaged. Returns undefined for values of other
- * programs.
+ * Returns a Kubernetes object as YAML, with a comment if the object is damaged. Returns undefined
+ * if the value was not written by Kubernetes.
  */
 export function kubernetesDocument(
   key: Buffer,

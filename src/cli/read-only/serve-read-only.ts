@@ -12,8 +12,8 @@ const NAME = 'default';
 const PEER_URLS = ['http://127.0.0.1:2380'];
 
 /**
- * Flags that are refused because they would point the server at other data than the data to be
- * shown, or would replace the cluster recorded in that data.
+ * Flags that are refused because they would point the server at different data, or would replace
+ * the cluster recorded in the served data.
  */
 const REFUSED_FLAGS = ['config-file', 'data-dir', 'wal-dir', 'force-new-cluster'];
 
@@ -22,7 +22,7 @@ export interface ReadOnlyCommand {
   readonly source: string;
   readonly atRevision: number | undefined;
   readonly withoutAuth: boolean;
-  /** The other flags, which are those of the server. */
+  /** The remaining flags, which are passed to the server. */
   readonly flags: readonly string[];
 }
 
@@ -61,7 +61,7 @@ function badArguments(message: string): CommandFailure {
   return new CommandFailure(ExitCode.BadArguments, message);
 }
 
-/** Returns the value of a flag, which may be in the next word. */
+/** Returns the value of a flag, which follows after `=` or in the next word. */
 function flagValue(flags: readonly string[], name: string): string | undefined {
   for (const [at, flag] of flags.entries()) {
     const word = flag.replace(/^--?/, '');

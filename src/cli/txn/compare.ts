@@ -19,8 +19,8 @@ const RESULTS: Readonly<Record<string, CompareResult>> = {
 type Subject = Pick<Compare, 'target' | 'targetUnion'>;
 
 /**
- * Parsers for the value of a condition, by the word with which the condition begins, for example
- * `mod` in `mod("k") > "0"`.
+ * Maps the first word of a condition, for example `mod` in `mod("k") > "0"`, to the parser for the
+ * condition's value.
  */
 const SUBJECTS: Readonly<Record<string, (value: string) => Subject>> = {
   ver: version,
@@ -43,7 +43,7 @@ const SUBJECTS: Readonly<Record<string, (value: string) => Subject>> = {
  */
 const HEXADECIMAL_ID = /^(?:[\da-f]{16}|\d*[a-f][\da-f]*)$/i;
 
-/** Parses a lease id in hexadecimal, or in decimal as JSON output has it. */
+/** Parses a lease id in hexadecimal, or in decimal as printed in JSON output. */
 function leaseId(text: string): bigint {
   return parseGoInt(text, HEXADECIMAL_ID.test(text) ? 16 : 10);
 }

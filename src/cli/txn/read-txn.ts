@@ -7,9 +7,9 @@ import { parseCompare } from './compare.js';
 import { parseRequest } from './request.js';
 
 /**
- * Reads a txn: the conditions, the requests if they hold, and the requests if they do not. A blank
- * line ends each of the three sections. If the input ends before the last blank line, this fails
- * with `EOF` and nothing is sent, as in etcdctl.
+ * Reads a txn: the conditions, the success requests and the failure requests. A blank line ends
+ * each of the three sections. If the input ends before the last blank line, this fails with `EOF`
+ * and nothing is sent, as in etcdctl.
  * @param interactive whether to print a prompt for each section
  * @throws CommandFailure
  */

@@ -74,7 +74,7 @@ export function watchArguments(
 }
 
 /**
- * Returns the options of the watch. With three keys or more, only the first one counts.
+ * Returns the options of the watch. If `keys` has three or more elements, only the first is used.
  * @throws WatchArgumentError
  */
 export function watchOptions(keys: readonly string[], flags: WatchFlags): WatchOptions {

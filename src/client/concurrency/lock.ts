@@ -6,7 +6,7 @@ import type { Session } from './session.js';
 export { LockError } from '../../recipes/lock.js';
 
 /**
- * A lock for which all sessions that use the same name compete (etcd:
+ * A named lock. All sessions that use the same name compete for it (etcd:
  * client/v3/concurrency/mutex.go).
  */
 export class Lock extends LeaseLock {

@@ -10,7 +10,7 @@ export type ConcurrencyClient = Pick<Client, 'kv' | 'lease' | 'watch'>;
 
 /**
  * `lost`: the lease has expired or was revoked by others, or the client was closed. `closed`: the
- * session itself has stopped renewing it.
+ * session itself has stopped renewing the lease.
  */
 export type SessionState = 'alive' | 'lost' | 'closed';
 
@@ -22,7 +22,7 @@ export class Session {
   readonly lease: bigint;
   /**
    * Aborted when the lease is lost, with a {@link LeaseLostError} as the reason, or when this session
-   * no longer keeps it alive.
+   * no longer keeps the lease alive.
    */
   readonly lost: AbortSignal;
   readonly #responses: AsyncIterableIterator<unknown>;

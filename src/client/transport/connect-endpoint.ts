@@ -93,7 +93,10 @@ class ConnectAttempt {
     });
   }
 
-  /** Checks the certificate of a TLS server. Plaintext connections do not load the code for it. */
+  /**
+   * Checks the certificate of a TLS server. The verification code is not loaded for plaintext
+   * connections.
+   */
   async #verify(socket: Socket): Promise<void> {
     if (!this.endpoint.secure) return;
     const { verifyServer } = await import('./verify-server.js');

@@ -3,7 +3,9 @@ import type { MessageLimits } from './http2-call.js';
 
 /** TLS settings of a client. Certificates and keys are PEM. */
 export interface ClientTlsOptions {
-  /** Authorities that may sign the server's certificate. Default: those of the system. */
+  /**
+   * Authorities that may sign the server's certificate. Default: the system's trusted authorities.
+   */
   readonly ca?: string | Buffer;
   /** The client's certificate and key. Set both or neither. */
   readonly cert?: string | Buffer | undefined;
@@ -20,7 +22,7 @@ export interface ConnectionOptions extends MessageLimits {
   readonly tls: ClientTlsOptions;
   /** Interval of pings while calls are open, in milliseconds; undefined for no pings. */
   readonly keepaliveMillis: number | undefined;
-  /** Whether to send pings also while no calls are open. */
+  /** Whether to send pings even while no calls are open. */
   readonly pingsWhenIdle?: boolean | undefined;
   /** How long to wait for the answer to a ping before the connection counts as broken. */
   readonly keepaliveTimeoutMillis: number;

@@ -17,7 +17,7 @@ import { dial, tunnelTo, whenConnected } from './dial.js';
 
 /** How long to wait for the answer to a probe, which finds out what protocol a server speaks. */
 const PROBE_TIMEOUT_MILLIS = 500;
-/** How long to wait for a proxy before such a probe. */
+/** How long to wait for a proxy to open the tunnel for a probe. */
 const PROBE_TUNNEL_MILLIS = 2_000;
 
 /** A connection attempt that failed, and the stage that it reached. */
@@ -29,8 +29,8 @@ export interface FailedAttempt {
 }
 
 /**
- * Determines why an attempt failed, and opens a probe connection if necessary. If the proxy fails
- * for the probe, returns the diagnosis of the original attempt.
+ * Determines why an attempt failed, and opens a probe connection if necessary. If the proxy does
+ * not open a tunnel for the probe, returns the diagnosis of the original attempt.
  */
 export async function diagnoseAttempt(
   attempt: FailedAttempt,

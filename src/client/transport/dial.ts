@@ -57,7 +57,7 @@ export function dial(
     rejectUnauthorized: false,
     // TLS does not allow an IP address in the server name extension.
     ...(isIP(tls.serverName ?? host) === 0 ? { servername: tls.serverName ?? host } : {}),
-    // OpenSSL uses these to complete the chain of the client's certificate.
+    // OpenSSL uses these CA certificates to complete the chain of the client's certificate.
     ca: tls.cert === undefined ? [] : (tls.ca ?? []),
     cert: tls.cert,
     key: tls.key,

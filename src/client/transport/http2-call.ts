@@ -22,7 +22,7 @@ export class Http2Call implements TransportCall {
   readonly #limits: MessageLimits;
   readonly #decoder: MessageDecoder;
   readonly #stopContext: () => void;
-  /** Returns why the connection broke, if that ended the stream. */
+  /** Returns why the connection broke, if a broken connection ended the stream. */
   readonly #connectionError: () => CallError | undefined;
   #status: RpcError | 'ok' | undefined;
   #responded = false;
@@ -153,7 +153,7 @@ export class Http2Call implements TransportCall {
     this.#stopContext();
     const stream = this.#stream;
     // Do not reset a stream that both sides have ended: servers count the resets of a connection
-    // and close it after many in a short time.
+    // and close the connection if there are many in a short time.
     const isOver = stream.readableEnded && stream.writableFinished;
     if (!isOver && !stream.closed) {
       stream.close(Http2Code.Cancel);

@@ -61,7 +61,7 @@ export class Http2Connection {
     );
   }
 
-  /** Opens no more calls, and closes the connection once the open ones have ended. */
+  /** Opens no more calls, and closes the connection once the open calls have ended. */
   finish(): void {
     this.#retire();
     this.#session.close();
@@ -89,7 +89,7 @@ export class Http2Connection {
   }
 
   /**
-   * Returns why the connection broke, or undefined if it works. When a connection is lost, its
+   * Returns why the connection broke, or undefined if it is intact. When a connection is lost, its
    * streams end first, as if the server had cancelled them, and `close` is emitted later. Until
    * then, only `destroyed` shows the loss.
    */

@@ -20,7 +20,7 @@ const RECONNECT_FACTOR = 1.6;
 /** Fraction by which the pause varies in both directions. */
 const RECONNECT_JITTER = 0.2;
 
-/** A change of an endpoint's connection, with grpc's names of the states. */
+/** A state change of an endpoint's connection. The states have grpc's names. */
 export interface ConnectionChange {
   /** The endpoint as the user wrote it. */
   readonly endpoint: string;
@@ -31,15 +31,16 @@ export interface ConnectionChange {
 
 export interface Http2TransportOptions extends ConnectionOptions {
   readonly random: Random;
-  /** How long a call may wait for a connection; undefined: until its deadline. */
+  /** How long a call may wait for a connection. If undefined, the call waits until its deadline. */
   readonly connectWaitMillis?: number | undefined;
   readonly onConnectionChange?: ((change: ConnectionChange) => void) | undefined;
 }
 
 /**
- * Implements gRPC over HTTP/2 for a set of endpoints. Has a connection to each, distributes calls
- * among the ready ones in turn, and lets calls wait while none is ready. Lost connections are
- * replaced only while calls are made, so a forgotten client does not keep the process busy.
+ * Implements gRPC over HTTP/2 for a set of endpoints. Keeps one connection per endpoint and
+ * distributes calls round-robin among the ready connections. Calls wait if no connection is ready.
+ * Lost connections are replaced only while calls are made, so a forgotten client does not keep the
+ * process busy.
  */
 export class Http2Transport implements ClientTransport {
   readonly #options: Http2TransportOptions;
@@ -145,7 +146,7 @@ export class Http2Transport implements ClientTransport {
     this.#wakeWaiters();
   }
 
-  /** Returns the next usable connection in turn. */
+  /** Returns the next usable connection in round-robin order. */
   #pick(): Http2Connection | undefined {
     for (let tried = 0; tried < this.#slots.length; tried++) {
       const slot = this.#slots[this.#next];
@@ -180,24 +181,24 @@ function closingError(): CallError {
 }
 
 interface SlotOwner {
-  /** Whether a call waits for a connection. */
+  /** Whether a call is waiting for a connection. */
   isNeeded(): boolean;
   onReady(): void;
 }
 
 /**
  * The connection to one endpoint. After a failed attempt, a lost connection or a GOAWAY, the next
- * attempt begins when a call needs it, after a pause.
+ * attempt begins once a pause has passed and a call needs the connection.
  */
 class EndpointSlot {
   connection: Http2Connection | undefined;
-  /** Why the last finished attempt failed; undefined if it succeeded or if there is none. */
+  /** Why the last finished attempt failed; undefined if it succeeded or no attempt has finished. */
   failure: ConnectionDiagnosis | undefined;
   readonly #endpoint: Endpoint;
   readonly #options: Http2TransportOptions;
   readonly #owner: SlotOwner;
   readonly #abort = new AbortController();
-  /** Connections that take no new calls but still have open ones, for example after a GOAWAY. */
+  /** Connections that take no new calls but still have open calls, for example after a GOAWAY. */
   readonly #retired = new Set<Http2Connection>();
   #pauseMillis = RECONNECT_MIN_MILLIS;
   /** Start of the last connection attempt, on the monotonic clock. */
@@ -231,7 +232,7 @@ class EndpointSlot {
     return endpoint.text === this.#endpoint.text && endpoint.secure === this.#endpoint.secure;
   }
 
-  /** Accepts no more calls, and calls `done` once the open ones have finished. */
+  /** Accepts no more calls, and calls `done` once the open calls have finished. */
   retire(done: () => void): void {
     this.#abort.abort();
     this.#timer?.cancel();
@@ -246,7 +247,10 @@ class EndpointSlot {
     }
   }
 
-  /** Connects if there is no connection, after the pause that follows the last attempt. */
+  /**
+   * Connects if there is no connection. First waits for the rest of the pause after the last
+   * attempt.
+   */
   wake(): void {
     if (!this.#isResting) return;
     this.#isResting = false;

@@ -22,7 +22,7 @@ export interface CallListener {
 export interface TransportCall {
   /** Address of the server, for log lines. */
   readonly peer: string;
-  /** Sends a message. After the end of the call it is dropped. */
+  /** Sends a message, or drops it if the call has ended. */
   send(message: Uint8Array): void;
   /** Tells the server that no more messages will follow. */
   halfClose(): void;
@@ -43,13 +43,13 @@ export interface ClientTransport {
   /** Number of endpoints. */
   readonly endpointCount: number;
   /**
-   * Opens a call on the next ready connection. Waits for one if none is ready.
+   * Opens a call on the next ready connection. Waits if no connection is ready.
    * @throws CallError if the context ends first, the wait is too long or the transport is closed
    */
   open(start: CallStart, listener: CallListener): Promise<TransportCall>;
   /**
    * Resolves when an endpoint is connected.
-   * @throws CallError as {@link open}
+   * @throws CallError in the same cases as {@link open}
    */
   ready(context: CallContext): Promise<void>;
   /** Returns what is wrong with the endpoints that are not connected. */

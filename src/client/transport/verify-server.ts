@@ -13,8 +13,8 @@ import type { ClientTlsOptions } from './connection-options.js';
 const trusted = new WeakMap<ClientTlsOptions, Promise<TrustedCertificates>>();
 
 /**
- * Returns the authorities that may sign a server's certificate: the ones in the options or, by
- * default, the system's trusted authorities. They are read only once.
+ * Returns the authorities that may sign a server's certificate: the authorities in the options or,
+ * by default, the system's trusted authorities. The certificates are read only once.
  */
 async function authoritiesOf(tls: ClientTlsOptions): Promise<TrustedCertificates> {
   if (tls.ca === undefined) return systemTrustedCertificates();

@@ -26,8 +26,9 @@ const ROOT = 'root';
 
 /**
  * `auth can-i`, which only etcdkit has: reports whether a user may read or write a key or a range,
- * and which permission decides. Exits with 1 if the user may not. It needs only the user and its
- * roles from the server, so it works with every etcd, and users may ask about themselves.
+ * and which permission decides. Exits with 1 if the access is denied. The command needs only the
+ * user and its roles from the server, so it works with every etcd, and users may ask about
+ * themselves.
  */
 export default class AuthCanI extends ClientCommand<typeof FLAGS> {
   static override summary = 'Checks whether a user may read or write a key, and explains why';

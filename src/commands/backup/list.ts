@@ -10,10 +10,10 @@ import { nodeClock } from '../../platform/node-clock.js';
 type NoFlags = Record<string, never>;
 
 const COLUMNS = ['NAME', 'AGE', 'SIZE', 'REVISION', 'KEYS', 'LAST CHECK'];
-/** Only shown if there are changes after a backup. */
+/** This column is shown only if changes were stored after a backup. */
 const CHANGES_COLUMN = 'CHANGES UNTIL';
 
-/** Units of an age, largest first, in seconds. */
+/** The units for showing an age, largest first, with their lengths in seconds. */
 const AGE_UNITS = [
   ['d', 24 * 60 * 60],
   ['h', 60 * 60],

@@ -135,7 +135,9 @@ export default class BackupRestore extends RestoreCommand {
   }
 }
 
-/** Returns the flags, adding a safe `--bump-revision` if only `--for` is set. */
+/**
+ * Returns the flags. If `--for` is set without `--bump-revision`, adds a safe `--bump-revision`.
+ */
 async function bumped(
   { revision, knownRevision, knownMillis, manifest }: RecoveredSnapshot,
   flags: BackupRestoreFlags,

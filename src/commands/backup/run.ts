@@ -44,7 +44,7 @@ interface Plan {
   readonly store: BackupStore;
   readonly keys: EncryptionKeys | undefined;
   readonly rules: readonly KeepRule[] | undefined;
-  /** Empty if there is none. */
+  /** Empty if no metrics file is written. */
   readonly metricsFile: string;
 }
 
@@ -136,6 +136,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   /**
    * Makes a backup, and removes the backups that no retention rule keeps.
    * @param due the scheduled time; the backup is skipped if this cluster has been backed up since
+   *   then
    */
   async #store(
     { session, store, keys, rules, metricsFile }: Plan,

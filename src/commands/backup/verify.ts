@@ -149,7 +149,9 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     }
   }
 
-  /** Writes the result to the manifest. If the store refuses that, prints why and continues. */
+  /**
+   * Writes the result to the manifest. If the store refuses the write, prints why and continues.
+   */
   async #record(
     target: BackupTarget,
     outcome: Outcome,

@@ -33,7 +33,7 @@ export default class BboltCheck extends BboltCommand<typeof FLAGS> {
         await this.write(`${fault.message}\n`);
       }
     }).catch(async (error: unknown) => {
-      // The file cannot be opened.
+      // A BboltError here means that the file cannot be opened, which counts as damage.
       if (!(error instanceof BboltError)) throw error;
       faults++;
       await this.write(`${error.message}\n`);

@@ -24,7 +24,7 @@ export default class BboltDump extends BboltCommand<NoFlags> {
   }
 }
 
-/** Formats bytes in lines of 16. An asterisk stands for lines that repeat the one before. */
+/** Formats 16 bytes per line. An asterisk stands for lines that repeat the previous line. */
 function hexDump(page: Buffer, address: number): string {
   const lines: string[] = [];
   let isSkipping = false;

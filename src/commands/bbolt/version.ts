@@ -3,7 +3,7 @@ import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 /** The release of bbolt whose commands and file format `etcdutl bbolt` follows. */
 const BBOLT_VERSION = '1.5.0';
 
-/** `bbolt version`. The line about Go shows the version of Node.js. */
+/** `bbolt version`. The line for the Go version shows the Node.js version instead. */
 export default class BboltVersion extends BboltCommand<Record<string, never>> {
   static override summary = 'print the current version of bbolt';
   static override usage = 'bbolt version';

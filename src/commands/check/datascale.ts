@@ -50,7 +50,7 @@ const MEBIBYTE = 1024 * 1024;
 const MEMORY_METRIC = 'process_resident_memory_bytes';
 
 /**
- * `check datascale`: measures how much memory a server needs for more keys (etcd:
+ * `check datascale`: measures how much memory a server needs for additional keys (etcd:
  * etcdctl/ctlv3/command/check.go). It has no deadline.
  */
 export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
@@ -128,7 +128,7 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
 
   /**
    * Returns the resident memory of the first endpoint's server, from its metrics.
-   * @throws CommandFailure after printing why it is unknown
+   * @throws CommandFailure after printing why the memory usage is unknown
    */
   async #memory(session: Session, moment: 'before' | 'after'): Promise<number> {
     try {

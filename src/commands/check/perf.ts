@@ -45,7 +45,7 @@ const LOADS: Readonly<Record<LoadModel, PerformanceLoad>> = {
 const SECONDS = 60;
 const KEY_BYTES = 256;
 const VALUE_BYTES = 1024;
-/** The check fails at or below this share of the expected rate. */
+/** The check fails if the measured rate is at most this fraction of the expected rate. */
 const LEAST_SHARE = 0.9;
 const MAX_SLOWEST_SECONDS = 0.5;
 const MAX_DEVIATION_SECONDS = 0.1;

@@ -117,7 +117,7 @@ function summary(usage: DiskUsage): string {
   ].join('\n');
 }
 
-/** @param name the name of the field with the prefix or kind */
+/** @param name the name of the JSON field that holds the prefix or kind */
 function prefixJson({ prefix, ...usage }: PrefixUsage, name: string): string {
   const json = new JsonObject().requiredString(name, utf8(prefix));
   return amounts(json, usage).toString();

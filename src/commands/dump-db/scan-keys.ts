@@ -14,7 +14,9 @@ import { nodeFs } from '../../platform/node-fs.js';
 
 type NoFlags = Record<string, never>;
 
-/** The page on which a row was found, its index there, and the index of the last row. */
+/**
+ * The page on which a row was found, the row's index on that page, and the index of the last row.
+ */
 interface Place {
   readonly page: number;
   readonly index: number;

@@ -21,7 +21,7 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
   protected override async execute(): Promise<void> {
     await this.withSession(async (session, printer) => {
       const endpoints = await targetEndpoints(session, session.values.cluster === true);
-      // In the order in which the endpoints answer.
+      // The results, in the order in which the endpoints answer.
       const found: Health[] = [];
       const failures: unknown[] = [];
       await Promise.all(
@@ -53,7 +53,8 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
       started = nodeClock.monotonicMillis();
       const options = session.deadline();
       await client.kv.range({ key: Buffer.from('health') }, options).catch((error) => {
-        // A refusal because of permissions also went through consensus, so the endpoint is healthy.
+        // A read that was denied for lack of permission also went through consensus, so the
+        // endpoint is healthy.
         if (!isEtcdError(error, 'PermissionDenied')) throw error;
       });
       const healthy = result('');

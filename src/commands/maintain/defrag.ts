@@ -10,7 +10,9 @@ const FLAGS = {
   'min-free': valueFlag('string', '10%', 'leave out members with a smaller free part than this'),
 };
 
-/** `maintain defrag`, which only etcdkit has: defragments a cluster while it serves. */
+/**
+ * `maintain defrag`, which only etcdkit has: defragments a cluster while it keeps serving requests.
+ */
 export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
   static override summary = 'Defragments all members of a cluster, one after another';
   static override description =

@@ -11,7 +11,7 @@ import { recoverySteps } from '../../maintain/plan.js';
 import type { DiskUsage, PrefixUsage } from '../../offline/disk-usage.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
-/** Number of key parts by which the keys are grouped, as in `data du`. */
+/** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
 const SHOWN_PREFIXES = 5;
 
@@ -48,7 +48,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
     });
   }
 
-  /** Adds up the sizes in a snapshot of a follower, so that the leader has no extra work. */
+  /** Computes the disk usage from a follower's snapshot, so that the leader has no extra work. */
   async #usage(
     session: Session,
     members: readonly ConnectedMember[],

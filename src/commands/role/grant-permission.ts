@@ -38,7 +38,7 @@ export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
       const response = await client.auth.roleGrantPermission(role, { permType, ...range });
       this.terminal.out(printer.roleGrantPermission(role, response));
     });
-    // Only on a terminal: scripts may treat any output on stderr as a failure.
+    // Print only on a terminal, because scripts may treat any output on stderr as a failure.
     if (!this.terminal.errorIsTerminal) return;
     this.terminal.error(grantNote(range));
     if (flags.prefix) this.terminal.error(prefixWarning(key) ?? '');

@@ -18,7 +18,7 @@ type NoFlags = Record<string, never>;
 /** The file name that stands for standard output. etcdctl would create a file of that name. */
 const STDOUT = '-';
 
-/** Receives the parts of a snapshot: a file or standard output. */
+/** A file or standard output, to which the parts of a snapshot are written. */
 interface Destination {
   write(blob: Uint8Array): Promise<void>;
   finish(): Promise<void>;
@@ -79,8 +79,8 @@ export default class SnapshotSave extends ClientCommand<NoFlags> {
   }
 
   /**
-   * Fetches the snapshot. Returns the version of the server's storage, or an empty string if it
-   * reports none.
+   * Fetches the snapshot. Returns the server's storage version, or an empty string if the server
+   * does not report it.
    */
   async #fetch(session: Session, client: Client, destination: Destination): Promise<string> {
     const logger = this.#logger();

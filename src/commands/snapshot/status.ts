@@ -52,8 +52,7 @@ The items in the lists are hash, revision, total keys, total size, version.`;
         provesHash,
         ...(showsProgress ? { onProgress } : {}),
       });
-      // Only the etcdctl of releases before 3.6 has this command, so print the same as those
-      // releases.
+      // etcdctl has this command only before 3.6, so print what those releases print.
       return this.invocation.program === 'etcdctl' ? summaryBefore36(status) : status;
     } catch (error) {
       if (error instanceof BboltError) {

@@ -57,7 +57,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   readonly #headers = new ResponseHeaders();
   /** The last encoded value of each request header. Most requests repeat the same values. */
   readonly #encoded = new Map<string, { readonly value: string; readonly field: Buffer }>();
-  /** The streams whose headers have been sent to the server, by id. */
+  /** The streams whose headers have been sent to the server, keyed by id. */
   readonly #streams = new Map<number, ClientStream>();
   /** Streams with something to send, including new streams whose headers are not sent yet. */
   readonly #sending = new Set<ClientStream>();
@@ -91,7 +91,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     });
   }
 
-  /** Opens a stream. The stream waits while the server's limit of concurrent streams is reached. */
+  /** Opens a stream. If the server's limit of concurrent streams is reached, the stream waits. */
   request(headers: Headers): ClientStream {
     if (this.#isIdle) this.#socket.ref();
     const fields = Object.entries(headers).map(([name, value]) => this.#encode(name, value));
@@ -100,13 +100,13 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     return stream;
   }
 
-  /** Calls `answered` when the server has answered. */
+  /** Sends a ping and calls `answered` when the server acknowledges it. */
   ping(answered: () => void): void {
     this.#pings.push(answered);
     this.#send(FrameType.Ping, 0, 0, [PING]);
   }
 
-  /** Accepts no more requests, and closes the connection when the open ones have ended. */
+  /** Accepts no more requests, and closes the connection when the open requests have ended. */
   close(): void {
     this.isClosing = true;
     if (this.#isIdle) this.destroy();
@@ -124,7 +124,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     goaway.writeUInt32BE(code, 4);
     this.#send(FrameType.Goaway, 0, 0, [goaway]);
     this.#flush();
-    // If the server does not read, the rest of the output would keep the socket open.
+    // Destroy the socket if the server is not reading, because unsent output would keep it open.
     if (this.#socket.writableNeedDrain) this.#socket.destroy();
     else this.#socket.destroySoon();
     if (error !== undefined) this.emit('error', error);
@@ -193,7 +193,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     this.#socket.write(output.length === 1 ? (output[0] as Buffer) : Buffer.concat(output));
   }
 
-  /** Sends what the flow control of the server allows. */
+  /** Sends as much of the stream's data as the server's flow control allows. */
   #sendParts(stream: ClientStream): void {
     if (stream.id === 0 && !this.#open(stream)) return;
     for (;;) {
@@ -233,7 +233,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     return true;
   }
 
-  /** Stops accepting requests, although the connection works. */
+  /** Stops accepting requests, although the connection still works. */
   #retire(): void {
     this.isClosing = true;
     this.emit('goaway');
@@ -268,7 +268,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     }
   }
 
-  /** Handles a frame of the server. */
+  /** Handles a frame from the server. */
   frame(
     type: number,
     flags: number,
@@ -378,7 +378,7 @@ function deliverHeaders(
   if (stream === undefined || block === undefined) return;
   const { head: headers, endStream } = block;
   const status = headers[':status'] ?? '';
-  // An informational response precedes the actual one.
+  // An informational response precedes the final response.
   if (status.startsWith('1') && !endStream) return;
   stream.emit(stream.hasResponded ? 'trailers' : 'response', headers);
   stream.hasResponded = true;

@@ -18,7 +18,7 @@ interface StreamEvents {
   close: [];
 }
 
-/** What a stream needs of its connection. */
+/** What a stream needs from its connection. */
 export interface StreamOwner {
   /** The stream has something to send. */
   wantsToSend(stream: ClientStream): void;
@@ -124,7 +124,7 @@ export class ClientStream extends EventEmitter<StreamEvents> {
     this.#endIfComplete();
   }
 
-  /** The server has reset the stream. A response that was complete before is still delivered. */
+  /** The server has reset the stream. A response that was already complete is still delivered. */
   serverReset(code: number): void {
     this.writableFinished = true;
     if (!this.#hasServerEnded || this.readableEnded) this.finish(code);
