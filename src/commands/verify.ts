@@ -18,7 +18,7 @@ const FLAGS = {
 };
 
 /**
- * `verify`, which only etcdkit has: the check that etcd runs in its own tests (etcd:
+ * `verify`, which only etcdkit has: runs the check that etcd uses in its own tests (etcd:
  * server/verify/verify.go).
  */
 export default class Verify extends DatabaseCommand<typeof FLAGS> {

@@ -3,8 +3,8 @@ import { BaseCommand } from '../cli/base-command.js';
 import type { ProgramName } from '../cli/programs.js';
 
 /**
- * `version`. Under the names of etcd's tools it prints the etcd version that etcdkit corresponds to
- * (etcd: etcdctl/ctlv3/command/version_command.go).
+ * `version`. When invoked as `etcdctl` or `etcdutl`, it prints the etcd version that etcdkit
+ * corresponds to (etcd: etcdctl/ctlv3/command/version_command.go).
  */
 export default class Version extends BaseCommand<Record<string, never>> {
   static override summary = 'Prints the version of <%= config.bin %>';

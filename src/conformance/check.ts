@@ -1,6 +1,8 @@
 import type { Trial } from './trial.js';
 
-/** What a check changes outside of its own keys. Such a check only runs if the user allows it. */
+/**
+ * A change that a check makes outside its own keys. Such a check runs only if the user allows it.
+ */
 export type SideEffect = 'compaction' | 'auth';
 
 /** Checks one guarantee of etcd's API. The check's name states the guarantee. */
@@ -35,12 +37,12 @@ export interface Area {
   readonly checks: readonly Check[];
 }
 
-/** Thrown if a check cannot run on this server. It does not count against the server. */
+/** Thrown if a check cannot run on this server. This does not count as a failure of the server. */
 export class NotCheckable extends Error {
   override readonly name = 'NotCheckable';
 }
 
-/** A check could not undo what it changed. Ends the run, because the user must act. */
+/** Thrown if a check could not undo its changes. The run then ends, because the user must act. */
 export class NotUndone extends Error {
   override readonly name = 'NotUndone';
 }

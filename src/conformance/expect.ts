@@ -1,20 +1,20 @@
 import { quoteGo } from '../base/go-format.js';
 import { EtcdError, type EtcdErrorName, etcdError, RpcError } from '../proto/errors.js';
 
-/** A value of a response that can be compared and shown. */
+/** A value from a response, in a form that can be compared and printed. */
 export type Shown = string | number | bigint | boolean | Uint8Array | undefined | readonly Shown[];
 
-/** Longest text of a value in a message. */
+/** Maximum number of characters of a value that a message shows. */
 const MAX_SHOWN = 120;
 
-/** The server answered, but not as etcd does. */
+/** Thrown if the server's answer differs from etcd's. */
 export class Mismatch extends Error {
   override readonly name = 'Mismatch';
 }
 
 /**
  * Compares a part of a response with what etcd returns.
- * @param what names the part: `the previous value`
+ * @param what describes the part, for example `the previous value`
  * @throws Mismatch if they differ
  */
 export function expectEqual(what: string, actual: Shown, expected: Shown): void {
@@ -29,7 +29,7 @@ export function expectThat(condition: boolean, message: string): asserts conditi
 }
 
 /**
- * Waits for a call that etcd refuses.
+ * Waits for a call that etcd would refuse.
  * @throws Mismatch if the call succeeds or fails with another error
  */
 export async function expectRefusal(call: Promise<unknown>, reason: EtcdErrorName): Promise<void> {

@@ -7,7 +7,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '&quot;',
 };
 
-/** Returns a report as the XML that CI systems read: a suite for each area. */
+/** Formats a report as JUnit XML for CI systems, with one test suite per area. */
 export function junitXml(report: Report): string {
   const names = new Set(report.results.map(({ area }) => area));
   const areas = [...names].map((name) => {

@@ -33,7 +33,7 @@ export function inState(report: Report, state: CheckState): readonly CheckResult
 /** Characters that could change what a terminal shows, or that XML does not allow. */
 const UNSAFE = /\p{C}+/gu;
 
-/** Returns text from a server as one line that a terminal cannot interpret. */
+/** Converts text from a server to a single line without terminal control characters. */
 export function safeText(text: string): string {
   return text.replace(UNSAFE, ' ');
 }

@@ -21,7 +21,7 @@ export interface CheckOptions {
   readonly limitMillis: number;
   /** What the checks may change apart from their own keys. */
   readonly allowed: ReadonlySet<SideEffect>;
-  /** What to check. */
+  /** The parts of the API to check. */
   readonly areas: readonly AreaName[];
   /** Ends the run early. The run's keys are still deleted. */
   readonly signal?: AbortSignal | undefined;
@@ -137,7 +137,7 @@ function failureOf(error: unknown, { expiry }: Trial): Pick<CheckResult, 'state'
   return { state: 'missing', detail: expiry ?? safeText(errorMessage(error)) };
 }
 
-/** Whether a feature is newer than a server. A server that reports no version counts as new. */
+/** Whether a feature is newer than the server's version. False if the server reports no version. */
 function isNewerThan(since: string | undefined, version: string | undefined): boolean {
   if (since === undefined || version === undefined) return false;
   const [major = 0, minor = 0] = since.split('.').map(Number);

@@ -25,7 +25,7 @@ export interface Subject {
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
-  /** Makes an HTTP call to the same address. */
+  /** Makes an HTTP call to the server's address. */
   http(call: HttpCall, signal: AbortSignal): Promise<HttpAnswer>;
   /** Version of etcd that the server reports; undefined if it reports none. */
   readonly version: string | undefined;
@@ -33,7 +33,7 @@ export interface Subject {
   refusesPuts: boolean;
 }
 
-/** Lets a check use the server below its own key prefix, until a deadline. */
+/** One run of a check. Gives the check access to the server, its own key prefix and a deadline. */
 export class Trial {
   readonly subject: Subject;
   readonly client: Client;
@@ -63,7 +63,7 @@ export class Trial {
     });
   }
 
-  /** Says that the time limit has passed; undefined if it has not. */
+  /** The timeout message if the time limit has passed; otherwise undefined. */
   get expiry(): string | undefined {
     return this.#hasExpired ? `no answer within ${this.#limitMillis / 1000}s` : undefined;
   }
@@ -84,7 +84,7 @@ export class Trial {
   async end(limitMillis: number): Promise<void> {
     this.abort();
     const options = { deadlineMillis: this.client.deadlineIn(limitMillis) };
-    // A lease that is already gone, or cannot be revoked, expires.
+    // Ignore failures: the lease is either already gone or will expire.
     await Promise.allSettled(this.#leases.map((id) => this.client.lease.revoke(id, options)));
   }
 
@@ -106,7 +106,7 @@ export class Trial {
     });
   }
 
-  /** Reads all keys of the trial, unless `fields` has others. */
+  /** Reads all keys of the trial, unless `fields` specifies another range. */
   range(fields: Partial<RangeRequest> = {}): Promise<RangeResponse> {
     return this.client.kv.range({ ...this.all, ...fields }, this.options);
   }
@@ -127,7 +127,7 @@ export class Trial {
     return this.client.kv.txn(request, this.options);
   }
 
-  /** Grants a lease of a minute. Returns its id. */
+  /** Grants a lease with a TTL of one minute. Returns its id. */
   async grant(): Promise<bigint> {
     return (await this.grantLease({ TTL: 60 })).ID;
   }
@@ -140,8 +140,9 @@ export class Trial {
   }
 
   /**
-   * Writes a key that a check needs, and returns the revision. If the server refuses plain puts, it
-   * uses the transaction that Kubernetes sends, so that the check can still test its feature.
+   * Writes a key that a check needs, and returns the revision. If the server refuses plain puts,
+   * this method uses the transaction that Kubernetes sends, so that the check can still test its
+   * feature.
    */
   async write(name: string, value: string | Buffer = name, lease = 0n): Promise<number> {
     const fields = { key: this.key(name), value: Buffer.from(value), lease };
@@ -162,7 +163,10 @@ export class Trial {
     return header?.revision ?? 0;
   }
 
-  /** Deletes a key that a check no longer needs, in the same way as {@link write} writes. */
+  /**
+   * Deletes a key that a check no longer needs. Like {@link write}, it falls back to a transaction
+   * if the server does not support the plain request.
+   */
   async erase(name: string): Promise<void> {
     try {
       await this.delete({ key: this.key(name) });
@@ -173,7 +177,7 @@ export class Trial {
     }
   }
 
-  /** Deletes a key with the transaction of Kubernetes, which all servers accept. */
+  /** Deletes a key with the transaction that Kubernetes sends, which all servers accept. */
   remove({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Promise<TxnResponse> {
     return this.txn({
       compare: [compare(key, 'modRevision', '=', modRevision)],
@@ -188,7 +192,10 @@ export class Trial {
   }
 }
 
-/** Whether a server says that it lacks a feature. Servers other than etcd use several codes. */
+/**
+ * Whether an error means that the server lacks a feature. Servers other than etcd report this with
+ * various status codes.
+ */
 export function isUnsupported(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false;
   return error.code === GrpcCode.Unimplemented || /not supported|unsupported/.test(error.message);

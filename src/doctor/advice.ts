@@ -31,7 +31,7 @@ export function answering(facts: Facts): readonly ServerFacts[] {
 }
 
 /**
- * Returns a command line of etcdkit for the cluster.
+ * Returns an etcdkit command line that connects to the cluster.
  * @param servers the servers to connect to; default: all servers that answer
  */
 export function clusterCommand(
@@ -52,8 +52,8 @@ function endpointsFlag(endpoints: readonly string[]): string[] {
 }
 
 /**
- * Returns URLs to listen at, with 0.0.0.0 in place of host names: servers accept only IP addresses
- * and `localhost` there.
+ * Converts URLs to listen URLs by replacing host names with 0.0.0.0, because servers listen only on
+ * IP addresses and `localhost`.
  */
 function listenUrls(urls: readonly string[]): string {
   return urls.join().replace(/(?<=https?:\/\/)(?!localhost:|[\d.]+:|\[)[^/:,]+/g, '0.0.0.0');
@@ -97,8 +97,8 @@ export function successorOf(
 /**
  * Returns the steps that restart a member with an empty data directory, so that it copies the data
  * from the other members.
- * @param directory its data directory, if it is known
- * @param replaced ids of all members that are to be replaced; none of them gets the leadership
+ * @param directory the member's data directory, if known
+ * @param replaced ids of all members that are to be replaced; none of them is made the leader
  */
 export function rejoinSteps(
   facts: Facts,
@@ -147,7 +147,7 @@ export function rejoinSteps(
 
 /**
  * Returns the step that transfers the leadership, or no step if no other member can take it.
- * @param except ids of the members that must not lead, among them the leader
+ * @param except ids of the members that must not lead, including the current leader
  */
 export function moveLeaderSteps(facts: Facts, except: readonly string[]): readonly Step[] {
   const servers = answering(facts);

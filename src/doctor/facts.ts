@@ -1,7 +1,7 @@
 import type { CertificateFacts } from '../platform/certificate-facts.js';
 import type { MetricsWindow } from './metrics.js';
 
-/** A member of the cluster. Ids are in hexadecimal, as etcdctl prints and takes them. */
+/** A member of the cluster. Ids are in hexadecimal, as in etcdctl's arguments and output. */
 export interface MemberFacts {
   readonly id: string;
   /** Empty until the member has started. */
@@ -33,7 +33,9 @@ export interface ServerStatus {
 
 /** Why a server does not answer. */
 export interface ServerFailure {
-  /** The layer of the connection that failed, or `call` if the server refused the request. */
+  /**
+   * The protocol layer at which the connection failed, or `call` if the server refused the request.
+   */
   readonly layer: string;
   readonly problem: string;
   readonly hint: string | undefined;
@@ -45,7 +47,7 @@ export interface ClockOffset {
   readonly max: number;
 }
 
-/** What a client of a server sent and received while the metrics were sampled. */
+/** The traffic of one client during the time in which the server's metrics were sampled. */
 export interface ClientTraffic {
   /** Address of the client. */
   readonly address: string;
@@ -58,7 +60,7 @@ export interface ClientTraffic {
 /** What is known about one server. */
 export interface ServerFacts {
   readonly endpoint: string;
-  /** Whether the user named the endpoint; otherwise it is from the list of members. */
+  /** True if the user gave the endpoint; false if it comes from the member list. */
   readonly isNamed: boolean;
   /** Undefined if the server does not answer and no member has this address. */
   readonly memberId: string | undefined;
@@ -88,7 +90,7 @@ export interface HashFacts {
 
 /** Keys with a common prefix. */
 export interface RangeFacts {
-  /** The prefix as the command line shows keys; undefined if names of keys are left out. */
+  /** The prefix, formatted as the CLI prints keys; undefined if key names are omitted. */
   readonly prefix: string | undefined;
   readonly keys: number;
   /** Estimated from the size of the first keys. */
@@ -98,36 +100,36 @@ export interface RangeFacts {
 /** The data directory of a stopped member. */
 export interface DirectoryFacts {
   readonly path: string;
-  /** The server that used the directory last. */
+  /** The program that last used the directory. */
   readonly program: 'etcd' | 'etcdkit';
-  /** Whether a server is using it. */
+  /** Whether a server is using the directory. */
   readonly isInUse: boolean;
   /** Empty if the log cannot be read. */
   readonly memberId: string;
   readonly clusterId: string;
   /**
-   * The member that owns the directory, as it was before any removal; undefined if its log does not
-   * contain it.
+   * The member that owns the directory, as it was before any removal; undefined if the log does not
+   * mention this member.
    */
   readonly self: MemberFacts | undefined;
-  /** The members of the cluster when this one stopped. */
+  /** The members of the cluster at the time when this member stopped. */
   readonly members: readonly MemberFacts[];
   readonly isRemoved: boolean;
   readonly alarms: readonly AlarmKind[];
-  /** Damage that prevents a start: in the log or in the database. */
+  /** Damage to the log or the database that prevents the member from starting. */
   readonly damage: readonly string[];
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }
 
-/** All the input of the rules. It can be written as JSON. */
+/** The complete input of the rules. It can be serialized as JSON. */
 export interface Facts {
   /** When the facts were collected, in milliseconds since the Unix epoch. */
   readonly atMillis: number;
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
   readonly servers: readonly ServerFacts[];
-  /** The member list from a server, or else from a data directory. Empty if neither has one. */
+  /** The member list from a server, or else from a data directory. Empty if neither has a list. */
   readonly members: readonly MemberFacts[];
   /**
    * The peer URLs whose certificates could be read; undefined if reading them was not attempted.

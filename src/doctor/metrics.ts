@@ -1,14 +1,14 @@
-/** The samples of a server's metrics, by name and labels: `etcd_server_id{server_id="1"}`. */
+/** A server's metric values, keyed by name and labels: `etcd_server_id{server_id="1"}`. */
 export type Samples = Readonly<Record<string, number>>;
 
-/** The metrics of a server at two times. */
+/** The metrics of a server at two points in time. */
 export interface MetricsWindow {
   readonly seconds: number;
   readonly first: Samples;
   readonly last: Samples;
 }
 
-/** Parses the text format of Prometheus. */
+/** Parses the Prometheus text format. */
 export function parseMetrics(text: string): Samples {
   const samples: Record<string, number> = {};
   for (const line of text.split('\n')) {
@@ -22,7 +22,7 @@ export function parseMetrics(text: string): Samples {
 
 /**
  * Returns the sum of a metric's samples, or undefined if there is none.
- * @param label only samples with this label, such as `grpc_method="Range"`
+ * @param label restricts the sum to samples with this label, such as `grpc_method="Range"`
  */
 export function total(samples: Samples, name: string, label = ''): number | undefined {
   let sum: number | undefined;
@@ -33,18 +33,18 @@ export function total(samples: Samples, name: string, label = ''): number | unde
   return sum;
 }
 
-/** Returns the value of a label of a metric's first sample, or undefined if there is none. */
+/** Returns a label's value in the first sample of a metric, or undefined if it is missing. */
 export function labelOf(samples: Samples, name: string, label: string): string | undefined {
   const key = Object.keys(samples).find((sample) => sample.startsWith(`${name}{`));
   return key === undefined ? undefined : new RegExp(`\\b${label}="([^"]*)"`).exec(key)?.[1];
 }
 
-/** Returns the id of the member that wrote the metrics, in hexadecimal; undefined if it is missing. */
+/** Returns the hexadecimal member id from the metrics, or undefined if they contain no id. */
 export function memberIdOf(samples: Samples): string | undefined {
   return labelOf(samples, 'etcd_server_id', 'server_id');
 }
 
-/** Returns by how much a metric has grown; 0 if it is missing. */
+/** Returns the increase of a metric during the window, or 0 if the metric is missing. */
 export function increase({ first, last }: MetricsWindow, name: string, label = ''): number {
   return (total(last, name, label) ?? 0) - (total(first, name, label) ?? 0);
 }
@@ -52,13 +52,13 @@ export function increase({ first, last }: MetricsWindow, name: string, label = '
 /** The observations of a histogram. */
 export interface Observations {
   readonly count: number;
-  /** Half of the observations are at most this long. Interpolated within a bucket. */
+  /** The median of the observations, interpolated within a bucket. */
   readonly median: number;
 }
 
 /**
- * Returns what a histogram has observed between `first` and `last`; without `first`, everything up
- * to `last`.
+ * Returns what a histogram has observed between `first` and `last`. Without `first`, returns all
+ * observations up to `last`.
  */
 export function observations(
   { first, last }: { readonly first?: Samples; readonly last: Samples },

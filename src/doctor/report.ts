@@ -16,7 +16,7 @@ export function reportText(facts: Facts, verdicts: readonly Verdict[]): string {
       : []),
     ...facts.omissions.map((text) => `Not examined: ${text}`),
   ];
-  // Names of members and keys may have control characters.
+  // Quote unprintable lines: member names and keys may contain control characters.
   const safe = lines.map((line) => (isPrintable(line) ? line : quoteGo(line)));
   return `${safe.join('\n').trimEnd()}\n`;
 }
@@ -74,8 +74,8 @@ export function reportJson(facts: Facts, verdicts: readonly Verdict[]): string {
 
 /**
  * Returns a JSON document with everything that was collected, for somebody who cannot reach the
- * cluster. It contains no values of keys.
- * @param withKeyNames whether it may name keys
+ * cluster. It never contains the values of keys.
+ * @param withKeyNames whether the document may contain key names
  */
 export function bundleJson(
   facts: Facts,

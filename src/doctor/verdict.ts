@@ -1,6 +1,6 @@
 import type { Facts } from './facts.js';
 
-/** What to do, in one step. */
+/** One step that the user should take. */
 export interface Step {
   readonly text: string;
   /** The command to paste; undefined if there is none. */
@@ -16,5 +16,5 @@ export interface Verdict {
   readonly next: readonly Step[];
 }
 
-/** Finds causes of one kind. Depends on nothing but the facts. */
+/** Detects one kind of problem. The result depends only on the facts. */
 export type Rule = (facts: Facts) => readonly Verdict[];

@@ -7,7 +7,7 @@ export type TransportKind = 'http2' | 'grpc-js';
 
 export type CreateTransport = (options: RpcTransportOptions) => RpcTransport;
 
-/** Returns the function that creates a transport. `@grpc/grpc-js` is loaded only if chosen. */
+/** Returns the function that creates a transport. `@grpc/grpc-js` is loaded only on demand. */
 export async function transportFactory(kind: TransportKind): Promise<CreateTransport> {
   if (kind === 'http2') return (options) => new Http2Transport(options);
   const { GrpcJsTransport } = await import('./grpc-js-transport.js');

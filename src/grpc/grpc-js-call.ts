@@ -74,7 +74,7 @@ abstract class GrpcJsCall implements IdentifiedCall {
   protected readonly grpc: GrpcCall;
   protected readonly observer: MethodObserver;
   protected readonly environment: CallEnvironment;
-  /** Whether the status was sent. If not, the end of the call is a cancellation. */
+  /** Whether the status was sent. A call that ends without a status counts as cancelled. */
   protected answered = false;
   readonly #connection: ConnectionState;
   readonly #headers: IncomingHttpHeaders;
@@ -106,7 +106,7 @@ abstract class GrpcJsCall implements IdentifiedCall {
         : Number(deadline) - clock.wallMillis() + clock.monotonicMillis();
     connection.openCalls += 1;
     this.#started = served.observer.started(this);
-    // grpc-js also ends calls itself (message size, deadline). Every status passes through here.
+    // Intercept every status, because grpc-js also ends calls itself (oversized message, deadline).
     const sendStatus = grpc.sendStatus;
     grpc.sendStatus = (status) => {
       if (!this.answered && status.code === GrpcCode.DeadlineExceeded) this.#expired = true;
@@ -138,8 +138,8 @@ abstract class GrpcJsCall implements IdentifiedCall {
   }
 
   /**
-   * Created on first use: few handlers need it, and an AbortController costs more than a no-op
-   * call.
+   * Created on first use: few handlers need it, and creating an AbortController takes longer than
+   * serving an RPC that does nothing.
    */
   get signal(): AbortSignal {
     if (this.#abort === undefined) {
@@ -164,7 +164,7 @@ abstract class GrpcJsCall implements IdentifiedCall {
   /** Ends the call with the status of an error. */
   protected fail(error: unknown): void {
     const { code, message } = statusOf(error);
-    // A lone surrogate would make the percent-encoding of the status throw.
+    // Replace lone surrogates, which would make the percent-encoding of the status throw.
     this.sendStatus({ code, message: Buffer.from(message).toString() });
   }
 
@@ -351,7 +351,7 @@ export class StreamingCall extends GrpcJsCall implements ServerStream {
 }
 
 /**
- * Replaces error texts that grpc-js generates with those of Go's gRPC library, because clients
+ * Replaces error texts that grpc-js generates with the texts of Go's gRPC library, because clients
  * compare them.
  */
 function inGoWords(status: GrpcStatus, path: string): GrpcStatus {

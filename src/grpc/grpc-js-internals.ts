@@ -4,7 +4,7 @@ import type { Server } from '@grpc/grpc-js';
 /**
  * Access to three internals of `@grpc/grpc-js` that have no public API. The package is pinned to an
  * exact version, and each access checks what it finds, so that an incompatible upgrade fails at
- * start.
+ * startup.
  */
 
 /** The object that grpc-js stores for a registered method. */
@@ -45,8 +45,8 @@ export function http2ServerOf(server: Server): Http2Server {
 }
 
 /**
- * Removes grpc-js's stream listener and returns it, so that the caller can pass on only gRPC calls:
- * grpc-js would answer every other request with 415.
+ * Removes grpc-js's stream listener and returns it, so that the caller can invoke it only for gRPC
+ * calls: grpc-js would answer every other request with 415.
  */
 export function takeStreamListener(http2Server: Http2Server): StreamListener {
   const [listener, ...others] = http2Server.listeners('stream');
@@ -79,7 +79,7 @@ const LONG_UNITS: ReadonlyMap<string, number> = new Map([
 
 /**
  * Removes a deadline that is longer than a Node timer supports. grpc-js computes with 32-bit
- * numbers: a client that allows a month would get DeadlineExceeded at once.
+ * numbers, so a client with a one-month deadline would get DeadlineExceeded at once.
  */
 export function dropEndlessDeadline(headers: IncomingHttpHeaders): void {
   const timeout = headers['grpc-timeout'];

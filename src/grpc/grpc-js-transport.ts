@@ -158,7 +158,7 @@ export class GrpcJsTransport implements RpcTransport {
     });
   }
 
-  /** Serves the call directly: grpc-js would wrap it in Node streams. */
+  /** Serves the call directly, to avoid the Node streams in which grpc-js would wrap it. */
   #serve(path: string, call: ServerInterceptingCallInterface): ServerInterceptingCall {
     const served = this.#methods.get(path);
     if (served === undefined || this.#connection === undefined) {

@@ -4,8 +4,8 @@ import { SERVICES } from '../proto/services.js';
 const { kv, lease, cluster, maintenance, auth, lock, election } = SERVICES;
 
 /**
- * Methods that change state through an entry in the Raft log. `Lock` and `Campaign` are not among
- * them: they wait for other clients most of the time, and a repeated call has no further effect.
+ * Methods that change state through an entry in the Raft log. `Lock` and `Campaign` are left out,
+ * because they wait for other clients most of the time, and a repeated call has no further effect.
  */
 const LOGGED: ReadonlySet<string> = new Set(
   [

@@ -2,7 +2,7 @@ import type { CallMetadata } from './transport.js';
 
 /**
  * Returns a function that computes a value from the metadata of a call and remembers the last
- * result. Consecutive calls mostly have the same headers, and then share one metadata object.
+ * result. Consecutive calls usually have the same headers and therefore share one metadata object.
  */
 export function metadataValue<T>(
   compute: (metadata: CallMetadata) => T,

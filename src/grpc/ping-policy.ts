@@ -13,7 +13,7 @@ export class PingPolicy {
   #lastPing = Number.NEGATIVE_INFINITY;
   #strikes = 0;
   #forgiven = false;
-  /** DATA and HEADERS frames that the server has sent. */
+  /** Number of DATA and HEADERS frames that the server has sent. */
   framesSent = 0;
 
   /** @param minGapMillis minimum interval between pings while calls are open */

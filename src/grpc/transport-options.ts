@@ -3,13 +3,16 @@ import type { Clock } from '../platform/clock.js';
 import type { RpcCheck, RpcObserver } from './rpc-observer.js';
 import type { RpcMethod } from './transport.js';
 
-/** Keep-alive settings of connections, milliseconds. */
+/** Keep-alive settings of connections. All times are in milliseconds. */
 export interface KeepAliveOptions {
-  /** Minimum interval between a client's pings; 0: the default of Go's gRPC library, 5 minutes. */
+  /**
+   * Minimum interval between a client's pings. 0 selects the default of Go's gRPC library, 5
+   * minutes.
+   */
   readonly minTimeMillis: number;
-  /** Interval between the server's own pings; 0: none. */
+  /** Interval between the server's own pings. 0 disables them. */
   readonly intervalMillis: number;
-  /** Time in which a client must answer the server's ping; 0: send no pings. */
+  /** Time in which a client must answer the server's ping. 0 disables the server's pings. */
   readonly timeoutMillis: number;
 }
 
@@ -38,7 +41,7 @@ export interface RpcTransportOptions {
   /** Checks that run in this order before each handler. */
   readonly checks?: readonly RpcCheck[];
   readonly observer?: RpcObserver;
-  /** Serves requests other than gRPC calls on TLS connections; absent: they are refused. */
+  /** Serves requests other than gRPC calls on TLS connections. If absent, they are refused. */
   readonly http?: Http2Listener | undefined;
 }
 

@@ -3,28 +3,32 @@ import { Deferred, type Receiver } from '../base/deferred.js';
 
 /**
  * The interface between services and transport. Services receive encoded requests and return
- * encoded responses. No service imports a gRPC library, so another library needs only another
+ * encoded responses. No service imports a gRPC library, so switching libraries only requires a new
  * implementation of {@link RpcTransport}.
  */
 
 /** Metadata of a call. Names are lower-case. */
 export interface CallMetadata {
-  /** Returns the first value of that name; each character stands for one byte (Latin-1). */
+  /** Returns the first value with the given name; each character stands for one byte (Latin-1). */
   get(name: string): string | undefined;
 }
 
 /** One call, unary or streaming. */
 export interface CallContext {
-  /** Full method, e.g. `/etcdserverpb.KV/Range`. */
+  /** Full method name, e.g. `/etcdserverpb.KV/Range`. */
   readonly method: string;
   readonly metadata: CallMetadata;
   /** Remote address as `host:port`; `@` for a unix socket, as Go prints it. */
   readonly peer: string;
   /** Local address in the same format; undefined for calls inside the process. */
   readonly local?: string | undefined;
-  /** Common name of the client's verified certificate; undefined: no such certificate. */
+  /**
+   * Common name of the client's verified certificate; undefined if there is no such certificate.
+   */
   readonly commonName?: string | undefined;
-  /** Deadline of the client on the monotonic clock, milliseconds; undefined: none. */
+  /**
+   * The client's deadline in milliseconds on the monotonic clock; undefined if it set no deadline.
+   */
   readonly deadlineMillis: number | undefined;
   /** Aborted when the client cancels, the deadline passes or the connection breaks. */
   readonly signal: AbortSignal;
@@ -55,7 +59,8 @@ export interface ServerStream {
   /**
    * Sends one message. Returns false if the client reads too slowly; the caller should then wait
    * for `onDrain`. Messages sent in the meantime are queued.
-   * @param rest second part of a message in two parts; it is not copied and must not change
+   * @param rest the second part, if the message is given in two parts; it is not copied and must
+   *   not change
    */
   send(message: Uint8Array, rest?: Buffer): boolean;
   /**
@@ -136,7 +141,8 @@ export function joinResponse(response: ResponseMessage): Uint8Array {
 
 /**
  * Handles one unary call. It may throw an RpcError, for example an EtcdError. Any other error
- * becomes code Unknown with its text. The result of a frequent method may be a `Deferred`.
+ * is sent with the code Unknown and the error's text. Frequently called methods may return a
+ * `Deferred`.
  */
 export type UnaryHandler = (
   request: Buffer,
@@ -145,7 +151,7 @@ export type UnaryHandler = (
 
 /** A call that records its user's name. */
 export interface IdentifiedCall extends CallContext {
-  /** Empty until a user has been determined. */
+  /** Empty until the user has been identified. */
   readonly username: string;
 }
 
@@ -189,7 +195,7 @@ export interface RpcTransport {
    * the handshake. If this method is absent, the caller always performs it.
    */
   acceptTls?(socket: import('node:net').Socket): boolean;
-  /** Refuses new calls, waits up to `graceMillis` for open ones, then ends them. */
+  /** Refuses new calls, waits up to `graceMillis` for open calls, then ends them. */
   close(graceMillis: number): Promise<void>;
 }
 

@@ -9,9 +9,9 @@ import { Damage, readFields, type WireFields } from './wire-fields.js';
 /** The first bytes of a value that is stored as protobuf. */
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
 const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
-/** `k8s:enc:PROVIDER:VERSION:KEY:` */
+/** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
 const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
-/** Maximum length of the text before the contents of an encrypted value. */
+/** Maximum length of the prefix of an encrypted value. */
 const MAX_ENCRYPTION_PREFIX = 1_024;
 const OPENING_BRACE = 0x7b;
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
@@ -24,15 +24,15 @@ export interface DecodeOptions {
 
 /** A value that Kubernetes stored. */
 export interface DecodedValue {
-  /** How it is stored. */
+  /** The format in which the value is stored. */
   readonly storage: 'protobuf' | 'json' | 'encrypted';
   /** Empty if the value is encrypted, or damaged before this field. */
   readonly apiVersion: string;
   /** Empty in the same cases as `apiVersion`. */
   readonly kind: string;
   /**
-   * The object with the names and values of its JSON form. Fields of unknown types have their
-   * numbers as names. For an encrypted value: the provider, its version and the name of the
+   * The decoded object in its JSON form. If a type is unknown, its field numbers serve as names.
+   * For an encrypted value, the object contains the provider, its version and the name of the
    * encryption key.
    */
   readonly object: PlainObject;
@@ -69,7 +69,7 @@ function startsWith(value: Buffer, magic: Buffer): boolean {
   return value.subarray(0, magic.length).equals(magic);
 }
 
-/** Decodes `runtime.Unknown`, the message around every object that is stored as protobuf. */
+/** Decodes `runtime.Unknown`, the message that wraps every object that is stored as protobuf. */
 function decodeEnvelope(value: Buffer): DecodedValue {
   const damage = new Damage(value);
   const envelope = readFields(value.subarray(PROTOBUF_MAGIC.length), damage);

@@ -1,6 +1,6 @@
 /**
- * Directories that API servers have below their prefix and other programs hardly use. A prefix with
- * several of them belongs to an API server.
+ * Matches directory names that API servers use below their prefix and that other programs rarely
+ * use. A prefix with several such directories belongs to an API server.
  */
 const KNOWN_DIRECTORY = new RegExp(
   `(?:^|/)(${[
@@ -30,10 +30,10 @@ const KNOWN_DIRECTORY = new RegExp(
 const ENOUGH_DIRECTORIES = 2;
 /** Maximum number of prefixes that are considered. */
 const MAX_CANDIDATES = 1_000;
-/** Matches the default prefix `/registry/`, also when it is nested, as in `/cluster1/registry/`. */
+/** Matches the default prefix `/registry/`, even when it is nested, as in `/cluster1/registry/`. */
 const DEFAULT_PREFIX = /^(?:.*?\/)?registry\//;
 
-/** Directories that do not have the name of the resource. */
+/** Maps a directory to its resource in the cases where their names differ. */
 const RESOURCES: ReadonlyMap<string, string> = new Map([
   ['controllers', 'replicationcontrollers'],
   ['ingress', 'ingresses'],
@@ -43,9 +43,10 @@ const RESOURCES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Tells by a key which resource of Kubernetes is stored there. API servers store their objects under
+ * Determines which Kubernetes resource a key belongs to. API servers store their objects under
  * PREFIX/RESOURCE/… and PREFIX/GROUP/RESOURCE/…, where the prefix is `/registry` unless a flag
- * changes it. Other prefixes are recognized by the keys that were {@link learn learnt} before.
+ * changes it. Other prefixes are recognized from the keys that were previously passed to
+ * {@link learn}.
  */
 export class RegistryKeys {
   readonly #candidates = new Map<string, Set<string>>();
@@ -61,8 +62,8 @@ export class RegistryKeys {
   }
 
   /**
-   * Returns the resource as commands of Kubernetes take it: `pods`, `widgets.example.com`. Undefined
-   * if the key does not belong to an API server.
+   * Returns the resource name in the form that Kubernetes commands accept: `pods`,
+   * `widgets.example.com`. Undefined if the key does not belong to an API server.
    */
   resourceOf(key: string): string | undefined {
     const prefix = this.#prefixOf(key);

@@ -2,7 +2,9 @@ import { SCHEMA } from './gen/schema.js';
 
 /** A field of a type that Kubernetes stores. */
 export interface Field {
-  /** The name in JSON; empty if the fields of this message belong to the object around it. */
+  /**
+   * The name in JSON; empty if the fields of this message are inlined into the enclosing object.
+   */
   readonly name: string;
   readonly number: number;
   /** Whether an empty value is left out in JSON. */
@@ -22,7 +24,7 @@ export interface Field {
 interface Schema {
   /** Maps a type name to the unparsed line that lists its fields. */
   readonly lines: ReadonlyMap<string, string>;
-  /** Names of types by API version and kind: `apps/v1 Deployment`. */
+  /** Maps an API version and kind, such as `apps/v1 Deployment`, to the type name. */
   readonly kinds: ReadonlyMap<string, string>;
 }
 
@@ -46,7 +48,10 @@ export function fieldsOf(type: string): readonly Field[] {
   return fields;
 }
 
-/** Splits the lines: `=apps/v1 Deployment TYPE` for a kind, `TYPE FIELD FIELD…` for a type. */
+/**
+ * Indexes the lines of the schema. A line defines either a kind (`=apps/v1 Deployment TYPE`) or a
+ * type (`TYPE FIELD FIELD…`).
+ */
 function readSchema(): Schema {
   const lines = new Map<string, string>();
   const kinds = new Map<string, string>();

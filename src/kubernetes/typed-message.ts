@@ -9,7 +9,7 @@ const EMPTY = Buffer.alloc(0);
 /** Maximum nesting depth of messages. A few types contain themselves. */
 const MAX_DEPTH = 200;
 
-/** What an empty value in a map stands for, by the first letter of its shape. */
+/** The JSON form of an empty map value, keyed by the first character of the value's shape. */
 const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 
 /**

@@ -6,7 +6,7 @@ import { Damage, readFields, type WireFields, type WireValue } from './wire-fiel
 /** Maximum nesting depth that is shown. Deeper messages are shown as bytes. */
 const MAX_DEPTH = 50;
 
-/** Shows a message of an unknown type: its values by field number. */
+/** Converts a message of an unknown type to an object whose keys are the field numbers. */
 export function untypedMessage(message: Buffer, damage: Damage): PlainObject {
   return byNumber(readFields(message, damage), MAX_DEPTH);
 }
@@ -37,7 +37,7 @@ function untypedValue(value: WireValue, depth: number): PlainValue {
   return value.toString('base64');
 }
 
-/** Returns an integer as a number if that is exact, otherwise unchanged. */
+/** Converts a bigint to a number if no precision is lost; otherwise returns the bigint. */
 export function safeNumber(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;

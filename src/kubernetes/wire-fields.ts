@@ -1,10 +1,10 @@
 import { DecodeError } from '../proto/decode-error.js';
 import { BinaryReader } from '../proto/wire/reader.js';
 
-/** A value as protobuf encodes it: a varint as an integer, all others as bytes. */
+/** A raw protobuf value: an integer for a varint, and bytes for all other wire types. */
 export type WireValue = bigint | Buffer;
 
-/** The values of each field of a message, by field number. A repeated field has several. */
+/** Maps each field number of a message to its values. A repeated field has several values. */
 export type WireFields = ReadonlyMap<number, readonly WireValue[]>;
 
 /** Collects what is wrong with a value while it is decoded. */
@@ -16,7 +16,7 @@ export class Damage {
     this.#start = value.byteOffset;
   }
 
-  /** Records a fault in `part` of the value. Only the first one is kept. */
+  /** Records a fault in `part` of the value. Only the first fault is kept. */
   add(part: Buffer, offset: number, reason: string): void {
     this.#first ??= { offset: part.byteOffset - this.#start + offset, reason };
   }
@@ -30,8 +30,8 @@ export class Damage {
 }
 
 /**
- * Reads the fields of a message as far as they can be read. A field that would reach beyond the end
- * of the message is cut there.
+ * Reads as many fields of a message as possible. A field that extends beyond the end of the message
+ * is truncated.
  */
 export function readFields(message: Buffer, damage: Damage): WireFields {
   const fields = new Map<number, WireValue[]>();

@@ -16,7 +16,7 @@ import type { Step } from './plan.js';
 
 /** Pause between two polls of the members. */
 const POLL_MILLIS = 200;
-/** How long the members may make no progress before the work stops. */
+/** The work stops if the members make no progress for this long. */
 const PATIENCE_MILLIS = 30_000;
 /**
  * A compaction counts as finished once it frees less than this fraction of a database per second.
@@ -39,15 +39,15 @@ export interface CarryOutOptions {
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   /** Returns the options of a short call that starts now. */
   readonly callOptions: () => CallOptions;
-  /** Aborting it ends the work after the current step. */
+  /** If this signal is aborted, the work ends after the current step. */
   readonly signal: AbortSignal;
   /** Called before each step. */
   readonly onStep: (step: Step) => void;
 }
 
 /**
- * Carries out the steps of a plan, one after another. After each one it waits until all members
- * have caught up.
+ * Carries out the steps of a plan, one after another. After each step, waits until all members have
+ * caught up.
  * @yields the result of each step
  * @throws UnhealthyClusterError as soon as the cluster is in an unexpected state; also the errors
  *   of the calls
@@ -100,7 +100,7 @@ class Worker {
 
   async #compact(revision: number): Promise<void> {
     const { kv } = this.#memberWith(this.#leader).client;
-    // Without a deadline: a large database takes minutes.
+    // Set no deadline, because compacting a large database takes minutes.
     await kv.compact({ revision, physical: true }).catch((error: unknown) => {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });
@@ -125,7 +125,7 @@ class Worker {
   async #defragment({ client }: ConnectedMember): Promise<StepResult['bytes']> {
     const { callOptions } = this.#options;
     const { dbSize: before } = await client.maintenance.status(callOptions());
-    // Without a deadline, as for the compaction.
+    // Set no deadline, because defragmenting a large database takes minutes.
     await client.maintenance.defragment();
     await this.#untilSettled();
     const { dbSize: after } = await client.maintenance.status(callOptions());
@@ -153,9 +153,9 @@ class Worker {
   /**
    * Waits until all members answer, follow the expected leader, and have applied all entries that
    * any of them had applied when the wait began.
-   * @param formerLeader the member that some members may still follow
+   * @param formerLeader the previous leader, which some members may still follow
    * @throws UnhealthyClusterError if another member leads, nothing has changed for half a minute,
-   *   or a member has the alarm CORRUPT
+   *   or a member has a CORRUPT alarm
    */
   async #untilSettled(formerLeader?: bigint): Promise<void> {
     const { members, clock, callOptions } = this.#options;
@@ -214,7 +214,7 @@ class Worker {
   }
 }
 
-/** An unexpected member has become the leader. Waiting does not help. */
+/** Thrown if an unexpected member has become the leader. Waiting longer would not help. */
 class LeaderChangedError extends UnhealthyClusterError {}
 
 /** Describes why the work stopped. */

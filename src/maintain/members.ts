@@ -5,12 +5,12 @@ import { addressOf } from '../client/endpoint.js';
 import { diagnosesOf, errorText } from '../client/errors.js';
 import { AlarmType, type Member } from '../proto/gen/etcdserverpb/rpc.js';
 
-/** The cluster is not in a state in which maintenance is safe. */
+/** Thrown if the state of the cluster makes maintenance unsafe. */
 export class UnhealthyClusterError extends Error {
   override readonly name = 'UnhealthyClusterError';
 }
 
-/** A member with a client that is connected only to it. */
+/** A member, together with a client that is connected only to that member. */
 export interface ConnectedMember {
   readonly id: bigint;
   readonly name: string;
@@ -39,12 +39,12 @@ export interface MemberState {
 export interface ClusterState {
   readonly leader: bigint;
   readonly members: readonly MemberState[];
-  /** Names of the members with the alarm NOSPACE. */
+  /** Names of the members with a NOSPACE alarm. */
   readonly full: readonly string[];
 }
 
 export interface ConnectOptions {
-  /** A client of any member. */
+  /** A client that is connected to any one of the members. */
   readonly client: Pick<Client, 'cluster'>;
   /** The endpoints that the user named. */
   readonly endpoints: readonly string[];
@@ -104,7 +104,8 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
 
 /**
  * Asks all members for their state.
- * @throws UnhealthyClusterError if one does not answer, or they disagree about the leader
+ * @throws UnhealthyClusterError if a member does not answer, or the members disagree about the
+ *   leader
  */
 export async function readMembers(
   members: readonly ConnectedMember[],
@@ -144,8 +145,8 @@ async function readMember(
 }
 
 /**
- * Reads the alarms. Returns the names of the members without space.
- * @throws UnhealthyClusterError if a member has the alarm CORRUPT
+ * Reads the alarms. Returns the names of the members with a NOSPACE alarm.
+ * @throws UnhealthyClusterError if a member has a CORRUPT alarm
  */
 export async function fullMembers(
   members: readonly ConnectedMember[],

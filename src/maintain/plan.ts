@@ -5,27 +5,28 @@ export type Step =
   | {
       readonly action: 'compact';
       readonly revision: number;
-      /** Estimated bytes that become free within the database of each member. */
+      /** Estimated number of bytes that the compaction frees within each member's database. */
       readonly frees: number;
     }
   | {
       readonly action: 'defragment';
       readonly member: string;
-      /** Estimated bytes by which the database becomes smaller. */
+      /** Estimated number of bytes by which the database shrinks. */
       readonly frees: number;
     }
   | { readonly action: 'move-leader'; readonly from: string; readonly to: string }
-  /** Ends the alarm NOSPACE of all members. */
+  /** Clears the NOSPACE alarms of all members. */
   | { readonly action: 'disarm'; readonly members: readonly string[] };
 
 /** A database is not defragmented if less than this fraction of it is free. */
 const MIN_FREE_TO_RECOVER = 0.01;
 
 /**
- * Returns the steps that defragment the members whose databases have a free fraction of at least
- * `minFree` (0 to 1). The member with the most free space comes first. The leader comes last, after
- * its leadership has been transferred. Learners are left out, because they refuse the request.
- * @param kept the part of the used space that remains after a preceding compaction (0 to 1)
+ * Returns the defragmentation steps. A member is defragmented if at least the fraction `minFree` (0
+ * to 1) of its database is free. The member with the most free space comes first. The leader comes
+ * last, after its leadership has been transferred. Learners are left out, because they refuse the
+ * request.
+ * @param kept the fraction of the used space that remains after a preceding compaction (0 to 1)
  */
 export function defragmentationSteps(
   { leader, members }: ClusterState,
@@ -54,7 +55,7 @@ export interface Recovery {
 }
 
 /**
- * Returns the steps that give back the space of old revisions and end the alarm NOSPACE.
+ * Returns the steps that reclaim the space of old revisions and clear the NOSPACE alarm.
  * @param usage a database's used bytes, now and after a compaction
  */
 export function recoverySteps(
@@ -78,7 +79,7 @@ export function recoverySteps(
   const needsDeletion = members.some(
     ({ usedBytes, quotaBytes }) => quotaBytes > 0 && kept * usedBytes >= quotaBytes,
   );
-  // If the keys alone fill the database, the next write would raise the alarm again.
+  // Do not disarm if the keys alone fill the database: the next write would raise the alarm again.
   if (full.length > 0 && !needsDeletion) steps.push({ action: 'disarm', members: full });
   return { steps, needsDeletion };
 }

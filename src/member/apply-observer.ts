@@ -22,7 +22,7 @@ export class ApplyObserver {
 
   /**
    * Records a request that was applied.
-   * @param started monotonic time at which it began to be applied
+   * @param started monotonic time at which applying the request began
    * @param waiting the request, if a client of this member waits for the result
    */
   applied<Kind extends AppliedKind>(
@@ -58,7 +58,7 @@ export class ApplyObserver {
     const { metrics, settings, clock, logger } = this.#parts;
     const now = clock.monotonicMillis();
     const millis = now - started;
-    // Like etcd, count a compaction of a compacted revision as successful.
+    // Like etcd, count a compaction as successful if its revision was already compacted.
     const isFailure = error.reason !== 'Compacted';
     metrics?.observeApply(kind, millis / 1000, !isFailure);
     if (waiting !== undefined) {
@@ -108,8 +108,8 @@ export class ApplyObserver {
 }
 
 /**
- * Returns `size:N` for a result of the KV service that is small enough to be encoded at once, and
- * an empty text for all others.
+ * Returns `size:N` for a KV result that is small enough to be encoded at once, and an empty string
+ * for all other results.
  */
 function responseText<Kind extends AppliedKind>(kind: Kind, result: ResultOf<Kind>): string {
   const size = responseBytes({ kind, result } as KvOutcome);

@@ -13,7 +13,7 @@ export interface FilePurgerOptions {
   readonly logger: Logger;
   readonly snapDirectory: string;
   readonly walDirectory: string;
-  /** Number of files of each kind to keep, or 0 for all. */
+  /** Number of files of each kind to keep; 0 keeps all files. */
   readonly maxSnapshots: number;
   readonly maxWals: number;
   /** Whether the log still needs a segment. */

@@ -10,11 +10,13 @@ export interface IndexPackerOptions {
 }
 
 /**
- * Packs the unused parts of the key index after each full garbage collection.
+ * Packs the rarely used parts of the key index into a compact form after each full garbage
+ * collection.
  *
- * A full collection visits every object of the index, and V8 starts one for every 64 MiB of
- * long-lived buffers. Without packing, the time to put a large value would therefore grow with the
- * number of keys. Passes follow collections because packing saves the most when they are frequent.
+ * A full collection visits every object of the index, and V8 starts such a collection for every 64
+ * MiB of long-lived buffers. Without packing, the time to put a large value would therefore grow
+ * with the number of keys. Collections trigger the packing passes because packing saves the most
+ * time when collections are frequent.
  */
 export class IndexPacker implements BackgroundJob {
   readonly #options: IndexPackerOptions;

@@ -32,7 +32,8 @@ export default class UserGet extends ClientCommand<typeof FLAGS> {
   }
 
   /**
-   * As in etcdctl, the blank line and the line with the user are printed in every output format.
+   * As in etcdctl, the `User:` line and the blank line before each role are printed in every output
+   * format.
    */
   async #printRole(role: string, auth: AuthClient, printer: Printer): Promise<void> {
     this.terminal.out('\n');

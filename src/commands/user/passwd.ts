@@ -6,7 +6,8 @@ import { ClientCommand } from '../../cli/client-command.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  // This is etcd's help text, and it is inverted: the password is read from stdin if this is false.
+  // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is
+  // false.
   interactive: boolFlag('If true, read password from stdin instead of interactive terminal', {
     defaultOn: true,
   }),

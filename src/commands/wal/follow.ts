@@ -19,7 +19,7 @@ const FLAGS = {
   from: valueFlag('uint', '0', 'index of the first entry; by default only new entries are printed'),
 };
 
-/** `wal follow`, which only etcdkit has: prints a write-ahead log while it is written. */
+/** `wal follow`, which only etcdkit has: prints a write-ahead log as it grows. */
 export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log as they are written';
   static override description =
@@ -33,7 +33,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     const { flags, given, positionals } = input;
     const path = singleArgument(positionals, 'wal follow requires exactly one argument');
     this.requireFormat('simple', 'json', 'jsonl');
-    /** False for entries that may have been written before the command started. */
+    /** False as long as the printed entries may have been written before the command started. */
     let isNew = !given.has('from');
     const dump = new EntryDump({
       terminal: this.terminal,

@@ -45,7 +45,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const passes = searchFilter(searchOf(flags));
     const range = flags.rev === '' ? undefined : revisionRange(flags.rev);
-    /** The revisions of the wanted entries by index, if `--rev` is set. */
+    /** Maps the index of each wanted entry to its revision. Undefined unless `--rev` is set. */
     let revisions: ReadonlyMap<number, number> | undefined;
     const files = new KeptSegments(nodeFs);
     const dump = new EntryDump({

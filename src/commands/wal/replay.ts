@@ -26,7 +26,7 @@ const FLAGS = {
   from: valueFlag('uint', '0', 'index of the first entry to send'),
 };
 
-/** Writes per second if the log does not show at what rate they were made. */
+/** Number of writes per second to send if the log does not show the original rate. */
 const DEFAULT_RATE = 100;
 
 interface Log {
@@ -97,7 +97,8 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
   ): Promise<CommandFailure | undefined> {
     const progress = new ProgressLine(this.terminal, nodeClock, 'replaying');
     const { start, lastIndex, hardState } = outline;
-    // The commit index in the log may be old, but entries that the database contains are committed.
+    // The commit index in the log may be stale, but every entry applied to the database is
+    // committed.
     const committed = Math.max(hardState.commit, await appliedIndex(nodeFs, directory));
     const total = lastIndex - start.index;
     const show = (index: number): void => {
@@ -125,7 +126,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  /** Chooses when to send the writes. Prints a message if the log contains no times. */
+  /** Chooses when to send the writes. Prints a message if the log contains no timestamps. */
   async #pace(
     files: KeptSegments,
     { directory, outline }: Log,

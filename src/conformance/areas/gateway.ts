@@ -17,7 +17,7 @@ const base64 = (text: string | Buffer): string => Buffer.from(text).toString('ba
 
 /**
  * Calls a method of the JSON API.
- * @throws NotCheckable if the server has no such API, which is optional in etcd too
+ * @throws NotCheckable if the server has no JSON API; the API is optional in etcd too
  */
 async function post(
   trial: Trial,

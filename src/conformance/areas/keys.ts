@@ -1,7 +1,7 @@
 import type { Area } from '../check.js';
 import { expectEqual, expectRefusal, expectThat } from '../expect.js';
 
-/** A value that fits into a request with etcd's default limit of 1.5 MiB. */
+/** Size of a large value that still fits into etcd's default request limit of 1.5 MiB. */
 const LARGE_VALUE_BYTES = 1024 * 1024;
 
 export const KEYS: Area = {

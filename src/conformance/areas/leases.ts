@@ -5,7 +5,7 @@ import { WatchProbe } from '../watch-probe.js';
 
 /** etcd raises this TTL to its minimum TTL, which depends on the election timeout. */
 const SHORT_TTL = 1;
-/** Time after the TTL in which the server must delete the keys of a lease. */
+/** The server must delete the keys of a lease within this time after its TTL has run out. */
 const EXPIRY_MILLIS = 5_000;
 const POLL_MILLIS = 200;
 

@@ -78,7 +78,8 @@ export const MAINTENANCE: Area = {
         if (major === undefined || minor === undefined) throw new NotCheckable('unknown version');
         const request = { action: Action.VALIDATE, version: `${major}.${minor - 1}` };
         await client.maintenance.downgrade(request, options).catch((error: unknown) => {
-          // The cluster may run an older version than this member, or be downgraded already.
+          // Accept a refusal: the cluster may run an older version than this member, or be
+          // downgraded already.
           if (!(error instanceof EtcdError)) throw error;
         });
       },

@@ -7,7 +7,7 @@ import type { Area, Check } from '../check.js';
 import { expectEqual, expectRefusal, expectThat } from '../expect.js';
 import type { Trial } from '../trial.js';
 
-/** Writes three keys whose order differs for each property by which they can be sorted. */
+/** Writes three keys that each sort target puts in a different order. */
 async function writeForSorting(trial: Trial): Promise<void> {
   for (const key of ['c', 'a', 'b', 'c', 'a']) await trial.write(key, 'x');
   await trial.write('b', '3');
@@ -16,7 +16,7 @@ async function writeForSorting(trial: Trial): Promise<void> {
   await trial.write('c', '2');
 }
 
-/** The order of these keys by each property. */
+/** The expected order of the three keys for each sort target. */
 const SORTED: readonly (readonly [string, Target, readonly string[]])[] = [
   ['key', Target.KEY, ['a', 'b', 'c']],
   ['number of writes', Target.VERSION, ['b', 'c', 'a']],

@@ -4,7 +4,7 @@ import type { Area, Check } from '../check.js';
 import { expectEqual, expectRefusal } from '../expect.js';
 import type { Trial } from '../trial.js';
 
-/** etcd's default limit. */
+/** etcd's default limit on the number of operations in a transaction. */
 const MAX_OPERATIONS = 128;
 
 /** For each property of a key: a smaller value, the actual value and a greater value. */
@@ -26,7 +26,7 @@ const CONDITIONS: readonly (readonly [string, CompareOperator, 0 | 1 | 2, boolea
   ['different from itself', '!=', 1, false],
 ];
 
-/** Writes the key `a`. Returns its properties, each between two neighbouring values. */
+/** Writes the key `a`. Returns each of its properties with a smaller and a greater value. */
 async function writeComparable(trial: Trial): Promise<Neighbours> {
   const lease = await trial.grant();
   const created = await trial.write('a', 'm', lease);

@@ -9,13 +9,13 @@ import { expectEqual, expectRefusal } from '../expect.js';
 import type { Trial } from '../trial.js';
 
 const ROOT = 'root';
-/** Time for each call that removes what a check has added. */
+/** Timeout of each call that cleans up after a check. */
 const CLEAN_UP_MILLIS = 5_000;
 
 /** Steps that undo changes, run in reverse order. Each step gets its own call options. */
 type UndoSteps = ((options: CallOptions) => Promise<unknown>)[];
 
-/** Runs `work`, then the steps that it has pushed to `undo`, even if the deadline has passed. */
+/** Runs `work`, then the steps that it pushed to `undo`. These run even after the deadline. */
 async function undoing(trial: Trial, work: (undo: UndoSteps) => Promise<void>): Promise<void> {
   const undo: UndoSteps = [];
   try {
@@ -54,7 +54,8 @@ async function logIn(trial: Trial, name: string, password: string, options: Call
 
 async function isAuthenticationOn({ client, options }: Trial): Promise<boolean> {
   try {
-    // Older releases have no AuthStatus call, but all refuse a login while authentication is off.
+    // Try to log in, because older releases have no AuthStatus call. Every release answers with
+    // AuthNotEnabled if authentication is off.
     await client.call(SERVICES.auth.authenticate, { name: ROOT }, options);
   } catch (error) {
     if (isEtcdError(error, 'AuthNotEnabled')) return false;

@@ -6,7 +6,7 @@ import type { ClientTraffic } from '../facts.js';
 const MAX_CLIENTS = 5;
 const SS_TIMEOUT_MILLIS = 2000;
 
-/** Connections to servers, by the server's port and the client's address: `2379 10.0.0.1:40512`. */
+/** Traffic per connection, keyed by server port and client address: `2379 10.0.0.1:40512`. */
 type Connections = ReadonlyMap<string, ClientTraffic>;
 
 /** Returns the port of an endpoint on this machine, or undefined for other machines. */
@@ -14,7 +14,7 @@ export function localPort(endpoint: string): string | undefined {
   const [, host = '', port] = /^(?:https?:\/\/)?(.*):(\d+)\/?$/.exec(endpoint) ?? [];
   const name = host.replace(/^\[(.*)\]$/, '$1');
   const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  // A URL may have the full name of this machine.
+  // Compare only the first label, because a URL may use this machine's fully qualified name.
   const isOwnName = name.split('.')[0] === hostname().split('.')[0];
   const isLocal = name === 'localhost' || isOwnName || own.some(({ address }) => address === name);
   return isLocal ? port : undefined;
@@ -36,7 +36,10 @@ export async function connectionsTo(ports: readonly string[]): Promise<Connectio
   return parseConnections(text, ports);
 }
 
-/** Matches two lines of `ss`: the addresses with an optional process, and then the counters. */
+/**
+ * Matches the two lines that `ss` prints per connection. The first has the addresses and optionally
+ * the process; the second has the counters.
+ */
 const CONNECTION =
   /^\d+ +\d+ +(\S+):(\d+) +(\S+:\d+)(?: +users:\(\("(.*?)",pid=(\d+))?.*\n\s+(.*)$/gm;
 

@@ -4,14 +4,14 @@ import type { HashFacts } from '../facts.js';
 import type { ExaminedServer } from './examined-server.js';
 
 /**
- * Larger databases are not hashed, because etcd holds up writes while it computes the hash: about
- * a second for each gigabyte.
+ * Larger databases are not hashed, because etcd blocks writes while it computes the hash: about a
+ * second for each gigabyte.
  */
 export const MAX_HASHED_BYTES = 256 * 1024 * 1024;
 
 /**
- * Asks the members one after the other for the hash of their keys at the newest revision that all of
- * them have. Returns undefined if the members compacted that revision meanwhile.
+ * Asks each member in turn for the hash of its keys, using the newest revision that all members
+ * have reached. Returns undefined if that revision has been compacted in the meantime.
  */
 export async function hashesOf(
   servers: readonly ExaminedServer[],

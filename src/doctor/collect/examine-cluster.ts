@@ -136,14 +136,15 @@ function factsSoFar(server: ExaminedServer): ServerFacts {
   return server.facts(undefined, undefined);
 }
 
-/** Leaves out endpoints that lead to the same member as a later one. */
+/** Keeps one endpoint per member. If several endpoints lead to the same member, the last wins. */
 function distinct(servers: readonly ExaminedServer[]): readonly ExaminedServer[] {
   return [...new Map(servers.map((server) => [server.status?.memberId, server])).values()];
 }
 
 /**
- * Asks a member at the URLs that it advertises. Returns the server at the first URL that answers,
- * or else at the first URL. Empty if the member has not started yet.
+ * Tries a member's advertised URLs in turn and returns the first server that answers. If no URL
+ * answers, returns the server of the first URL. The list is empty if the member has not started
+ * yet.
  */
 async function askMember(
   { id, clientUrls }: MemberFacts,
@@ -179,7 +180,7 @@ async function listMembers(
   let failure: unknown;
   for (const { client } of servers) {
     try {
-      // A linearizable list would need a leader.
+      // Make a serializable request, because a linearizable one would need a leader.
       const answer = await client?.cluster.memberList(false, callOptions());
       if (answer === undefined) continue;
       return answer.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => {

@@ -107,7 +107,7 @@ async function rows(database: Database, name: string): Promise<(readonly [Buffer
   return all;
 }
 
-/** An alarm is stored in the key of its row. */
+/** Decodes the kind of an alarm from a row key, which is where alarms are stored. */
 function alarmKind(key: Buffer): AlarmKind[] {
   const { alarm } = AlarmMember.decode(key);
   if (alarm === AlarmType.NOSPACE) return ['NOSPACE'];
@@ -118,7 +118,7 @@ function memberFacts({ id, name, peerUrls, clientUrls, isLearner }: Member): Mem
   return { id: hex(id), name, peerUrls, clientUrls, isLearner };
 }
 
-/** Returns the result of `work`, or its error if that is about the member's files. */
+/** Returns the result of `work`. An error about the member's files is returned, not thrown. */
 async function attempt<T>(work: () => Promise<T>): Promise<T | Error> {
   try {
     return await work();

@@ -17,7 +17,7 @@ export interface ExamineOptions {
 /** Verdicts for which the largest key ranges are collected, to help explain them. */
 const ABOUT_RANGES: ReadonlySet<string> = new Set(['quota-full', 'quota-near', 'large-reads']);
 
-/** Collects the facts about a cluster, and adds those about directories. */
+/** Collects the facts about a cluster and combines them with the facts about data directories. */
 export async function examine(options: ExamineOptions): Promise<Facts> {
   const { endpoints, directories, connectionFlags, access } = options;
   const former = directories.find(({ members }) => members.length > 1)?.members ?? [];

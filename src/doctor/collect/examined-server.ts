@@ -16,7 +16,7 @@ import { leaderlessStatus } from './status-from-metrics.js';
 
 /** How to reach the servers of a cluster. */
 export interface ClusterAccess {
-  /** Returns a client of one server. The caller of the doctor closes it. */
+  /** Returns a client for one server. The code that runs the doctor must close the client. */
   readonly connect: (endpoint: string) => Promise<Client>;
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
@@ -28,7 +28,7 @@ export interface ClusterAccess {
 
 /** Interval at which to check whether a connection attempt has failed. */
 const LOOK_MILLIS = 250;
-/** Date headers have whole seconds. */
+/** Resolution of the HTTP Date header: one second. */
 const DATE_MILLIS = 1000;
 
 interface TimedSamples {
@@ -36,12 +36,12 @@ interface TimedSamples {
   readonly samples: Samples;
 }
 
-/** A server that is asked several times. */
+/** A server that the doctor queries repeatedly. */
 export class ExaminedServer {
   readonly endpoint: string;
   readonly isNamed: boolean;
   readonly #access: ClusterAccess;
-  /** The member that advertises this endpoint; undefined if the user named it. */
+  /** Id of the member that advertises this endpoint; undefined if the user gave the endpoint. */
   readonly #expectedId: string | undefined;
   /** Undefined if the server does not answer, refuses the login, or is not the expected member. */
   client: Client | undefined;
@@ -50,7 +50,7 @@ export class ExaminedServer {
   #certificate: ServerFacts['certificate'];
   #clock: ClockOffset | undefined;
   readonly #samples: TimedSamples[] = [];
-  /** Why the metrics could not be read; undefined if that never failed. */
+  /** Why the metrics could not be read; undefined if every read succeeded. */
   metricsProblem: string | undefined;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
@@ -62,7 +62,8 @@ export class ExaminedServer {
 
   /**
    * Connects to a server, and asks for its status, metrics and certificate.
-   * @param expectedId the member that advertises this endpoint; undefined if the user named it
+   * @param expectedId id of the member that advertises this endpoint; undefined if the user gave
+   *   the endpoint
    */
   static async ask(
     endpoint: string,
@@ -110,7 +111,7 @@ export class ExaminedServer {
     return this.#samples.at(-1)?.samples ?? {};
   }
 
-  /** Forgets all metrics but the newest. */
+  /** Discards all samples of the metrics except the newest. */
   restartWindow(): void {
     this.#samples.splice(0, this.#samples.length - 1);
   }
@@ -177,7 +178,7 @@ export class ExaminedServer {
   }
 }
 
-/** Waits for a connection, at most until an attempt has failed. */
+/** Waits for a connection. Throws as soon as a connection attempt fails, or after `millis`. */
 async function untilReady(client: Client, millis: number): Promise<void> {
   const end = client.deadlineIn(millis);
   for (;;) {
@@ -192,7 +193,7 @@ async function untilReady(client: Client, millis: number): Promise<void> {
 }
 
 function failureOf(error: unknown): ServerFailure {
-  // A failed login wraps the error of the call.
+  // Check the cause too, because a login error wraps the error of the call.
   const causes = [error, error instanceof Error ? error.cause : undefined];
   const [diagnosis] = causes.flatMap(diagnosesOf);
   if (diagnosis === undefined) return { layer: 'call', problem: errorText(error), hint: undefined };
@@ -200,7 +201,7 @@ function failureOf(error: unknown): ServerFailure {
   return { layer, problem, hint };
 }
 
-/** `memberID:10276657743932975437 alarm:NOSPACE`, as members report their alarms. */
+/** Matches an alarm as members report it: `memberID:10276657743932975437 alarm:NOSPACE`. */
 const ALARM = /^memberID:(\d+) +alarm:(NOSPACE|CORRUPT)/;
 
 function statusOf(response: StatusResponse): ServerStatus {

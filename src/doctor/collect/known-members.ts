@@ -18,8 +18,8 @@ import { decodeLogEntry, RecordType } from '../../storage/wal/record-types.js';
 import { listSegments } from '../../storage/wal/segments.js';
 
 /**
- * Returns the last known state of every member that appears in the log of a stopped member, by id.
- * This includes removed members, whose details are no longer in the database.
+ * Reads the log of a stopped member and maps each member id in it to that member's last state. This
+ * includes removed members, whose details are no longer in the database.
  * @throws WalError, SnapError, ErrnoException
  */
 export async function knownMembers(
@@ -52,9 +52,9 @@ function learnChange(
   known.set(member.id, { ...member, name, clientUrls });
 }
 
-/** A member that starts publishes its name and its client URLs. */
+/** Records the name and client URLs that a member publishes at startup, if the entry has them. */
 function learnAttributes(known: Map<bigint, Member>, data: Buffer): void {
-  // Only few entries contain attributes, so the others are not decoded.
+  // Few entries contain attributes, so search the raw bytes before decoding.
   if (!data.includes('clientURLs') && !data.includes('://')) return;
   const request = requestIn(data);
   if (request?.kind !== 'clusterMemberAttrSet') return;

@@ -10,16 +10,16 @@ import type { RangeFacts } from '../facts.js';
 const MAX_PREFIXES = 100;
 const MAX_MILLIS = 1000;
 const MAX_SAMPLED_BYTES = 16 * 1024 * 1024;
-/** Number of keys per prefix that are read to estimate the size of all keys with that prefix. */
+/** Number of keys to read per prefix. The size of the whole prefix is estimated from them. */
 const SAMPLED_KEYS = 2;
 /** Number of key parts that form a prefix, as in `data du`. */
 const DEPTH = 2;
 const SHOWN_RANGES = 5;
 
 /**
- * Estimates which prefixes have the most bytes. Asks one member for the number of keys of each
- * prefix, and for the first keys with their values. Keys without a separator are grouped by their
- * first character.
+ * Estimates which prefixes have the most bytes. For each prefix, asks one member for the key count
+ * and for the first few keys with their values. Keys without a separator are grouped by their first
+ * character.
  */
 export async function largestRanges(
   client: Client,

@@ -30,7 +30,7 @@ export function membersIn(samples: Samples): readonly MemberFacts[] {
   const peers = Object.keys(samples).flatMap((name) => {
     return /^etcd_network_known_peers\{.*Remote="(\w+)"/.exec(name)?.[1] ?? [];
   });
-  // A server counts itself, too.
+  // Include the server itself.
   return [...new Set(own === undefined ? [] : [own, ...peers])].map((id) => {
     return { id, name: '', peerUrls: [], clientUrls: [], isLearner: false };
   });

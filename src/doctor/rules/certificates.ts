@@ -9,7 +9,7 @@ export function hasExpired({ certificate }: Pick<ServerFacts, 'certificate'>): b
   return certificate !== undefined && certificate.daysLeft < 0;
 }
 
-/** Certificates that have expired: clients and other members refuse the connection. */
+/** Reports expired certificates, which make clients and other members refuse the connection. */
 export const expiredCertificates: Rule = (facts) =>
   usedCertificates(facts).flatMap((used) => (hasExpired(used) ? expired(used) : []));
 
@@ -59,13 +59,13 @@ function verdict(id: string, title: string, used: UsedCertificate): readonly Ver
 }
 
 /**
- * Returns how to renew a certificate. Servers read the files anew for each connection, so only a
- * server that generates its own certificate needs a restart.
+ * Returns the steps that renew a certificate. Servers reread the files for each connection, so only
+ * a server that generates its own certificate needs a restart.
  */
 function renewal({ certificate, isForPeers }: UsedCertificate): readonly Step[] {
   const { subject, issuer } = certificate;
   const [directory, flags] = isForPeers ? ['peer', '--peer-'] : ['client', '--'];
-  // The names that etcd's --auto-tls and kubeadm give to their certificates.
+  // Recognize certificates from etcd's --auto-tls and from kubeadm by their subject and issuer.
   if (subject === 'O=etcd' && issuer === subject) {
     const fixtures = `DATA_DIR/fixtures/${directory}`;
     return [

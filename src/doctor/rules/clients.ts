@@ -5,12 +5,12 @@ import { increase, type MetricsWindow, total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 import { rangeTexts } from './space.js';
 
-/** Responses are reported if their total size reaches this and their mean size is large, too. */
+/** Reads are reported if their responses total this many bytes and are also large on average. */
 const LARGE_READS_BYTES = 32 * 1024 * 1024;
-/** Mean size of responses at which a client should read in pages instead. */
+/** Average response size at which a client should paginate its reads. */
 const LARGE_RESPONSE_BYTES = 1024 * 1024;
 
-/** A client that reads very large ranges at once. */
+/** Reports a client that reads very large ranges at once. */
 export const largeReads: Rule = (facts) =>
   answering(facts).flatMap((server) => {
     const { metrics } = server;
@@ -43,8 +43,8 @@ export function mayReadMore({ metrics }: ServerFacts): boolean {
 }
 
 /**
- * Returns the number and size of the read responses. While a backup is being sent, their size is
- * unknown and counts as 0.
+ * Returns the number and size of the read responses. During a backup, the size of the read
+ * responses is unknown and counts as 0.
  */
 function reads(metrics: MetricsWindow): {
   readonly bytes: number;
@@ -70,8 +70,8 @@ function messagesSent(metrics: MetricsWindow, method: string): number {
  */
 const NEW_WATCHES_PER_SECOND = 500;
 /**
- * Limit of requests per second if most watches are closed again. It is higher than the limit above,
- * because the count includes progress requests.
+ * Threshold in requests per second that applies if most watches are closed again. It is higher than
+ * {@link NEW_WATCHES_PER_SECOND}, because the count includes progress requests.
  */
 const WATCH_REQUESTS_PER_SECOND = 5000;
 /**
@@ -81,7 +81,7 @@ const WATCH_REQUESTS_PER_SECOND = 5000;
 const MANY_WATCHES = 100_000;
 const MORE_WATCHES_PER_SECOND = 10;
 
-/** A client that keeps opening new watches. */
+/** Reports a client that keeps opening new watches. */
 export const runawayWatcher: Rule = (facts) =>
   answering(facts).flatMap((server) => {
     if (server.metrics === undefined || !hasTooManyWatches(server)) return [];
@@ -127,7 +127,7 @@ function watches(metrics: MetricsWindow): {
   };
 }
 
-/** Returns how to stop the client with the most traffic of a kind. */
+/** Returns the steps that stop the busiest client, as measured by `traffic`. */
 function clientSteps(
   { endpoint, clients }: ServerFacts,
   traffic: (client: ClientTraffic) => number,

@@ -38,7 +38,10 @@ export const clocks: Rule = (facts) => {
   });
 };
 
-/** Lists the clocks. This machine comes first, so it wins a tie against a single other clock. */
+/**
+ * Lists the clocks. This machine comes first, so its clock counts as correct if there is only one
+ * other clock.
+ */
 function clocksOf(facts: Facts): { readonly name: string; readonly offset: ClockOffset }[] {
   const servers = answering(facts).flatMap((server) => {
     return server.clock === undefined

@@ -12,7 +12,7 @@ import { isDown } from '../member-state.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 import { hasExpired } from './certificates.js';
 
-/** Endpoints that the user named, that do not answer, and that belong to no known member. */
+/** Reports endpoints given by the user that do not answer and belong to no known member. */
 export const connection: Rule = (facts) =>
   facts.servers
     .filter(({ failure, memberId }) => failure !== undefined && memberId === undefined)
@@ -57,7 +57,7 @@ function unreachable(facts: Facts, server: ServerFacts): Verdict {
   };
 }
 
-/** Returns how to make a server answer. */
+/** Returns the steps to take if a server does not answer. */
 function stepsTo(facts: Facts, server: ServerFacts): readonly Step[] {
   const { endpoint, failure } = server;
   if (isSilent(server)) {
@@ -82,8 +82,8 @@ function stepsTo(facts: Facts, server: ServerFacts): readonly Step[] {
 }
 
 /**
- * Returns the verdict for an endpoint that belongs to no member. It may be a removed member: such a
- * member stops running, and the cluster forgets its address.
+ * Returns the verdict for an endpoint that belongs to no member. The endpoint may be the address of
+ * a removed member: such a member stops running, and the cluster forgets its address.
  */
 function foreign(facts: Facts, { endpoint, failure }: ServerFacts): Verdict {
   const host = /^(.*):\d+/.exec(addressOf(endpoint))?.[1] ?? 'HOST';

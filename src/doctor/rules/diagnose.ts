@@ -12,9 +12,9 @@ import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './sp
 import { versions } from './versions.js';
 
 /**
- * The rules, most important cause first: nothing works; a member is missing; writes are refused;
- * the cluster is slow; a problem is imminent. A missing member ranks high because it must be
- * running before members are replaced or defragmented.
+ * The rules, ordered by the importance of the problem that they detect: nothing works; a member is
+ * missing; writes are refused; the cluster is slow; a problem is imminent. A missing member ranks
+ * high because it must be running before members are replaced or defragmented.
  */
 const RULES: readonly Rule[] = [
   expiredCertificates,

@@ -4,10 +4,10 @@ import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { isReplaced } from '../member-state.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 
-/** The log grows in files of this size. etcd allocates each of them in advance. */
+/** Size of a log segment file. etcd preallocates each segment. */
 const SEGMENT_BYTES = 64_000_000;
 
-/** A member that was removed from its cluster cannot start again. */
+/** Reports members that were removed from their cluster and therefore cannot start again. */
 export const removedMembers: Rule = (facts) =>
   facts.directories
     .filter((directory) => isRemoved(facts, directory))
@@ -38,7 +38,7 @@ function unknownMember(id: string): MemberFacts {
   return { id, name: 'NAME', peerUrls: ['PEER_URL'], clientUrls: [], isLearner: false };
 }
 
-/** Files that a member cannot start with. */
+/** Reports damaged files that prevent a member from starting. */
 export const damagedDirectories: Rule = (facts) =>
   facts.directories.flatMap((directory) => {
     const { path, damage, freeBytes = Number.POSITIVE_INFINITY } = directory;
@@ -72,7 +72,7 @@ export const damagedDirectories: Rule = (facts) =>
 
 /**
  * Returns the steps that replace a damaged directory. The data is copied from the other members or,
- * if there are none, restored from a backup.
+ * if there are no other members, restored from a backup.
  */
 function replacement(facts: Facts, directory: DirectoryFacts): readonly Step[] {
   const { memberId, self, members, path } = directory;

@@ -8,12 +8,15 @@ import type { Rule, Verdict } from '../verdict.js';
  * 20 sequential writes per second. SSDs need 1 ms per sync, other disks 10 to 20 ms.
  */
 const SLOW_SYNC_SECONDS = 0.05;
-/** Minimum number of syncs needed to judge a disk: between the samples, and since server start. */
+/**
+ * Minimum numbers of syncs needed to judge a disk. The first applies to the syncs between the
+ * samples, the second to all syncs since the server started.
+ */
 const MIN_RECENT_SYNCS = 5;
 const MIN_SYNCS = 20;
 const SYNC_METRIC = 'etcd_disk_wal_fsync_duration_seconds';
 
-/** A member whose disk holds up writes. */
+/** Reports a member whose slow disk delays writes. */
 export const slowDisk: Rule = (facts) => {
   const slow = answering(facts).flatMap((server) => {
     const seconds = syncSeconds(server);
@@ -35,7 +38,7 @@ export const slowDisk: Rule = (facts) => {
   ];
 };
 
-/** Returns the median duration of a sync of the log, or undefined if there were too few. */
+/** Returns the median duration of log syncs, or undefined if there were too few syncs. */
 function syncSeconds({ metrics }: ServerFacts): number | undefined {
   if (metrics === undefined) return undefined;
   const { count, median } = observations(metrics, SYNC_METRIC);
@@ -43,8 +46,9 @@ function syncSeconds({ metrics }: ServerFacts): number | undefined {
 }
 
 /**
- * Returns the median duration of all syncs since a server started, if that median is slow and there
- * were too few syncs between the samples to see whether the disk is still slow.
+ * Returns the median duration of all syncs since a server started. Returns undefined unless that
+ * median is slow and there were too few syncs between the samples to see whether the disk is still
+ * slow.
  */
 export function formerlySlowSeconds(server: ServerFacts): number | undefined {
   if (server.metrics === undefined || syncSeconds(server) !== undefined) return undefined;

@@ -2,7 +2,7 @@ import { answering, clusterCommand, nameOf, rejoinSteps } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
 import type { Rule, Verdict } from '../verdict.js';
 
-/** Members whose keys differ from the other members' keys. */
+/** Reports members whose keys differ from the other members' keys. */
 export const differentKeys: Rule = (facts) => {
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');

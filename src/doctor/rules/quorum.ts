@@ -14,11 +14,12 @@ import { total } from '../metrics.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 import { isRemoved } from './directories.js';
 
-/** A cluster that accepts no writes: without a majority of its members, or without a leader. */
+/** Reports a cluster that accepts no writes because it has lost its quorum or has no leader. */
 export const lostQuorum: Rule = (facts) => {
   if (facts.members.length === 0) return [];
   const { running, needed } = voting(facts);
-  // If a server has no metrics, the only sign that a majority is running is that it has a leader.
+  // If a server has no metrics, the only evidence of a running majority is that the server knows a
+  // leader.
   const isServing = answering(facts).some(
     ({ metrics, status }) => metrics === undefined && status?.leaderId !== '',
   );
@@ -26,7 +27,7 @@ export const lostQuorum: Rule = (facts) => {
   return answering(facts).every(isLeaderless) ? [noLeader(facts, answering(facts))] : [];
 };
 
-/** Members that are down or cut off while the majority keeps working. */
+/** Reports members that are down or isolated in a cluster whose majority is still working. */
 export const missingMembers: Rule = (facts) => {
   const { running, needed } = voting(facts);
   const lonely = answering(facts).filter(isLeaderless);
@@ -56,7 +57,7 @@ function voting(facts: Facts): {
   };
 }
 
-/** Whether a server had no leader both in its initial status and in its latest metrics. */
+/** Whether both a server's initial status and its latest metrics show that it has no leader. */
 export function isLeaderless({ status, metrics }: ServerFacts): boolean {
   const hasFoundOne = total(metrics?.last ?? {}, 'etcd_server_has_leader') === 1;
   return status?.leaderId === '' && !hasFoundOne;

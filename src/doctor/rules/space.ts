@@ -4,11 +4,11 @@ import type { Facts, ServerFacts } from '../facts.js';
 import { total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 
-/** Used if a server has no quota or does not report it. */
+/** The quota to assume if a server has no quota or does not report it. */
 const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
 /**
- * Space that a compaction or a defragmentation would free is reported once it reaches this fraction
- * of the quota. Below that, the database has enough room.
+ * Wasted space is reported once it reaches this fraction of the quota. Space counts as wasted if a
+ * compaction or a defragmentation would free it. Below this fraction, the database has enough room.
  */
 const WASTED_SHARE = 0.25;
 /** The quota is reported as nearly used up once this fraction of it is in use. */
@@ -22,10 +22,10 @@ interface Space {
   readonly server: ServerFacts;
   readonly quotaBytes: number;
   readonly fileBytes: number;
-  /** Used by superseded and deleted values, estimated from the number of revisions. */
+  /** Space used by superseded and deleted values, estimated from the number of revisions. */
   readonly historyBytes: number;
   readonly historyRevisions: number;
-  /** Free pages in the file. */
+  /** Total size of the free pages in the file. */
   readonly freeBytes: number;
 }
 
@@ -38,7 +38,7 @@ function spaces(facts: Facts): readonly Space[] {
     const keys = metric('etcd_debugging_mvcc_keys_total');
     // Negative if the server has no quota.
     const quota = metric('etcd_server_quota_backend_bytes') || (server.status?.quotaBytes ?? 0);
-    // Each key has one revision that a compaction keeps.
+    // Subtract the number of keys, because a compaction keeps one revision of each key.
     const historyRevisions = Math.max(current - compacted - keys, 0);
     return {
       server,
@@ -59,7 +59,7 @@ function isFragmented({ freeBytes, quotaBytes }: Space): boolean {
   return freeBytes > WASTED_SHARE * quotaBytes;
 }
 
-/** The database has reached its quota, so that the cluster refuses writes. */
+/** Reports a database that has reached its quota, which makes the cluster refuse writes. */
 export const fullDatabase: Rule = (facts) => {
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'NOSPACE');
@@ -121,7 +121,7 @@ export const fragmentation: Rule = (facts) => {
   ];
 };
 
-/** Current keys have nearly used up the quota. */
+/** Reports that the current keys have nearly used up the quota. */
 export const nearlyFull: Rule = (facts) => {
   const near = spaces(facts).filter((space) => {
     const { fileBytes, quotaBytes } = space;
@@ -173,7 +173,7 @@ function wasteTexts(space: Space): string[] {
   ];
 }
 
-/** Describes the largest ranges, if they were looked for. */
+/** Describes the largest ranges, if they were collected. */
 export function rangeTexts({ ranges = [] }: Facts): readonly string[] {
   return ranges.slice(0, 3).map(({ prefix = 'a prefix', keys, bytes }) => {
     return `${prefix} has ${keys} ${keys === 1 ? 'key' : 'keys'} with about ${humanizeBytes(bytes)}`;

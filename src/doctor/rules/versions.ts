@@ -3,7 +3,7 @@ import type { Rule, Verdict } from '../verdict.js';
 
 /** Releases with a data inconsistency bug, as announced by etcd's maintainers. */
 const INCONSISTENT = /^3\.5\.[0-2]$/;
-/** Members may differ by one minor version, during an upgrade. */
+/** During an upgrade, members may differ by one minor version. */
 const MAX_MINOR_DIFFERENCE = 1;
 
 /** Reports versions that must not be used, and versions that must not be mixed in a cluster. */

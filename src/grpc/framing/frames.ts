@@ -5,7 +5,7 @@ export const CLIENT_PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\
 
 /** Size of a frame header: 3 bytes length, 1 type, 1 flags, 4 stream id. */
 export const FRAME_HEADER_BYTES = 9;
-/** Maximum frame payload, bytes, unless SETTINGS allow more. */
+/** Maximum frame payload in bytes, unless SETTINGS allow more. */
 export const DEFAULT_MAX_FRAME_BYTES = 16_384;
 /** Initial flow-control window of streams and connections, bytes. */
 export const DEFAULT_WINDOW_BYTES = 65_535;
@@ -24,9 +24,9 @@ export const FrameType = {
   Continuation: 9,
 } as const;
 
-/** On DATA and HEADERS frames. */
+/** Flag of DATA and HEADERS frames. */
 export const FLAG_END_STREAM = 0x1;
-/** On SETTINGS and PING frames. */
+/** Flag of SETTINGS and PING frames. */
 export const FLAG_ACK = 0x1;
 export const FLAG_END_HEADERS = 0x4;
 export const FLAG_PADDED = 0x8;

@@ -22,13 +22,13 @@ export class HeaderListTooLargeError extends Error {
   }
 }
 
-/** Bytes added to the size of each field's name and value (RFC 7541, section 4.1). */
+/** Bytes that each field counts in addition to its name and value (RFC 7541, section 4.1). */
 const FIELD_OVERHEAD = 32;
-/** Size of the dynamic table unless SETTINGS change it, bytes. */
+/** Size of the dynamic table in bytes, unless SETTINGS change it. */
 export const DEFAULT_TABLE_BYTES = 4096;
 /**
- * Maximum number of continuation bytes of an integer. Four hold 28 bits, more than any length
- * needs.
+ * Maximum number of continuation bytes of an integer. Four bytes hold 28 bits, which is enough for
+ * any length.
  */
 const MAX_INTEGER_OCTETS = 4;
 
@@ -105,10 +105,10 @@ www-authenticate`
 const sizeOf = ({ name, value }: HeaderField): number =>
   name.length + value.length + FIELD_OVERHEAD;
 
-/** Decodes the header blocks of one direction of one connection (RFC 7541). */
+/** Decodes the header blocks that one side of a connection sends (RFC 7541). */
 export class HeaderDecoder {
   readonly #maxListBytes: number;
-  /** Oldest entry first. The entries before `#first` are evicted. */
+  /** The dynamic table, oldest entry first. The entries before `#first` have been evicted. */
   #dynamic: HeaderField[] = [];
   #first = 0;
   #tableBytes = 0;

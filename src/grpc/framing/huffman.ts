@@ -24,7 +24,7 @@ const CODE_LENGTHS = [
 ];
 const END_OF_STRING = 256;
 const LONGEST_CODE = 30;
-/** Maximum number of bits after the last symbol. They are all ones. */
+/** Maximum number of padding bits after the last symbol. All padding bits are 1. */
 const MAX_PADDING_BITS = 7;
 
 interface CodeTree {
@@ -47,7 +47,7 @@ function codeTree(): CodeTree {
   let node = 1;
   for (const leaves of symbols.slice(1)) {
     const levelEnd = 2 * node;
-    // The shorter a code, the smaller it is, so the leaves of each level come first.
+    // Shorter codes have smaller values, so the leaves of each level come first.
     for (const symbol of leaves) next[edge++] = -1 - symbol;
     while (edge < levelEnd) next[edge++] = node++;
   }

@@ -8,9 +8,9 @@ export const GZIP = 'gzip';
 
 /** Limits and encoding of the messages of a call. */
 export interface MessageRules {
-  /** Largest message, bytes. */
+  /** Maximum size of a message, in bytes. */
   readonly maxBytes: number;
-  /** `grpc-encoding` of the call; empty: not compressed. */
+  /** The call's `grpc-encoding`, or an empty string if messages are not compressed. */
   readonly encoding: string;
 }
 
@@ -38,7 +38,7 @@ export function frameMessage(message: Uint8Array): Buffer {
 
 /**
  * Reads the prefix of a message and returns the message length.
- * @throws RpcError with the text of Go's library if the message is not allowed
+ * @throws RpcError with the error text of Go's gRPC library if the message is not allowed
  */
 export function checkPrefix(bytes: Buffer, at: number, rules: MessageRules): number {
   const flag = bytes[at] ?? 0;

@@ -28,7 +28,7 @@ export interface ControlReaderOptions {
   readonly control: ControlWriter;
   readonly writer: ResponseWriter;
   readonly guard: FloodGuard;
-  /** Limits how often the client may ping; undefined: no limit. */
+  /** Limits how often the client may ping. If undefined, there is no limit. */
   readonly pings: PingPolicy | undefined;
 }
 

@@ -4,8 +4,8 @@ import { calm } from './connection-error.js';
 import { MAX_HASTY_RESETS, MAX_IDLE_FRAMES, MAX_RESETS, RateBudget } from './limits.js';
 
 /**
- * Ends the connection of a client that sends too many frames without data, or causes too many
- * resets of streams.
+ * Ends the connection of a client that causes too many stream resets or sends too many idle frames
+ * (frames that cause work but carry no data).
  */
 export class FloodGuard {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
@@ -17,7 +17,8 @@ export class FloodGuard {
   #framesSent = 0;
 
   /**
-   * @param sent counter of the frames that the server has sent; each one allows one more idle frame
+   * @param sent counts the frames that the server has sent; for each, the client may send one more
+   *   idle frame
    */
   constructor(clock: Pick<Clock, 'monotonicMillis'>, sent: Pick<PingPolicy, 'framesSent'>) {
     this.#clock = clock;

@@ -24,11 +24,13 @@ export interface FrameSink {
 export class FrameSplitter {
   readonly #sink: FrameSink;
   #prefaceBytes = 0;
-  /** The frame whose end has not arrived: first only its header, then the whole frame. */
+  /**
+   * Buffer for an incomplete frame. It is sized for the header at first, then for the whole frame.
+   */
   #partial: Buffer | undefined;
   #filled = 0;
 
-  /** @param hasPreface whether the bytes start with the preface of a client */
+  /** @param hasPreface whether the bytes start with the client connection preface */
   constructor(sink: FrameSink, hasPreface = true) {
     this.#sink = sink;
     if (!hasPreface) this.#prefaceBytes = CLIENT_PREFACE.length;

@@ -10,7 +10,9 @@ interface Slot {
   readonly block: DataView;
   readonly length: number;
   readonly head: RequestHead;
-  /** Version of the decoder's dynamic table for which this entry is valid; -1: any version. */
+  /**
+   * Version of the decoder's dynamic table for which this entry is valid, or -1 for any version.
+   */
   readonly tableVersion: number;
 }
 

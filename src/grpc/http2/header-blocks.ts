@@ -17,7 +17,7 @@ export interface HeaderBlock<Head> {
   readonly head: Head;
 }
 
-/** Limits of a header block that takes several frames. */
+/** Limits of a header block that spans several frames. */
 export interface BlockLimits {
   readonly maxBytes: number;
   readonly maxFrames: number;
@@ -31,7 +31,7 @@ interface Unfinished {
   bytes: number;
 }
 
-/** Joins the frames of the header blocks of one connection. Subclasses decode the blocks. */
+/** Assembles a connection's header blocks from their frames. Subclasses decode the blocks. */
 export abstract class HeaderBlocks<Head> {
   readonly #limits: BlockLimits;
   #unfinished: Unfinished | undefined;

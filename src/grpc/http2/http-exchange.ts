@@ -22,7 +22,9 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
-/** A plain HTTP request. It has those members of Node's `IncomingMessage` that the handlers use. */
+/**
+ * A plain HTTP request. It implements the part of Node's `IncomingMessage` that the handlers use.
+ */
 class ExchangeRequest extends Readable implements CountedBody {
   readonly httpVersion = '2.0';
   readonly method: string;
@@ -57,7 +59,7 @@ class ExchangeRequest extends Readable implements CountedBody {
   }
 }
 
-/** The response. It has those members of Node's `ServerResponse` that the handlers use. */
+/** The response. It implements the part of Node's `ServerResponse` that the handlers use. */
 class ExchangeResponse extends Writable {
   statusCode = 200;
   readonly #exchange: HttpExchange;
@@ -122,7 +124,10 @@ export class HttpExchange extends Http2Stream {
   readonly #date: string;
   readonly #hasBody: boolean;
   #isEnded = false;
-  /** Body bytes, buffered here or kept by the reader, that are included in the connection's `heldBytes`. */
+  /**
+   * Number of body bytes that count towards the connection's `heldBytes`. They are either buffered
+   * here or kept by the reader.
+   */
   #bodyBytes = 0;
   #onWritten: (() => void) | undefined;
   /** Called when the rest of the request has arrived; set once the response is sent. */

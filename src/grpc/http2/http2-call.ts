@@ -55,7 +55,7 @@ export interface CallConnection {
   readonly commonName: string | undefined;
   readonly writer: ResponseWriter;
   openCalls: number;
-  /** Memory of incomplete requests, bytes. */
+  /** Memory used by incomplete requests, in bytes. */
   heldBytes: number;
   /** Reopens the flow-control window of a stream that can accept data again. */
   replenish(stream: Http2Stream): void;
@@ -69,7 +69,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   protected readonly environment: CallEnvironment;
   protected readonly head: RequestHead;
   protected readonly observer: MethodObserver;
-  /** Whether the status was sent. If not, the end of the call is a cancellation. */
+  /** Whether the status was sent. A call that ends without a status counts as cancelled. */
   protected answered = false;
   #started = 0;
   #headersSent = false;
@@ -105,7 +105,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
       timeoutMillis === undefined ? undefined : environment.clock.monotonicMillis() + timeoutMillis;
   }
 
-  /** Starts the call. The connection must have registered it. */
+  /** Starts the call. The connection must already have registered the call. */
   start(): void {
     const { head } = this;
     this.connection.openCalls++;
@@ -167,8 +167,8 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   /** Called when the client has ended its side and all its messages were delivered. */
   protected abstract halfClosed(): void;
   /**
-   * Status code of a call whose last message is incomplete. As in Go's library, it differs between
-   * unary and streaming calls.
+   * Status code of a call whose last message is incomplete. As in Go's gRPC library, the code
+   * differs between unary and streaming calls.
    */
   protected abstract get truncationCode(): GrpcCode;
   /** Whether the call still accepts messages. */
@@ -344,10 +344,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     this.observer.handled(code, this.#started);
   }
 
-  /**
-   * Delivers the messages that this frame contains completely. Returns the position after the last
-   * one.
-   */
+  /** Delivers the complete messages in this frame. Returns the position after the last message. */
   #receiveWhole(bytes: Buffer, start: number, end: number): number {
     if (this.#assembler !== undefined) return start;
     const rules = this.#rules;

@@ -94,7 +94,7 @@ export class Http2Connection implements FrameSink, CallConnection {
       control: this.#control,
       writer: this.writer,
       guard: this.#guard,
-      // Where etcd serves HTTP and gRPC on one TLS port, it neither limits pings nor sends them.
+      // Like etcd, neither limit nor send pings on a TLS port that serves both HTTP and gRPC.
       pings: http === undefined ? pings : undefined,
     });
     this.#opener = new RequestOpener({
@@ -197,7 +197,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
     socket.on('drain', () => this.#onDrain());
     socket.on('end', () => socket.destroy());
-    // The owner of the listener logs errors.
+    // Do not log here. The owner of the listener logs socket errors.
     socket.on('error', () => socket.destroy());
     socket.once('close', () => this.#onClose());
     socket.resume();
@@ -226,7 +226,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#endTurn();
   }
 
-  /** Sends what was written in this turn, and queued response data as far as the windows allow. */
+  /** Sends the output of this turn, plus as much queued response data as the windows allow. */
   #endTurn(): void {
     this.#outgoing.hold();
     do {
@@ -237,8 +237,8 @@ export class Http2Connection implements FrameSink, CallConnection {
     } while (this.writer.canPump && !this.#isOver);
     if (!this.#isLeaving || this.#isOver || this.#streams.size > 0) return;
     // A slow client may still be reading its last response, so the linger time starts only when
-    // everything is sent. If the client never reads it, `Http2Transport.close` destroys the
-    // connection after its grace time.
+    // everything is sent. If the client never reads the response, `Http2Transport.close` destroys
+    // the connection after the grace period.
     this.#finish((sent) => this.#socket.once('finish', sent));
   }
 
@@ -267,7 +267,7 @@ export class Http2Connection implements FrameSink, CallConnection {
   }
 
   #closeAnswered(stream: Http2Stream): void {
-    // The client need not send the rest of its request.
+    // Tell the client that it need not send the rest of its request.
     if (!stream.remoteEnded) this.#control.reset(stream.id, Http2Code.NoError);
     this.#streams.delete(stream.id);
     stream.close();
@@ -314,8 +314,8 @@ export class Http2Connection implements FrameSink, CallConnection {
       this.#control.reset(streamId, Http2Code.ProtocolError);
       return;
     }
-    // Before refusing a request, remove the streams that were answered in this turn: they do not
-    // count.
+    // Before refusing a request, remove the streams that were answered in this turn. They do not
+    // count towards the limit of concurrent streams.
     if (this.#streams.size >= this.#core.maxConcurrentStreams) this.#closeEnded();
     if (this.#isLeaving) this.#control.reset(streamId, Http2Code.RefusedStream);
     else this.#opener.open(streamId, endStream, head);
@@ -324,8 +324,8 @@ export class Http2Connection implements FrameSink, CallConnection {
   #onTrailers(streamId: number, endStream: boolean): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      // This may be a new request with too low an id. Without a reset the client would wait for
-      // ever.
+      // Reset the stream. This may be a new request whose id is too low, and without a reset the
+      // client would wait forever.
       this.#control.reset(streamId, Http2Code.StreamClosed);
       this.#guard.reset(true);
       return;
@@ -382,7 +382,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#guard.reset(true);
   }
 
-  /** Ends the connection after an error of the client or an internal one. */
+  /** Ends the connection after a client error or an internal error. */
   #fail(error: unknown): void {
     const { code, message } =
       error instanceof ConnectionError

@@ -14,7 +14,7 @@ export abstract class Http2Stream {
    * Bytes that the server may still send. Negative if the client has reduced the initial window.
    */
   sendWindow: number;
-  /** Data that waits for flow control or for the socket; undefined: none. */
+  /** Data that waits for flow control or for the socket; undefined if no data is waiting. */
   queue: SendQueue | undefined;
 
   constructor(id: number, sendWindow: number) {
@@ -23,8 +23,8 @@ export abstract class Http2Stream {
   }
 
   /**
-   * Whether to keep the client from sending more data, for example because received data still wait
-   * to be read.
+   * Whether to keep the client from sending more data, for example because the received data has
+   * not been read yet.
    */
   abstract get isHolding(): boolean;
   /** Handles bytes `start` to `end` of a DATA frame. They are valid only during the call. */

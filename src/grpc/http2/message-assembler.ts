@@ -17,7 +17,7 @@ const GZIP_HEADER_BYTES = 10;
 /** Initial buffer size for a message that arrives in parts, bytes. */
 const FIRST_PART_BYTES = 16 * 1024;
 
-/** Assembles messages of one call that arrive in parts. */
+/** Reassembles a call's messages if they arrive in parts. */
 export class MessageAssembler {
   readonly #rules: MessageRules;
   readonly #prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
@@ -35,7 +35,7 @@ export class MessageAssembler {
     return this.#message.length;
   }
 
-  /** Whether a message has begun and was not taken yet. */
+  /** Whether bytes of a message have arrived and {@link take} has not returned that message yet. */
   get isInside(): boolean {
     return this.#prefixBytes > 0;
   }
@@ -46,8 +46,8 @@ export class MessageAssembler {
   }
 
   /**
-   * Reads bytes from `start` on until a message is complete or the bytes end; returns where it
-   * stopped.
+   * Reads from `start` until a message is complete or `end` is reached. Returns the position at
+   * which it stopped.
    * @throws RpcError if the message is not allowed
    */
   push(bytes: Buffer, start: number, end: number): number {
@@ -87,8 +87,8 @@ export class MessageAssembler {
 
   /**
    * Enlarges the buffer as data arrive. Its size never depends on the announced length alone, so a
-   * client cannot reserve memory without sending data. Each buffer has four times the size of the
-   * one before, because new memory costs more than copying the data.
+   * client cannot reserve memory without sending data. Each buffer is four times as large as the
+   * previous one, because allocating memory costs more than copying the data.
    */
   #grow(needed: number): void {
     if (needed <= this.#message.length) return;
@@ -99,7 +99,7 @@ export class MessageAssembler {
   }
 }
 
-/** @throws RpcError with the text of Go's library for an unsupported encoding */
+/** @throws RpcError with the error text of Go's gRPC library for an unsupported encoding */
 export function checkEncoding(encoding: string): void {
   if (isIdentity(encoding) || encoding === GZIP) return;
   const text = `grpc: Decompressor is not installed for grpc-encoding ${quoteGo(encoding)}`;
@@ -118,7 +118,7 @@ function decompress(message: Buffer, { maxBytes }: MessageRules): Buffer {
   }
 }
 
-/** Returns the text of Go's library for a message that is not valid gzip. */
+/** Returns the error text of Go's gRPC library for a message that is not valid gzip. */
 function gzipFault(message: Buffer, error: unknown): string {
   const header = 'grpc: failed to decompress the message';
   if (message.length === 0) return `${header}: EOF`;

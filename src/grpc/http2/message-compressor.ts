@@ -17,7 +17,7 @@ export interface EncodedMessage {
   readonly isCompressed: boolean;
 }
 
-/** Compresses the messages of one call with gzip, in their order. */
+/** Compresses the messages of one call with gzip, preserving their order. */
 export class MessageCompressor {
   readonly #onWaiting: (bytes: number) => void;
   #waitingBytes = 0;
@@ -26,8 +26,8 @@ export class MessageCompressor {
   #isCancelled = false;
 
   /**
-   * @param onWaiting called with the size of a message that has to wait, and with the negative size
-   *   when it no longer does
+   * @param onWaiting called with the size of a message that has to wait, and with the negated size
+   *   when the wait is over
    */
   constructor(onWaiting: (bytes: number) => void) {
     this.#onWaiting = onWaiting;
@@ -39,8 +39,8 @@ export class MessageCompressor {
   }
 
   /**
-   * Compresses a message, whose bytes must not change, and passes the result to `send`: at once if
-   * the message is small and no other message waits.
+   * Compresses a message and passes the result to `send`. This happens synchronously if the message
+   * is small and no other message is waiting. The bytes of the message must not change.
    * @param isCounted whether to report the memory of the message; false if the service counts it
    */
   add(
@@ -63,7 +63,7 @@ export class MessageCompressor {
     });
   }
 
-  /** Calls back when all messages were passed on; at once if they were discarded. */
+  /** Calls back when all messages have been passed on, or at once if they were discarded. */
   afterAll(callback: () => void): void {
     if (this.#last === undefined || this.#isCancelled) callback();
     else this.#continue(async () => callback());

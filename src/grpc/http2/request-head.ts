@@ -20,7 +20,7 @@ export interface RequestHead {
   /** Whether the content type contains `application/grpc`. etcd treats such a request as a call. */
   readonly looksLikeCall: boolean;
   readonly metadata: CallMetadata;
-  /** The client's timeout, milliseconds; undefined: none. */
+  /** The client's timeout in milliseconds; undefined if the client set no timeout. */
   readonly timeoutMillis: number | undefined;
   /** `grpc-encoding`; empty if the header is missing. */
   readonly encoding: string;
@@ -49,7 +49,7 @@ export class FieldMetadata implements CallMetadata {
 
 const CONTENT_TYPE = 'application/grpc';
 const PSEUDO_HEADERS: ReadonlySet<string> = new Set([':method', ':scheme', ':path', ':authority']);
-/** Names and values that Go's HTTP/2 accepts (RFC 9113, section 8.2.1). */
+/** The header names and values that Go's HTTP/2 library accepts (RFC 9113, section 8.2.1). */
 const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 const VALUE = /^[\t -~\u0080-\u00ff]*$/;
 
@@ -90,7 +90,7 @@ export function readRequestHead(fields: readonly HeaderField[]): RequestHead | u
 
 /**
  * Returns the error text of Go's library for the last metadata value that cannot be parsed, or
- * undefined if all can.
+ * undefined if all values are valid.
  * @param timeoutFault why `grpc-timeout` cannot be parsed; undefined if it can
  */
 function malformedMetadata(

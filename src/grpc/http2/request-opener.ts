@@ -17,7 +17,7 @@ export interface RequestOpenerParts {
   readonly core: TransportCore;
   readonly connection: CallConnection;
   readonly socket: Socket;
-  /** Serves requests that are not gRPC calls; undefined: they are refused. */
+  /** Serves requests that are not gRPC calls. If undefined, such requests are refused. */
   readonly http: Http2Listener | undefined;
   readonly control: ControlWriter;
   /** The open streams of the connection, by id. */
@@ -60,7 +60,7 @@ export class RequestOpener {
     }
   }
 
-  /** Memory of open streams and incomplete requests, bytes. */
+  /** Memory used by open streams and incomplete requests, in bytes. */
   get #requestBytes(): number {
     return this.#connection.heldBytes + this.#streams.size * STREAM_BYTES;
   }
@@ -138,7 +138,8 @@ export class RequestOpener {
     this.#streams.add(exchange);
     if (endStream) exchange.receiveEnd();
     const { request, response } = exchange;
-    // Both objects have all members of Node's classes that the handlers use.
+    // The casts are safe: both objects implement every part of Node's classes that the handlers
+    // use.
     http(request as unknown as Http2ServerRequest, response as unknown as Http2ServerResponse);
   }
 

@@ -48,7 +48,7 @@ export function responseHeaders(subtype: string): Buffer {
   return Buffer.concat([STATUS_200, encodeHeader('content-type', type)]);
 }
 
-/** Adds the encoding of the messages to the header block at the start of a response. */
+/** Adds the message encoding to the initial header block of a response. */
 export function compressedHeaders(start: Buffer, encoding: string): Buffer {
   return Buffer.concat([start, encodeHeader('grpc-encoding', encoding)]);
 }

@@ -25,11 +25,11 @@ import {
 } from './response-headers.js';
 import { SendQueue } from './send-queue.js';
 
-/** A table size update to 0, for the start of a header block. */
+/** An HPACK update that sets the dynamic table size to 0. It must be first in a header block. */
 const EMPTY_TABLE = Buffer.of(0x20);
 /**
- * Maximum payload of a DATA frame, bytes, even if the client accepts larger ones. This keeps one
- * stream from delaying the others.
+ * Maximum payload of a DATA frame in bytes, even if the client accepts larger frames. This keeps
+ * one stream from delaying the others.
  */
 const MAX_DATA_BYTES = 64 * 1024;
 /** A response whose headers and message are each at most this large is written in one piece. */
@@ -37,7 +37,7 @@ const SMALL_REPLY_BYTES = 4096;
 
 /**
  * After writing this many bytes, a connection waits for the next turn of the event loop, so that it
- * does not delay others.
+ * does not delay other connections.
  */
 const TURN_BYTES = 1024 * 1024;
 
@@ -68,7 +68,10 @@ export class ResponseWriter {
   /** Size of the client's dynamic table, bytes. */
   #tableBytes = DEFAULT_TABLE_BYTES;
   #hasSmallerTable = false;
-  /** The blocks of the next small response; undefined once the client has reduced its table. */
+  /**
+   * The header blocks for the next small response; undefined once the client has reduced the size
+   * of its dynamic table.
+   */
   #replyBlocks: ReplyBlocks | undefined = INDEXING_REPLY;
 
   /**
@@ -100,7 +103,10 @@ export class ResponseWriter {
     return this.#heldBytes;
   }
 
-  /** Adds to {@link heldBytes} when a message waits to be compressed, and subtracts afterwards. */
+  /**
+   * Adjusts {@link heldBytes} for a message that waits to be compressed. `bytes` is negative when
+   * the wait is over.
+   */
   holdUncompressed(bytes: number): void {
     this.#heldBytes += bytes;
     // Requests may be waiting for this memory. Schedule the end-of-turn callback, which starts
@@ -242,7 +248,10 @@ export class ResponseWriter {
     stream.queue = undefined;
   }
 
-  /** Writes queued data as far as windows and socket allow, one frame per stream in turn. */
+  /**
+   * Writes queued data as far as the windows and the socket allow. Streams take turns, one frame
+   * each.
+   */
   pump(): void {
     // A stream that is added again during the loop moves to the end.
     for (const stream of this.#ready) {
@@ -280,9 +289,9 @@ export class ResponseWriter {
   }
 
   /**
-   * Records the size of the client's dynamic table, bytes. When it becomes smaller, the next header
-   * block must begin with a table size update (RFC 7541, section 4.2), or nghttp2 ends the
-   * connection. We always announce 0 and do not use the table again.
+   * Records the size of the client's dynamic table in bytes. When the table becomes smaller, the
+   * next header block must begin with a table size update (RFC 7541, section 4.2), or nghttp2 ends
+   * the connection. We always announce a size of 0 and do not use the table again.
    */
   setTableBytes(bytes: number): void {
     this.#hasSmallerTable ||= bytes < this.#tableBytes;

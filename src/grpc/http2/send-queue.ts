@@ -1,6 +1,6 @@
 /** Data that a stream has not sent yet: message bytes, then trailers. */
 export class SendQueue {
-  /** Header block that ends the stream after the data; undefined: the call continues. */
+  /** Header block that ends the stream after the data; undefined if the call continues. */
   trailers: Buffer | undefined;
   /** Whether the data counts towards the connection's memory. */
   readonly isCounted: boolean;

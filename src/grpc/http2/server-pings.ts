@@ -5,15 +5,15 @@ const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
 export interface ServerPingsOptions {
   readonly clock: Clock;
-  /** Time without data from the client after which the server sends a ping, ms; 0: never. */
+  /** The server pings a client that has been silent for this many ms. 0 disables pings. */
   readonly intervalMillis: number;
-  /** Time in which the client must answer the ping, ms; 0: never send pings. */
+  /** The client must answer the ping within this many ms. 0 disables pings. */
   readonly timeoutMillis: number;
   readonly sendPing: () => void;
   readonly onDead: () => void;
 }
 
-/** Sends keep-alive pings to clients that send no data, and reports those that do not answer. */
+/** Sends keep-alive pings to clients that send no data, and reports clients that do not answer. */
 export class ServerPings {
   readonly #options: ServerPingsOptions;
   #lastRead: number;

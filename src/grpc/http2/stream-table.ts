@@ -27,7 +27,7 @@ export class StreamTable {
     return this.#others.size === 0 ? undefined : this.#others.get(id);
   }
 
-  /** Adds a stream. The table must not contain one with the same id. */
+  /** Adds a stream. The table must not already contain a stream with the same id. */
   add(stream: Http2Stream): void {
     this.#size++;
     this.#place(stream);

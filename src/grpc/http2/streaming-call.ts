@@ -15,7 +15,7 @@ export class StreamingCall extends Http2Call implements ServerStream {
   #onMessage: ((message: Buffer) => void) | undefined;
   #onHalfClose: () => void = ignore;
   #onDrain: () => void = ignore;
-  /** Messages that arrived before a listener was set; the stream's window bounds them. */
+  /** Messages that arrived before a listener was set; the flow-control window limits their size. */
   #undelivered: Buffer[] = [];
   #isHalfClosed = false;
   #isFull = false;

@@ -12,8 +12,8 @@ const UNIT_MILLIS: ReadonlyMap<string, number> = new Map([
 const MAX_LENGTH = 9;
 
 /**
- * Parses `grpc-timeout` and returns milliseconds, or the error text of Go's library if it is
- * malformed.
+ * Parses `grpc-timeout` and returns milliseconds. For a malformed value, returns the error text of
+ * Go's gRPC library.
  */
 export function parseTimeout(text: string): number | string {
   if (text.length < 2) return `transport: timeout string is too short: ${quoteGo(text)}`;

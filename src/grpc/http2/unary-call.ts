@@ -24,7 +24,7 @@ export class UnaryCall extends Http2Call implements Receiver<ResponseMessage> {
   #request: Buffer = EMPTY_BYTES;
   #started = 0;
 
-  // Rest parameters would create arrays for each call.
+  // List the parameters explicitly, because rest parameters would allocate arrays for each call.
   constructor(
     method: UnaryMethod,
     id: number,

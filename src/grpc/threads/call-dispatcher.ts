@@ -21,7 +21,7 @@ import {
 } from './remote-call.js';
 import { RemoteStream } from './remote-stream.js';
 
-/** Returns the methods of a transport in their order, with their observers. */
+/** Pairs each method of a transport with its observer, preserving the order. */
 export function servedMethods(
   options: Pick<RpcTransportOptions, 'methods' | 'observer'>,
 ): ServedMethod[] {
@@ -38,7 +38,7 @@ export class CallDispatcher implements RecordReceiver {
   readonly #environment: RemoteEnvironment;
   readonly #connections: RemoteConnection[] = [];
   readonly #metadata: CallMetadata[] = [];
-  /** The open calls by number. */
+  /** The open calls, indexed by call number. */
   readonly #calls: (RemoteCall | undefined)[] = [];
 
   constructor(

@@ -48,8 +48,8 @@ export class CallForwarder implements CallLink, RecordReceiver {
     handled: (code, number) => this.#end(number, code),
   };
   /**
-   * The calls by number. A number is used again only after the main thread has ended the call, even
-   * if the client has gone.
+   * The calls, indexed by call number. A number is not reused until the main thread has ended the
+   * call, even if the client has disconnected.
    */
   readonly #calls: (ForwardedCall | undefined)[] = [];
   readonly #free: number[] = [];
@@ -143,7 +143,7 @@ export class CallForwarder implements CallLink, RecordReceiver {
       this.#forget(number);
       this.#introduce(RecordKind.Refused, call, code);
     }
-    // Flush now, so that the main thread learns that the call has ended before the client does.
+    // Flush now, so that the main thread is told about the end of the call before the client is.
     // This is unnecessary if the client cancelled the call, because it then gets no status.
     if (code !== GrpcCode.Canceled) this.records.flush();
   }

@@ -13,19 +13,19 @@ import { RecordKind, type RecordWriter } from './records.js';
  * A stream reports its written bytes to the main thread once at least this many have accumulated.
  */
 const WRITTEN_STEP_BYTES = 32 * 1024;
-/** A stream postpones that report while more than this many of its bytes are unsent. */
+/** A stream postpones that report as long as more than this many of its bytes are unsent. */
 const UNSENT_BYTES = 64 * 1024;
 
 /** Passes the calls of this thread to the main thread. */
 export interface CallLink {
   readonly records: RecordWriter;
-  /** Passes a new call to the main thread, as a record of this kind. */
+  /** Passes a new call to the main thread, as a record of the given kind. */
   begin(kind: number, call: ForwardedCall, message?: Buffer): void;
 }
 
 /** A call that a client made on this thread and that the main thread handles. */
 export abstract class ForwardedCall extends Http2Call {
-  /** The number of the call in the records; set when the call starts. */
+  /** The number that identifies the call in records; set when the call starts. */
   number = 0;
   /** Whether the call has been passed to the main thread. */
   isForwarded = false;
@@ -92,7 +92,7 @@ export class ForwardedUnary extends ForwardedCall {
 }
 
 export class ForwardedStream extends ForwardedCall {
-  /** Bytes that came from the main thread and were not reported to it as written yet. */
+  /** Number of bytes from the main thread that no `Written` record has reported yet. */
   #untoldBytes = 0;
 
   get isHolding(): boolean {

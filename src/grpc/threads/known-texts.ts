@@ -18,7 +18,7 @@ export class KnownTexts<Source extends object> {
   #lastNumber = 0;
 
   /**
-   * @param kind kind of the records that send a text
+   * @param kind the record kind that is used to send a text
    * @param capacity maximum number of texts in the table
    */
   constructor(

@@ -5,10 +5,11 @@ import { copyOf, EMPTY_BYTES } from '../../base/bytes.js';
  * another thread takes several microseconds, so all records of one turn of the event loop travel in
  * one buffer.
  *
- * A record has a header of {@link HEAD_WORDS} 32-bit numbers: its kind (8 bits) with a detail (24
- * bits), the number of the call, three numbers that depend on the kind, and the length of the bytes
- * that follow. The next record starts at a multiple of 4 bytes. The buffer starts with a 32-bit
- * number: the offset at which its last record ends.
+ * A record has a header of {@link HEAD_WORDS} 32-bit words. The first word holds the kind (8 bits)
+ * and a field called the detail (24 bits). The other words hold the call number, three numbers
+ * whose meaning depends on the kind, and the length of the payload that follows. The next record
+ * starts at a multiple of 4 bytes. The buffer starts with a 32-bit number: the offset at which its
+ * last record ends.
  */
 export const RecordKind = {
   /**
@@ -17,7 +18,10 @@ export const RecordKind = {
    */
   Connection: 1,
   Headers: 2,
-  /** A unary call with its request. Detail: method; numbers: connection, headers, timeout. */
+  /**
+   * A unary call with its request. The detail is the method; the three numbers are the connection,
+   * the headers and the timeout.
+   */
   Request: 3,
   /** A new stream. The detail and the numbers are the same as in `Request`. */
   Open: 4,
@@ -26,7 +30,8 @@ export const RecordKind = {
   /** The client has ended its side of a stream. */
   HalfClose: 6,
   /**
-   * The call ended on the connection thread before the main thread ended it. Number: status code.
+   * The call ended on the connection thread before the main thread ended it. The number is the
+   * status code.
    */
   Ended: 7,
   /**
@@ -34,22 +39,27 @@ export const RecordKind = {
    * place of the timeout.
    */
   Refused: 8,
-  /** Number: how many bytes of a stream were written to the client since the last such record. */
+  /**
+   * Progress of a stream. The number counts the bytes written to the client since the last such
+   * record.
+   */
   Written: 9,
-  /** A large response was sent or dropped. Number: its id. */
+  /** A large response was sent or dropped. The number is the id of the response. */
   Released: 10,
 
-  /** The following kinds go to a connection thread. This one is the response of a unary call. */
+  /** The following kinds go to a connection thread. The first is the response to a unary call. */
   Response: 20,
   /** Part of a large response. */
   Piece: 21,
-  /** The end of a large response, whose parts came before. Number: its id. */
+  /** The end of a large response, sent after its parts. The number is the id of the response. */
   LargeResponse: 22,
-  /** The end of a call. Number: status code; bytes: message. */
+  /** The end of a call. The number is the status code, and the payload is the status message. */
   Status: 23,
   /** A response message of a stream. */
   Send: 24,
-  /** Several response messages of a stream, with their prefixes. Number: how many. */
+  /**
+   * Several response messages of a stream, with their prefixes. The number is the message count.
+   */
   SendFramed: 25,
 } as const;
 
@@ -61,7 +71,7 @@ const START_BYTES = 4;
 const MIN_BATCH_BYTES = 16 * 1024;
 const MAX_BATCH_BYTES = 128 * 1024;
 
-/** The timeout value for a call that has no timeout, or a timeout of more than 49 days. */
+/** The timeout value for a call that has no timeout or whose timeout exceeds 49 days. */
 export const NO_TIMEOUT: number = 2 ** 32 - 1;
 
 export interface RecordReceiver {

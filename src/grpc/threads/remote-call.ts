@@ -52,7 +52,7 @@ export class RemoteCall implements IdentifiedCall {
   username = '';
   protected readonly served: ServedMethod;
   protected readonly environment: RemoteEnvironment;
-  /** Whether the last record was written, or the client has gone. */
+  /** Whether the last record was written, or the other thread has ended the call. */
   protected isOver = false;
   readonly #connection: RemoteConnection;
   readonly #observed: number;

@@ -112,7 +112,7 @@ export class RemoteStream extends RemoteCall implements ServerStream {
     if (this.#undelivered.length === 0) this.#attempt(this.#onHalfClose);
   }
 
-  /** Called when `bytes` of the sent messages have left for the client. */
+  /** Called when the connection thread has written another `bytes` bytes to the client. */
   written(bytes: number): void {
     this.#unsentBytes -= bytes;
     if (!this.#isFull || this.#unsentBytes > UNSENT_LOW_BYTES) return;

@@ -24,7 +24,7 @@ import type { PeerTransport } from '../ports/peer-transport.js';
 const APPLY_TIMEOUT_MILLIS = 1000;
 /** Pause before the request is sent to the leader again, in ms. */
 const FORWARD_RETRY_MILLIS = 50;
-/** Errors of the leader that end the request. After any other error the request is sent again. */
+/** Errors from the leader that end the request. After any other error the request is sent again. */
 const FINAL_REFUSALS: readonly EtcdErrorName[] = [
   'MemberNotFound',
   'MemberNotLearner',
@@ -53,7 +53,7 @@ export interface AdministeredMember {
    * that takes too long.
    */
   whenApplied(timeoutMillis: number): Promise<void>;
-  /** Resolves with the members once the change is applied here; rejects if it is refused. */
+  /** Resolves with the member list once the change is applied here; rejects if it is refused. */
   changeMembership(change: ProposedChange): Promise<readonly Member[]>;
 }
 

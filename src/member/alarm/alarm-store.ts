@@ -4,12 +4,12 @@ import type { Backend } from '../../storage/backend/backend.js';
 const NO_VALUE = Buffer.alloc(0);
 
 /**
- * The active alarms. They are replicated and stored in the bucket `alarm`. Only a request clears an
- * alarm (etcd: server/etcdserver/api/v3alarm/alarms.go).
+ * The active alarms. They are replicated and stored in the bucket `alarm`. An alarm stays active
+ * until a request clears it (etcd: server/etcdserver/api/v3alarm/alarms.go).
  */
 export class AlarmStore {
   readonly #backend: Backend;
-  /** The alarms by their row key, which is the encoded alarm as Latin-1 text. */
+  /** The alarms, keyed by their row key, which is the encoded alarm as Latin-1 text. */
   readonly #alarms = new Map<string, AlarmMember>();
 
   constructor(backend: Backend) {

@@ -66,7 +66,7 @@ const STOPPED_BY_CORRUPTION: ReadonlySet<AppliedKind> = new Set([
   'leaseRevoke',
 ] as const);
 
-/** Number of keys of a revoked lease that are deleted in one step. */
+/** Number of keys to delete per step when a lease is revoked. */
 const KEYS_PER_STEP = 64;
 
 /**
@@ -98,10 +98,10 @@ export class Applier {
    * @param caller the user who proposed the request
    * @param isAwaited whether a client of this member waits for the result; if not, work that only
    *   the response needs is skipped
-   * @throws EtcdError if the request is refused. The state is then unchanged, with two exceptions,
-   *   as in etcd: lease checkpoints may be applied in part, and a request that exceeds the quota
-   *   before the NOSPACE alarm is active is applied on every member although its client gets
-   *   NoSpace.
+   * @throws EtcdError if the request is refused. The state is then unchanged, with the same two
+   *   exceptions as in etcd. Lease checkpoints may be applied in part. Also, if a request exceeds
+   *   the quota before the NOSPACE alarm is active, every member applies it although its client
+   *   gets NoSpace.
    */
   apply<Kind extends SmallKind>(
     kind: Kind,
@@ -206,8 +206,8 @@ export class Applier {
   }
 
   /**
-   * Applies the checkpoints in order. If one names an unknown lease, the later ones are skipped,
-   * and the request fails with LeaseNotFound.
+   * Applies the checkpoints in order. If a checkpoint names an unknown lease, the remaining
+   * checkpoints are skipped, and the request fails with LeaseNotFound.
    */
   #checkpoint({ checkpoints }: LeaseCheckpointRequest): RevisionResult {
     for (const { ID, remainingTTL } of checkpoints) {

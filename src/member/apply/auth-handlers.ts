@@ -7,7 +7,7 @@ export interface AuthHandlersOptions {
   readonly auth: AuthStore;
   /** Returns the revision of the key store, for response headers. */
   readonly atRevision: () => RevisionResult;
-  /** Returns `beforeEntry` of the consistent index, which is part of simple tokens. */
+  /** Returns `ConsistentIndex.beforeEntry`, the log index that simple tokens contain. */
   readonly indexBefore: () => number;
   /** Receives a log line for each change, with etcd's message and fields. */
   readonly logger: Logger;

@@ -22,8 +22,8 @@ const FOR_ADMINS: ReadonlySet<AppliedKind> = new Set([
 
 /**
  * Checks whether the user named in an entry's header may make the request. All members of a cluster
- * must decide alike, so this function makes exactly the checks that etcd makes when it applies an
- * entry. Other checks run before the proposal.
+ * must reach the same decision, so this function makes exactly the checks that etcd makes when it
+ * applies an entry. Other checks run before the proposal.
  * @throws EtcdError UserEmpty, UserNotFound, AuthOldRevision, PermissionDenied
  */
 export function authorizeApplied<Kind extends AppliedKind>(

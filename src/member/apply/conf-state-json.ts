@@ -18,7 +18,8 @@ export function encodeConfState(confState: ConfState): string {
 }
 
 /**
- * Decodes the text of {@link encodeConfState}. Returns undefined if the text is not a JSON object.
+ * Decodes the output of {@link encodeConfState}. Returns undefined if the text is not a JSON
+ * object.
  */
 export function decodeConfState(text: string): ConfState | undefined {
   let fields: unknown;

@@ -55,14 +55,14 @@ export class ConsistentIndex {
   }
 
   /**
-   * The index of the last non-empty entry before the one that is being applied. As in etcd, it is
-   * part of simple tokens, which must be the same on all members.
+   * The index of the last non-empty entry before the entry that is being applied. As in etcd, this
+   * index is part of simple tokens, which must be the same on all members.
    */
   get beforeEntry(): number {
     return this.#beforeEntry;
   }
 
-  /** Sets the values to those of the entry that is being applied. They never decrease. */
+  /** Advances the index and term to the entry that is being applied. They never decrease. */
   advance(index: number, term: number, hasContent: boolean): void {
     if (index <= this.#index) return;
     this.#index = index;
@@ -73,8 +73,8 @@ export class ConsistentIndex {
   }
 
   /**
-   * Stops the backend from committing again, because an entry was not applied completely. After a
-   * restart, the member applies all entries since the last commit again.
+   * Prevents all further commits of the backend, because an entry was not applied completely. After
+   * a restart, the member reapplies all entries since the last commit.
    */
   fail(cause: unknown): void {
     this.#failure ??= new Error(`the log entry ${this.#index} was not applied: ${String(cause)}`, {

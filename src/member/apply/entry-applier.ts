@@ -23,7 +23,7 @@ import { decodeLoggedRequest, StoreWriteError } from './store-request.js';
 
 /**
  * Thrown for a committed entry that this server cannot apply. The member must stop, or its state
- * would differ from that of the other members.
+ * would diverge from the other members' state.
  */
 class UnknownEntryError extends Error {
   override readonly name = 'UnknownEntryError';
@@ -53,7 +53,7 @@ export interface AppliedRequestObserver {
 
 export interface EntryApplierOptions {
   readonly applier: Applier;
-  /** The requests of this member that wait for a result. */
+  /** The requests that this member has proposed and that are waiting for a result. */
   readonly pending: {
     take(id: bigint): PendingRequest | undefined;
     /** Takes the oldest request if it was proposed as `entry`. This avoids decoding the entry. */
@@ -94,7 +94,8 @@ export class EntryApplier {
     try {
       return this.#apply(entry);
     } catch (error) {
-      // If the backend committed the index now, the next start would skip the entry.
+      // Prevent further commits. If the backend committed the index now, the next start would skip
+      // the entry.
       this.#options.consistentIndex.fail(error);
       throw error;
     }

@@ -52,7 +52,9 @@ export interface PendingRequest {
   reject(error: unknown): void;
 }
 
-/** What a member knows of its own request, so that it need not decode the entry. */
+/**
+ * Data that a member keeps about a request it has proposed, so that it need not decode the entry.
+ */
 export interface KnownRequest {
   readonly kind: AppliedKind;
   readonly caller: Caller;
@@ -131,7 +133,9 @@ export interface AppliedRequests extends AuthRequests {
   clusterVersionSet: { request: ClusterVersionSetRequest; result: undefined };
   clusterMemberAttrSet: { request: ClusterMemberAttrSetRequest; result: undefined };
   downgradeInfoSet: { request: DowngradeInfoSetRequest; result: undefined };
-  /** Changes nothing. etcd's tests write it to logs that older releases must refuse. */
+  /**
+   * Changes nothing. etcd's tests use this request to create logs that older releases must refuse.
+   */
   downgradeVersionTest: { request: DowngradeVersionTestRequest; result: undefined };
 }
 
@@ -177,8 +181,8 @@ const DECODERS: { readonly [Kind in AppliedKind]: (bytes: Buffer) => RequestOf<K
 
 /**
  * Requests that change nothing and are skipped if no client of this member waits for the result.
- * `authUserList` and `authRoleList` change nothing either, but every member applies them, as in
- * etcd, where they count in `etcd_server_apply_duration_seconds`.
+ * `authUserList` and `authRoleList` change nothing either, but every member applies them. etcd does
+ * the same, and counts them in `etcd_server_apply_duration_seconds`.
  */
 export const ANSWERS_ONLY: ReadonlySet<AppliedKind> = new Set([
   'authStatus',

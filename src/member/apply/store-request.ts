@@ -11,7 +11,7 @@ import {
 
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 const VERSION_PATH = '/0/version';
-/** Methods that read, or that expire keys of the v2 store. */
+/** Methods of the v2 store that only read keys or expire them. */
 const CHANGE_NOTHING: ReadonlySet<string> = new Set(['GET', 'QGET', 'HEAD', 'SYNC']);
 
 /**

@@ -23,7 +23,7 @@ import { isGrantableRange, mergePermissions } from './user-permissions.js';
 /** The revision of a new store. */
 const FIRST_REVISION = 1;
 
-/** The permission of the role root in a RoleGet response. */
+/** The permission that a RoleGet response shows for the root role. */
 const ROOT_PERMISSION: Permission = {
   permType: Permission_Type.READWRITE,
   key: Buffer.alloc(0),
@@ -81,7 +81,7 @@ export class AuthStore {
     return this.#revision;
   }
 
-  /** The caller of requests that the server makes itself, such as revoking an expired lease. */
+  /** The identity for requests that the server makes itself, such as revoking an expired lease. */
   rootCaller(): Caller {
     return this.#enabled ? { username: ROOT, authRevision: this.#revision } : ANONYMOUS;
   }
@@ -102,7 +102,7 @@ export class AuthStore {
     if (this.#enabled) return;
     const root = this.#users.get(ROOT);
     if (root === undefined) throw etcdError('RootUserNotExist');
-    // The user must have the role root, but the role need not exist.
+    // The root user must have been granted the root role, but the role itself need not exist.
     if (!root.isAdmin) throw etcdError('RootRoleNotExist');
     this.#enabled = true;
     this.#rows.putEnabled(true);
@@ -227,9 +227,9 @@ export class AuthStore {
   }
 
   /**
-   * Adds a permission to a role. If the role already has one for the same range, only the type
-   * changes. As in etcd, only the first permission with the same start key is compared. So if a
-   * role has several ranges with the same start key, one of them can be added twice.
+   * Adds a permission to a role. If the role already has a permission for the same range, only the
+   * type changes. As in etcd, only the first permission with the same start key is compared. So if
+   * a role has several ranges with the same start key, one of them can be added twice.
    * @throws EtcdError PermissionNotGiven, InvalidAuthMgmt, RoleNotFound
    */
   grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): void {
@@ -300,7 +300,7 @@ function withoutRole(row: User, role: string): User {
   return { ...row, roles: row.roles.filter((name) => name !== role) };
 }
 
-/** Returns the permissions with one added or replaced, in the order of their keys. */
+/** Returns the permissions in key order, with `added` inserted or replacing an existing entry. */
 function withPermission(permissions: readonly Permission[], added: Permission): Permission[] {
   const result = [...permissions];
   const first = result.findIndex(({ key }) => Buffer.compare(key, added.key) >= 0);
@@ -315,7 +315,7 @@ function withPermission(permissions: readonly Permission[], added: Permission): 
   return [...result, copy].sort((a, b) => Buffer.compare(a.key, b.key));
 }
 
-/** Sorts names by their UTF-8 bytes. JavaScript's own order differs from that. */
+/** Sorts names by their UTF-8 bytes. JavaScript's default string order is different. */
 function sortedByBytes(names: Iterable<string>): string[] {
   return [...names].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
 }

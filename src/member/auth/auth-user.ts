@@ -2,11 +2,11 @@ import type { User } from '../../proto/gen/authpb/auth.js';
 import { ROOT } from './caller.js';
 import type { UserPermissions } from './user-permissions.js';
 
-/** A user in the memory of the auth store, with the permissions of the user's roles. */
+/** The auth store's in-memory record of a user, with the permissions of the user's roles. */
 export class AuthUser {
   readonly row: User;
   /**
-   * Whether the user has the role root, which allows everything. The user's name does not matter.
+   * Whether the user has the root role, which allows everything. The user's name does not matter.
    */
   readonly isAdmin: boolean;
   readonly #merge: (roles: readonly string[]) => UserPermissions;

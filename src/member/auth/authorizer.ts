@@ -20,9 +20,8 @@ export interface LeaseKeys {
 const SINGLE = Buffer.alloc(0);
 
 /**
- * Checks permissions. Each check throws if the request is refused. While authentication is
- * disabled, all checks except {@link Authorizer.requireUnchanged} pass (etcd:
- * server/auth/store.go).
+ * Checks permissions. Each check throws if the request is refused. If authentication is disabled,
+ * all checks except {@link Authorizer.requireUnchanged} pass (etcd: server/auth/store.go).
  */
 export class Authorizer {
   readonly #store: AuthStore;
@@ -44,7 +43,7 @@ export class Authorizer {
   }
 
   /**
-   * Requires the role root. Unlike the key permission checks, this check accepts a caller with an
+   * Requires the root role. Unlike the key permission checks, this check accepts a caller with an
    * old auth revision.
    * @throws EtcdError UserEmpty, UserNotFound, PermissionDenied
    */

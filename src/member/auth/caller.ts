@@ -9,7 +9,7 @@ export interface Caller {
   readonly authRevision: number;
 }
 
-/** A caller without credentials, and every caller while authentication is disabled. */
+/** Stands for a caller without credentials, and for every caller if authentication is disabled. */
 export const ANONYMOUS: Caller = { username: '', authRevision: 0 };
 
 /** Name of the user and of the role that may do everything. */

@@ -14,7 +14,7 @@ export type JwtKeyKind = 'rsa' | 'ec' | 'ed25519' | 'hmac';
 export interface JwtAlgorithm {
   readonly name: string;
   readonly keyKind: JwtKeyKind;
-  /** The curve that an EC key must use, under its name in node:crypto. */
+  /** The curve that an EC key must use, as node:crypto names it. */
   readonly curve: string | undefined;
   sign(content: Buffer, key: KeyObject): Buffer;
   verify(content: Buffer, signature: Buffer, key: KeyObject): boolean;
@@ -62,7 +62,7 @@ function hmac(name: string, hash: string): JwtAlgorithm {
 const PSS = { padding: constants.RSA_PKCS1_PSS_PADDING };
 const p1363 = (curve: string) => ({ dsaEncoding: 'ieee-p1363', curve }) as const;
 
-/** All sign methods of etcd by name (etcd: server/auth/options.go). */
+/** Maps each of etcd's `sign-method` values to its algorithm (etcd: server/auth/options.go). */
 export const JWT_ALGORITHMS: ReadonlyMap<string, JwtAlgorithm> = new Map(
   [
     asymmetric('RS256', 'rsa', 'sha256'),

@@ -17,9 +17,10 @@ const NOT_PEM = 'invalid key: Key must be a PEM encoded PKCS1 or PKCS8 key';
 
 /**
  * Parses the key files of `--auth-token=jwt`.
- * @param publicFile contents: a public key or a certificate in PEM format, or empty
- * @param privateFile contents: a private key in PEM format, the raw secret for HMAC, or empty
- * @throws Error with etcd's text, or if an EC key is on the wrong curve
+ * @param publicFile the file's contents: a public key or a certificate in PEM format, or empty
+ * @param privateFile the file's contents: a private key in PEM format, the raw secret for HMAC, or
+ *   empty
+ * @throws Error if a key is invalid (with etcd's text) or if an EC key is on the wrong curve
  */
 export function readJwtKeys(
   algorithm: JwtAlgorithm,
@@ -53,7 +54,7 @@ function parseKey(algorithm: JwtAlgorithm, pem: Buffer, side: 'public' | 'privat
   const key = parsePem(pem, side, wrong);
   if (key.asymmetricKeyType !== keyKind) throw new Error(wrong);
   const actual = key.asymmetricKeyDetails?.namedCurve;
-  // etcd starts with such a key, and then every login fails. Refuse it at the start instead.
+  // etcd starts with such a key, and then every login fails. Refuse the key at startup instead.
   if (curve !== undefined && actual !== curve) {
     throw new Error(`${wrong} for ${name}: it is on curve ${actual}, not ${curve}`);
   }

@@ -26,8 +26,8 @@ export interface JwtTokensOptions {
  * Members do not store the tokens. Any change to the auth store invalidates them (etcd:
  * server/auth/jwt.go).
  *
- * A token names its signature algorithm in `alg`, but only the configured one is accepted. This
- * prevents attacks with `none`, or with a public key used as an HMAC secret.
+ * A token names its signature algorithm in `alg`, but only the configured algorithm is accepted.
+ * This prevents attacks with `none`, or with a public key used as an HMAC secret.
  */
 export class JwtTokens implements TokenProvider {
   readonly #options: JwtTokensOptions;

@@ -13,8 +13,8 @@ const LONGEST_WAIT_MILLIS = 5000;
 /** A source is forgotten this long after its last failure, in ms. */
 export const FORGET_MILLIS = 10 * 60 * 1000;
 /**
- * Maximum number of sources (address and user name) whose failures are remembered. The oldest is
- * dropped first.
+ * Maximum number of sources (address and user name) whose failures are remembered. The oldest
+ * source is dropped first.
  */
 export const MAX_SOURCES = 10_000;
 

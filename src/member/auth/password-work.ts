@@ -2,8 +2,8 @@ import { MAX_PASSWORD_BYTES, type PasswordHasher } from '../../platform/password
 import { etcdError } from '../../proto/errors.js';
 
 /**
- * Maximum number of passwords that are hashed or checked at the same time. Hashing shares four
- * threads with disk access, and some must stay free for writes.
+ * Maximum number of passwords that are hashed or checked at the same time. Hashing and disk access
+ * share a pool of four threads, and some threads must stay free for writes.
  */
 export const MAX_CONCURRENT_HASHES = 2;
 /** Maximum number of passwords that wait to be hashed or checked. */
@@ -25,7 +25,7 @@ export class PasswordWork {
   }
 
   /**
-   * Returns the hash of a password as requests carry it: the bcrypt text in base64.
+   * Returns the hash of a password in the format that requests use: the bcrypt string in base64.
    * @throws EtcdError PasswordTooLong, RequestTooManyRequests; PasswordHasherError
    */
   async hash(password: string): Promise<string> {
@@ -72,7 +72,7 @@ export class PasswordWork {
       return await work();
     } finally {
       const next = this.#waiting.shift();
-      // Pass the slot to the next waiting password. It becomes free only if none waits.
+      // Pass the slot to the next waiting password. Free the slot only if no password is waiting.
       if (next === undefined) this.#running--;
       else next();
     }
@@ -80,7 +80,7 @@ export class PasswordWork {
 }
 
 /**
- * Refuses passwords that are too long, like etcd. bcrypt ignores everything after 72 bytes.
+ * Like etcd, refuses passwords that are too long. bcrypt ignores everything after 72 bytes.
  * @throws EtcdError PasswordTooLong
  */
 export function requireHashable(password: string): void {

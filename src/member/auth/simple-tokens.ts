@@ -7,11 +7,11 @@ import type { TokenProvider } from './token-provider.js';
 const PREFIX_LENGTH = 16;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 /**
- * Random bytes with this value or a higher one are skipped, because they would make some letters
- * more likely than others.
+ * Random bytes greater than or equal to this value are skipped, because they would make some
+ * letters more likely than others.
  */
 const FAIR_BYTES = 256 - (256 % LETTERS.length);
-/** Maximum number of tokens in memory. The least recently used one is dropped first. */
+/** Maximum number of tokens in memory. The least recently used token is dropped first. */
 export const MAX_SIMPLE_TOKENS = 100_000;
 
 interface Session {

@@ -4,7 +4,8 @@ const STANDARD_BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{
 
 /**
  * Returns the password hash for a user's row. Usually the member that received the request has
- * hashed the password. Logs of 3.4 hold the password itself, which is hashed here.
+ * hashed the password. Log entries from etcd 3.4 hold the plain-text password, which is hashed
+ * here.
  * @throws EtcdError NoPasswordUser if the hash is not base64, as in etcd
  */
 export function storedPassword(

@@ -1,6 +1,6 @@
 import type { Caller } from './caller.js';
 
-/** Creates tokens at login and finds the users of tokens. */
+/** Creates tokens at login and looks up the user that a token belongs to. */
 export interface TokenProvider {
   /**
    * Returns the random part of the next token, or an empty string if tokens have no random part.

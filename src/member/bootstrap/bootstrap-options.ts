@@ -27,11 +27,13 @@ export interface BootstrapOptions {
 export interface MemberPlan {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** The first members of a new cluster, by ascending id; empty when joining a running one. */
+  /**
+   * The initial members of a new cluster, by ascending id; empty when joining a running cluster.
+   */
   readonly peers: readonly FirstMember[];
   /**
-   * All members of the running cluster that this one joins, including itself. This member must be
-   * able to connect to them before it has received the log entries that add them.
+   * All members of the running cluster that this member joins, including this member. This member
+   * must be able to connect to them before it has received the log entries that add them.
    */
   readonly remotes: readonly Member[];
 }

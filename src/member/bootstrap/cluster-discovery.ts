@@ -1,4 +1,4 @@
-/** The members of the cluster are found through DNS SRV records. */
+/** Settings for finding the members of the cluster through DNS SRV records. */
 export interface DnsDiscovery {
   readonly kind: 'dns';
   readonly domain: string;
@@ -10,8 +10,8 @@ export interface DnsDiscovery {
 }
 
 /**
- * The members find each other through keys in another etcd. An empty string means that the option
- * was not given.
+ * Settings for finding the members through keys in another etcd cluster. An empty string means that
+ * the option was not given.
  */
 export interface ServiceDiscovery {
   readonly kind: 'service';

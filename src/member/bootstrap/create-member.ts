@@ -14,7 +14,7 @@ import { snapshotFiles } from './snapshot-files.js';
 
 /** Maximum size of the entries in one append message, in bytes. */
 const MAX_MESSAGE_BYTES = 1024 * 1024;
-/** Maximum number of append messages to one member that are not acknowledged yet. */
+/** Maximum number of unacknowledged append messages per member. */
 const MAX_INFLIGHT_MESSAGES = 512;
 
 /** The log, open for writing. */
@@ -33,7 +33,10 @@ export interface CreatedMember {
   readonly node: RawNode;
 }
 
-/** Creates a member from its state and its log. The member closes both when it stops. */
+/**
+ * Creates a member from its state and its log. The member closes the state and the log when it
+ * stops.
+ */
 export function createMember(
   options: OpenMemberOptions,
   source: LogSource,

@@ -25,9 +25,9 @@ export interface ForceNewClusterOptions {
 }
 
 /**
- * Makes this member the only one of its cluster: drops uncommitted entries, and commits the removal
- * of all other members, in memory and on disk (etcd: server/storage/util.go).
- * @throws Error if this member was removed from the cluster, since a removed id can't come back; if
+ * Makes this member the only member of its cluster: drops uncommitted entries, and commits the
+ * removal of all other members, in memory and on disk (etcd: server/storage/util.go).
+ * @throws Error if this member was removed from the cluster, since a removed id can't be reused; if
  *   a part of the log is missing; or if the log contains a ConfChangeV2
  */
 export async function forceNewCluster(options: ForceNewClusterOptions): Promise<void> {
@@ -53,8 +53,8 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
     'wal-commit-index': hardState.commit,
     'commit-index': commit,
   });
-  // Write at least one entry to overwrite the uncommitted ones. Otherwise the next start would read
-  // them again.
+  // Write at least one entry to overwrite the uncommitted entries. Otherwise the next start would
+  // read them again.
   const contents = changes.length === 0 && hasTail ? [NOTHING] : changes;
   const entries = contents.map((content, position): Entry => {
     return { term: hardState.term, index: commit + 1 + position, ...content };
@@ -70,8 +70,9 @@ type EntryContent = Pick<Entry, 'type' | 'data'>;
 const NOTHING: EntryContent = { type: EntryType.Normal, data: EMPTY_BYTES };
 
 /**
- * Returns the configuration changes that make this member the only one. It becomes a voter before
- * the others are removed, because the cluster must have a voter at every moment.
+ * Returns the configuration changes that leave only this member in the cluster. The member becomes
+ * a voter before the other members are removed, because the cluster must have a voter at every
+ * moment.
  */
 function changesToBeAlone(options: ForceNewClusterOptions, commit: number): EntryContent[] {
   const { localMemberId } = options.cluster;

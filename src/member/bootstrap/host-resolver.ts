@@ -11,18 +11,19 @@ export interface SrvRecord {
 /** The DNS queries that the bootstrap of a member needs. */
 export interface HostResolver {
   /**
-   * Returns the address of a host. If it has several, the first IPv4 address is preferred.
+   * Returns the address of a host. If the host has several addresses, the first IPv4 address is
+   * preferred.
    * @throws Error if the host has no address
    */
   address(host: string): Promise<string>;
   /**
    * Returns the SRV records of a name.
-   * @throws Error if it has none
+   * @throws Error if the name has no SRV records
    */
   services(name: string): Promise<readonly SrvRecord[]>;
 }
 
-/** The resolver of the system. */
+/** The operating system's resolver. */
 export const systemResolver: HostResolver = {
   async address(host) {
     const addresses = await lookup(host, { all: true });

@@ -8,7 +8,7 @@ import { type InitialCluster, localUrls, requireUniqueUrls } from './new-member.
 import { fetchMembers, otherUrls } from './remote-members.js';
 import { urlDifference } from './same-urls.js';
 
-/** How long to wait for the list of members from each URL of another member, in ms. */
+/** Timeout of a request for the member list, in ms. It applies to each peer URL separately. */
 const MEMBERS_TIMEOUT_MILLIS = 10_000;
 /**
  * How long a member may take to report whether a downgrade is in progress, in ms. The member
@@ -60,7 +60,8 @@ export async function joinExisting(
 /**
  * Matches each member of the running cluster with a member of the configuration.
  * @returns the entry of this member
- * @throws Error if the two do not list the same members, or if this member is not among them
+ * @throws Error if the cluster and the configuration list different members, or if this member is
+ *   not listed
  */
 async function matchMembers(
   initial: InitialCluster,
@@ -93,8 +94,8 @@ async function matchMembers(
 }
 
 /**
- * Puts the URL lists that equal `peerUrls` first, because they match without a DNS lookup. Looking
- * up an unknown host is slow.
+ * Reorders the URL lists so that exact matches of `peerUrls` come first. These need no DNS lookup.
+ * Looking up an unknown host is slow.
  */
 function likeliestFirst(
   named: readonly (readonly string[])[],

@@ -18,7 +18,9 @@ const MAX_NAMED_FILES = 10;
 /** The log that a member starts with: the log of its last run, or a new log. */
 export interface LogSource {
   readonly identity: WalIdentity;
-  /** The snapshot after which the log is read; the beginning of the log if there is none. */
+  /**
+   * The snapshot after which reading starts, or the beginning of the log if there is no snapshot.
+   */
   readonly start: WalStart;
   readonly lastIndex: number;
   /** Opens the log for writing. Call it only once. */
@@ -121,7 +123,7 @@ function planOf(options: OpenMemberOptions): Promise<MemberPlan> {
   });
 }
 
-/** Warns if the directory for the log, which the user may have chosen, is not empty. */
+/** Warns if the log directory is not empty. The user may have chosen this directory. */
 export async function warnOfOtherFiles(options: OpenMemberOptions): Promise<void> {
   const { fs, logger, directories } = options;
   const names = await fs.readDirectory(directories.wal);

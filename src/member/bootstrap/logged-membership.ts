@@ -17,10 +17,10 @@ export interface MembershipRows {
 }
 
 /**
- * Rebuilds the membership after the entry `upTo` from the v2 store in the `.snap` file and the
- * entries that follow it, as 3.4 and 3.5 do. The membership buckets in a 3.4 or 3.5 database can't
- * be trusted, because `snapshot restore` of those releases leaves the members of the old cluster in
- * these buckets.
+ * Rebuilds the membership as of the entry `upTo`. Like 3.4 and 3.5, it starts from the v2 store in
+ * the `.snap` file and replays the entries after that snapshot. The membership buckets in a 3.4 or
+ * 3.5 database can't be trusted, because `snapshot restore` of those releases leaves the members of
+ * the old cluster in these buckets.
  * @param store the v2 store as JSON; undefined if the log is complete
  * @param entries the entries after the snapshot
  * @throws SnapError, StoreWriteError, DecodeError

@@ -94,7 +94,7 @@ export function requireUniqueUrls(peerUrls: InitialCluster['peerUrls']): void {
 /**
  * Checks that this member's advertised URLs match its URLs in the initial cluster. The URLs are
  * compared as strings.
- * @param difference why they differ, if that is known already
+ * @param difference why the URLs differ, if the reason is already known
  * @throws Error with etcd's text if they differ
  */
 export function requireSameUrls(

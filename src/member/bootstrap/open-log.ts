@@ -26,7 +26,7 @@ export interface LogOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly unsafeNoFsync: boolean;
-  /** Size at which a new segment file is started, in bytes. Default: etcd's. */
+  /** Size at which a new segment file is started, in bytes. Default: etcd's segment size. */
   readonly segmentBytes?: number | undefined;
   readonly metrics?: WalMetrics | undefined;
 }
@@ -36,7 +36,7 @@ export interface ExistingLog {
   readonly identity: WalIdentity;
   /** The newest valid snapshot. Replay starts after it. */
   readonly start: WalStart;
-  /** Reads the whole log for the snapshots that it records, oldest first. */
+  /** Scans the whole log and returns the snapshots recorded in it, oldest first. */
   readonly snapshots: () => Promise<readonly WalStart[]>;
   /** The entries after `start`, committed or not. */
   readonly entries: readonly Entry[];
@@ -64,8 +64,9 @@ export function createLog(options: LogOptions, identity: WalIdentity): Promise<W
 }
 
 /**
- * Reads the log of a member that has run before, and repairs a last record that a crash cut off.
- * @throws WalError naming file, offset and reason
+ * Reads the log of a member that has run before, and repairs it if a crash left the last record
+ * incomplete.
+ * @throws WalError naming the file, the offset and the reason
  */
 export async function readLog(options: LogOptions): Promise<ExistingLog> {
   const { fs, directory, logger } = options;

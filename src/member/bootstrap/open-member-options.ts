@@ -18,7 +18,7 @@ import type { HostResolver } from './host-resolver.js';
 import type { InitialCluster } from './new-member.js';
 import type { ConnectDiscovery } from './v3-discovery.js';
 
-/** The metrics of the parts of a member. */
+/** The metrics of a member's components. */
 export interface PartMetrics {
   readonly wal: WalMetrics;
   readonly mvcc: MvccMetrics;
@@ -47,13 +47,13 @@ export interface OpenMemberOptions {
     /** The configured quota: 0 for the default, a negative number for no quota. */
     readonly quotaBytes: number;
     readonly unsafeNoFsync: boolean;
-    /** Maximum size of the row cache, in bytes; undefined: its default. */
+    /** Maximum size of the row cache, in bytes. If undefined, the cache uses its default size. */
     readonly rowCacheBytes?: number | undefined;
     readonly compactionBatchLimit: number;
     readonly compactionSleepMillis: number;
     /**
-     * Interval at which the remaining time of leases is written to the log, in ms, or undefined for
-     * never.
+     * Interval at which the remaining time of leases is written to the log, in ms. Undefined
+     * disables these checkpoints.
      */
     readonly leaseCheckpointMillis: number | undefined;
     readonly persistsLeaseCheckpoints: boolean;

@@ -28,7 +28,7 @@ export interface OpenedMember extends CreatedMember {
 }
 
 /**
- * Opens the member of a data directory: a new one, or the one that ran there before.
+ * Opens the member that last ran in a data directory, or creates a new member there.
  * @throws DataDirectoryError, DiscoveryError, VersionError, WalError, BackendOpenError, BboltError,
  *   or an Error with etcd's text
  */
@@ -82,7 +82,7 @@ async function openFrom(options: OpenMemberOptions, source: LogSource): Promise<
   }
 }
 
-/** Opens the database, and completes a snapshot whose installation was interrupted. */
+/** Opens the database, and finishes installing a snapshot if the installation was interrupted. */
 async function openBackend(
   options: OpenMemberOptions,
   start: WalStart,

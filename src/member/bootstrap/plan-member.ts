@@ -15,7 +15,7 @@ import { urlDifference } from './same-urls.js';
 import { clusterFromDns } from './srv-discovery.js';
 import { clusterFromDiscovery } from './v3-discovery.js';
 
-/** How long to wait for the list of members from each URL of another member, in ms. */
+/** Timeout of a request for the member list, in ms. It applies to each peer URL separately. */
 const BOOTSTRAPPED_TIMEOUT_MILLIS = 1000;
 
 /**
@@ -40,8 +40,8 @@ export async function planMember(
 }
 
 /**
- * Returns the initial cluster. With DNS discovery, it lists the members that were found. With a
- * discovery service, which is asked later, it lists only this member.
+ * Returns the initial cluster. With DNS discovery, the result lists the members that were found.
+ * With a discovery service, the result lists only this member; the service is queried later.
  */
 async function lookUpCluster(
   initial: InitialCluster,
@@ -90,7 +90,7 @@ async function requireAdvertised(
 
 /**
  * Whether the other members report that this member has run before. A member that lost its log must
- * not start as a new one: it could vote twice in one term.
+ * not start as a new member: it could vote twice in one term.
  */
 async function isBootstrapped(
   { peerUrls, name }: InitialCluster,

@@ -25,8 +25,8 @@ export interface RestoredState {
 }
 
 /**
- * Reads the state of a member from its backend. The membership is read first, so that a backend
- * that does not match the log or this release is refused before the keys are read.
+ * Reads the state of a member from its backend. The membership is read first: if the backend does
+ * not match the log or this release, it is refused before the keys are read.
  * @throws DataDirectoryError, VersionError
  */
 export async function restoreState(
@@ -101,8 +101,8 @@ function requireNotBehind(
 
 /**
  * Refuses a backend whose applied index is beyond the end of the log. The member would reuse the
- * missing indexes for new entries and then skip those entries as already applied. In a cluster with
- * several members such a backend is accepted, because the leader still has the missing entries.
+ * missing indexes for new entries and then skip those entries as already applied. Such a backend is
+ * accepted if the cluster has several members, because the leader still has the missing entries.
  */
 function requireNotAhead(
   { directories }: OpenMemberOptions,

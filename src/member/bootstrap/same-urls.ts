@@ -18,8 +18,8 @@ export interface SameUrlsOptions {
 /**
  * Compares two lists of peer URLs, ignoring their order. If they differ as strings, compares the
  * addresses that their hosts resolve to (etcd: pkg/netutil/netutil.go).
- * @returns undefined if they are the same; otherwise the difference in etcd's words, or why a host
- *   could not be looked up
+ * @returns undefined if the lists match; otherwise etcd's description of the difference, or why a
+ *   host could not be looked up
  */
 export async function urlDifference(
   left: readonly string[],
@@ -60,7 +60,7 @@ function listText(urls: readonly string[]): string {
 
 /**
  * Replaces the host of a URL with its address. Failed lookups are retried until the deadline,
- * because the DNS may not know a new host yet.
+ * because a new host may not have a DNS record yet.
  */
 async function resolve(
   text: string,

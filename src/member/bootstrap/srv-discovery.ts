@@ -12,7 +12,7 @@ export interface SearchingMember {
   readonly advertisedPeerUrls: readonly string[];
 }
 
-/** SRV service names of members; the one with TLS comes first. */
+/** The SRV service names under which members are listed. The TLS service comes first. */
 const SERVICES = [
   { base: 'etcd-server-ssl', scheme: 'https' },
   { base: 'etcd-server', scheme: 'http' },
@@ -27,7 +27,7 @@ interface Service {
  * Looks up the peer URLs of all members in SRV records (etcd: client/pkg/srv/srv.go). The records
  * have no member names, so the other members are numbered.
  * @returns the peer URLs by member name
- * @throws Error with etcd's text if there are no records, or none for this member
+ * @throws Error with etcd's text if there are no records at all, or no record for this member
  */
 export async function clusterFromDns(
   member: SearchingMember,
@@ -99,7 +99,7 @@ async function membersOf(
   let failure: unknown;
   let unnamed = 0;
   for (const { name: target, port } of await resolver.services(`_${name}._tcp.${domain}`)) {
-    // Host names in SRV records end with a dot, URLs must not.
+    // Remove the trailing dot that host names have in SRV records. URLs must not contain it.
     const host = target.replace(/\.$/, '');
     const url = `${scheme}://${joinHostPort(host, port)}`;
     try {

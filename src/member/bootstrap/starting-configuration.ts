@@ -6,7 +6,7 @@ import type { Cluster } from '../membership/cluster.js';
 /**
  * Returns the configuration with which Raft continues after a restart. Normally that is the last
  * applied configuration, which the backend stores beside the members. Releases before 3.5 don't
- * store it; for their data it is derived from the member rows.
+ * store it, so for their databases the configuration is derived from the member rows.
  *
  * The member rows alone are not reliable. When etcd changes the peer URLs of a learner, it stores
  * the learner without its learner flag. etcd 3.7 derives the configuration from these rows, so

@@ -15,13 +15,13 @@ const SEPARATOR = 0x5f;
 /** Offset of the sub revision in a revision key, in bytes. */
 const SUB_OFFSET = 9;
 /**
- * Maximum number of bytes of a key that error messages show. A damaged length field can make a key
- * very long.
+ * Error messages show at most this many bytes of a key. A damaged length field can make a key very
+ * long.
  */
 const MAX_SHOWN_KEY_BYTES = 64;
 
 /**
- * For each bucket, a function that decodes the parts of a row that the server reads when it starts.
+ * Maps each bucket to a function that checks a row by decoding the parts that are read at startup.
  */
 const CHECKS: Readonly<Partial<Record<Bucket, (key: Buffer, value: Buffer) => void>>> = {
   key(key, value) {
@@ -81,7 +81,10 @@ function requireNumber(bytes: Buffer): void {
   requireSafe(rowNumber(bytes));
 }
 
-/** Rejects a number above the safe integer range. No counter gets that high, so it is damage. */
+/**
+ * Rejects a number above the safe integer range. No counter gets that high, so such a number
+ * indicates damage.
+ */
 function requireSafe(value: bigint): void {
   if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new RowFormError(`${value} is too large`);
 }

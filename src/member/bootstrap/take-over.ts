@@ -24,8 +24,8 @@ import { requireSupportedVersions } from './version-rules.js';
 const FOREIGN_DATABASE = 'db';
 const OWN_DATABASE = 'db.lmdb';
 /**
- * Name of etcd's database after the import. It is renamed because tools that open `db` would take
- * it for the current state.
+ * Name of etcd's database after the import. It is renamed because tools that open `db` would
+ * mistake it for the current state.
  */
 export const IMPORTED_DATABASE = 'imported-db';
 
@@ -41,10 +41,10 @@ export interface TakeOverOptions {
 
 /**
  * Imports a data directory that etcd 3.4 to 3.7 has used, even if etcd was not shut down cleanly.
- * Creates a database in our format in the same directory and copies all rows into it. A database of
- * a release before 3.6 may list outdated members; the new database then gets the members from the
+ * Creates a database in our format in the same directory and copies all rows into it. A database
+ * written before 3.6 may list outdated members; the new database then gets the members from the
  * `.snap` file and the log. Log entries that the database lacks are applied later, when the member
- * starts. After a crash during the import, the next start repeats it.
+ * starts. After a crash during the import, the next start repeats the import.
  *
  * Does nothing if there is no bbolt database, or if our own database exists and can be brought up
  * to date from the log. etcd's files are only read.
@@ -99,7 +99,8 @@ export async function undoTakeOver({ fs, directories }: TakeOverOptions): Promis
 
 /**
  * Refuses a data directory that has etcd's database but no log: a new member must not start in it.
- * A database without keys is allowed: etcd leaves one if it is stopped right after its first start.
+ * A database without keys is allowed: etcd leaves such a database behind if it is stopped right
+ * after its first start.
  * @throws DataDirectoryError, BboltError
  */
 export async function refuseDatabaseWithoutLog(options: TakeOverOptions): Promise<void> {
@@ -138,9 +139,9 @@ async function ownIndex({ fs, directories }: TakeOverOptions): Promise<number> {
 }
 
 /**
- * Finds the database to import: etcd's `db`, or the database of the last snapshot from a leader, if
- * a crash prevented that snapshot from being installed. Returns undefined if there is nothing to
- * import.
+ * Finds the database to import. Normally this is etcd's `db`. If a crash prevented the last
+ * snapshot from a leader from being installed, it is that snapshot's database. Returns undefined if
+ * there is nothing to import.
  */
 async function findDatabase(
   options: TakeOverOptions,
@@ -172,8 +173,8 @@ async function findDatabase(
 type ReplacedRows = ReadonlyMap<Bucket, readonly Row[]>;
 
 /**
- * Returns corrected rows for the membership. A database of 3.6 or later needs none. For older ones
- * they are derived from the `.snap` file and the log.
+ * Returns corrected rows for the membership. A database from 3.6 or later needs no correction. For
+ * older databases the rows are derived from the `.snap` file and the log.
  */
 async function membershipOf(
   options: TakeOverOptions,
@@ -231,8 +232,8 @@ async function pastOf(options: TakeOverOptions, log: ExistingLog): Promise<Past 
 }
 
 /**
- * Reads the log from its first entry, if that still exists, as etcd does when the `.snap` file is
- * missing.
+ * Reads the log from its first entry, if that entry still exists. etcd does the same when the
+ * `.snap` file is missing.
  */
 async function wholePastOf(
   { fs, logger, directories }: TakeOverOptions,

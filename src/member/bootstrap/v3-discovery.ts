@@ -15,7 +15,7 @@ export interface DiscoveryEntry {
   readonly createRevision: number;
 }
 
-/** The operations that discovery needs from the etcd that serves as discovery service. */
+/** The operations that discovery needs from the discovery service, which is another etcd. */
 export interface DiscoveryStore {
   /** Returns all keys with a prefix, and the revision at which they were read. */
   list(prefix: string): Promise<{
@@ -24,7 +24,7 @@ export interface DiscoveryStore {
   }>;
   put(key: string, value: string): Promise<void>;
   /**
-   * Yields the keys below the prefix that are put at `fromRevision` or later. Throws if the watch
+   * Yields each key that is put below the prefix at `fromRevision` or later. Throws if the watch
    * breaks.
    */
   watch(prefix: string, fromRevision: number): AsyncIterable<DiscoveryEntry>;

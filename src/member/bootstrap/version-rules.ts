@@ -9,7 +9,7 @@ import {
 export interface StoredVersions {
   /** `meta/storageVersion`; undefined before 3.6. */
   readonly storage: string | undefined;
-  /** `cluster/clusterVersion`; undefined until the members have agreed on one. */
+  /** `cluster/clusterVersion`; undefined until the members have agreed on a version. */
   readonly cluster: string | undefined;
 }
 

@@ -73,8 +73,8 @@ export class AutoCompactor {
 }
 
 /**
- * Returns why a compaction failed, or undefined if it succeeded. `Compacted` is no failure: the
- * revision was compacted earlier.
+ * Returns why a compaction failed, or undefined if it succeeded. `Compacted` does not count as a
+ * failure, because it means that the revision was already compacted.
  */
 async function failureOf(compaction: Promise<unknown>): Promise<string | undefined> {
   try {

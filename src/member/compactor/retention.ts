@@ -2,7 +2,7 @@ import { formatGoMillis } from '../../base/go-format.js';
 import type { LogFields } from '../../base/logger.js';
 
 /**
- * Decides which revision may be compacted, by one of etcd's two modes (etcd:
+ * Decides which revision may be compacted, using one of etcd's two modes (etcd:
  * server/etcdserver/api/v3compactor).
  */
 export interface Retention {
@@ -12,7 +12,9 @@ export interface Retention {
   readonly tickMillis: number;
   /** The configured retention as fields for the log. */
   readonly logFields: LogFields;
-  /** Records the current revision. Called before each wait for a tick, also while paused. */
+  /**
+   * Records the current revision. Called before each wait for a tick, even if compaction is paused.
+   */
   observe(currentRevision: number): void;
   /** Returns the revision to compact at this tick, if any; `now` is monotonic, in ms. */
   due(currentRevision: number, now: number): number | undefined;
@@ -50,7 +52,7 @@ export class RevisionRetention implements Retention {
 
 /** Maximum interval between compactions, in ms. It applies if the retention period is longer. */
 const MAX_INTERVAL_MILLIS = 60 * 60 * 1000;
-/** How often the revision is sampled in each interval. */
+/** Number of times the revision is sampled per compaction interval. */
 const TICKS_PER_INTERVAL = 10;
 
 /** Keeps the revisions of a fixed period. The first compaction comes after a whole period. */
@@ -61,7 +63,7 @@ export class PeriodicRetention implements Retention {
   readonly #intervalMillis: number;
   /** Number of samples that cover one period. */
   readonly #window: number;
-  /** Revisions at the last ticks, oldest first. */
+  /** Revisions at the most recent ticks, oldest first. */
   readonly #samples: number[] = [];
   /** Minimum time from the last compaction to the next, in ms. The first wait begins at startup. */
   #wait: number;

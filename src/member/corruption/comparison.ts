@@ -12,7 +12,7 @@ export interface PeerAnswer {
 
 /** An inconsistency between members. */
 export interface Finding {
-  /** The member whose data are taken to be wrong. */
+  /** The member whose data are assumed to be wrong. */
   readonly memberId: bigint;
   readonly message: string;
   readonly fields: LogFields;
@@ -28,7 +28,9 @@ export interface PeriodicComparison {
   readonly after: KeyValueHash;
   /** This member's current revision at the time of `after`. */
   readonly revision: number;
-  /** Whether equal data are guaranteed to have equal hashes. Revisions are compared either way. */
+  /**
+   * Whether equal data are guaranteed to have equal hashes. If not, only revisions are compared.
+   */
   readonly areHashesComparable: boolean;
 }
 
@@ -113,8 +115,8 @@ export type CompactionVerdict =
   | {
       readonly kind: 'different';
       /**
-       * The members whose hash differs from that of the majority. Undefined if there is no
-       * majority, so that it is unknown which members are wrong.
+       * The members whose hash differs from the majority's hash. Undefined if there is no majority,
+       * so that it is unknown which members are wrong.
        */
       readonly wrong: readonly bigint[] | undefined;
     };
@@ -148,7 +150,7 @@ export function compactionVerdict(
     membersByHash.set(peer.hash.hash, members);
   }
   if (membersByHash.size === 1) return { kind: 'equal', isComplete: compared === peers.length };
-  // A majority of all members, not only of those that answered.
+  // The quorum is a majority of all members, including members that did not answer.
   const quorum = Math.floor((peers.length + 1) / 2) + 1;
   const groups = [...membersByHash.values()];
   const right = groups.find((members) => members.length >= quorum);

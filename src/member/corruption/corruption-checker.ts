@@ -33,7 +33,7 @@ interface AskedPeer extends PeerAnswer {
 
 /**
  * Compares the hash of this member's keys with the other members' hashes (etcd:
- * server/etcdserver/corrupt.go). The periodic checks raise the alarm CORRUPT for a member that
+ * server/etcdserver/corrupt.go). The periodic checks raise a CORRUPT alarm for a member that
  * differs; the initial check fails instead. Members that don't answer are skipped.
  */
 export class CorruptionChecker {
@@ -48,8 +48,8 @@ export class CorruptionChecker {
   }
 
   /**
-   * Checks that this member, which may have missed changes while it was down, has the same keys as
-   * the other members. Runs before the member takes part in the cluster again.
+   * Checks that this member has the same keys as the other members. It may have missed changes
+   * while it was down. The check runs before the member takes part in the cluster again.
    * @throws Error `<member id> found data inconsistency with peers`
    */
   async initialCheck(): Promise<void> {

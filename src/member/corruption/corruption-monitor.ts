@@ -15,7 +15,7 @@ export interface CorruptionMonitorOptions {
   readonly compactHashMillis: number;
 }
 
-/** Checks periodically, while this member leads, that all members have the same keys. */
+/** Runs on the leader and periodically checks that all members have the same keys. */
 export class CorruptionMonitor implements BackgroundJob {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
@@ -46,7 +46,7 @@ export class CorruptionMonitor implements BackgroundJob {
     for (const timer of this.#timers) timer.cancel();
   }
 
-  /** Runs a check periodically. Skips a run if the previous one has not finished. */
+  /** Runs a check periodically. Skips a run if the previous run has not finished. */
   #repeat(millis: number, check: () => Promise<void>): void {
     const { clock, isLeader, logger } = this.#options;
     let isRunning = false;

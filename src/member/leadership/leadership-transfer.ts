@@ -55,7 +55,7 @@ export class LeadershipTransfer {
   }
 
   /**
-   * Transfers the leadership before this member stops, so that the others need not hold an
+   * Transfers the leadership before this member stops, so that the other members need not hold an
    * election. An error is only logged, and the member stops in any case.
    */
   async handOver(): Promise<void> {

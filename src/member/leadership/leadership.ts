@@ -7,7 +7,7 @@ import { formatId } from '../membership/member.js';
 export interface LeadershipOptions {
   readonly localMemberId: bigint;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
-  /** The logger of Raft. */
+  /** The Raft logger. */
   readonly logger: Logger;
   /** Called when a new leader is known, but not when a leader is lost. */
   readonly onNewLeader: () => void;
@@ -30,7 +30,7 @@ export class Leadership {
   #lostMillis = Number.NEGATIVE_INFINITY;
   #role: Role = Role.Follower;
   #waits: Wait[] = [];
-  /** The last term in which this member's leadership was confirmed, or 0 if there is none. */
+  /** The last term in which this member's leadership was confirmed, or 0 if it never was. */
   #confirmedTerm = 0;
   readonly #confirmedListeners = new Set<() => void>();
   #closed: { readonly error: unknown } | undefined;
@@ -56,7 +56,7 @@ export class Leadership {
     return this.#electedMillis;
   }
 
-  /** Time at which the last leader was lost, monotonic ms; minus infinity if none was lost yet. */
+  /** Time at which the last leader was lost, monotonic ms; minus infinity until then. */
   get lostMillis(): number {
     return this.#lostMillis;
   }
@@ -170,7 +170,7 @@ export class Leadership {
   }
 }
 
-/** Describes a change of the leader in etcd's words, which tools look for in the log. */
+/** Describes a leader change with etcd's wording, because tools search the log for that text. */
 function leaderChange(former: bigint, leader: bigint): string {
   if (leader === NONE) return `lost leader ${formatId(former)}`;
   if (former === NONE) return `elected leader ${formatId(leader)}`;

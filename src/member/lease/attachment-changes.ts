@@ -1,13 +1,13 @@
 import type { KeyText } from '../../base/bytes.js';
 
 /**
- * Records which keys are attached to or detached from leases by the entry that is being applied, so
- * that readers still see each lease's keys as they were before that entry.
+ * Records the keys that the entry being applied attaches to or detaches from leases. This lets
+ * readers still see each lease's keys as they were before that entry.
  */
 export class AttachmentChanges {
   /**
-   * The lease that each changed key had before the entry, or 0n if it had none. Undefined while no
-   * entry is being applied.
+   * Maps each changed key to the lease that it had before the entry, or to 0n if it had no lease.
+   * Undefined if no entry is being applied.
    */
   #leaseBefore: Map<KeyText, bigint> | undefined;
 

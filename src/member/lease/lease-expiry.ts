@@ -13,8 +13,8 @@ export interface DueCheckpoint {
 export interface LeaseExpiryOptions {
   readonly clock: Pick<Clock, 'monotonicMillis'>;
   /**
-   * Time after which {@link LeaseExpiry.takeExpired} returns an expired lease again if it was not
-   * revoked, in ms.
+   * If an expired lease is not revoked within this many ms, {@link LeaseExpiry.takeExpired} returns
+   * it again.
    */
   readonly retryMillis: number;
   /** Interval between checkpoints of one lease, in ms. If undefined, no checkpoints are written. */
@@ -29,12 +29,12 @@ export interface LeaseExpiryOptions {
 const DEFAULT_REVOKE_RATE = 1000;
 
 /**
- * Entries of revoked leases are purged from a queue when its length exceeds twice the number of
- * leases plus this constant.
+ * Entries of revoked leases are purged from a queue when the queue's length exceeds twice the
+ * number of leases plus this constant.
  */
 const MAX_STALE_ENTRIES = 1024;
 
-/** What ended the wait of a renewal that found its lease already expired. */
+/** The event that ends the wait when a renewal finds that its lease has already expired. */
 type WaitEnd = 'revoked' | 'demoted';
 
 /**
@@ -60,7 +60,7 @@ export class LeaseExpiry {
     return this.#primary;
   }
 
-  /** Forgets all expiry times, because the leases are loaded again. */
+  /** Discards all expiry times. Called when the leases are reloaded. */
   reset(): void {
     this.#clearQueues();
     this.#primary = false;
@@ -84,9 +84,9 @@ export class LeaseExpiry {
   }
 
   /**
-   * Called when this member begins to lead. Gives every lease the time that remained at its
-   * last checkpoint, or else its full TTL, plus `extendMillis`. Delays some leases if many would
-   * expire together.
+   * Called when this member begins to lead. Every lease gets the time that remained at its last
+   * checkpoint, or its full TTL if it has no checkpoint. `extendMillis` is added in both cases.
+   * Delays some leases if many would expire together.
    */
   promote(extendMillis: number): void {
     this.#primary = true;
@@ -163,7 +163,7 @@ export class LeaseExpiry {
   }
 
   /**
-   * Returns up to `limit` expired leases. Those that are neither revoked nor renewed within the
+   * Returns up to `limit` expired leases. Leases that are neither revoked nor renewed within the
    * retry time are returned again.
    */
   takeExpired(limit: number): bigint[] {

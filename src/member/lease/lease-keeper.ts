@@ -19,7 +19,7 @@ export interface LeaseKeeperOptions {
   readonly expired?: Counter | undefined;
 }
 
-/** Renews leases and revokes expired ones on the leader. */
+/** Runs on the leader: renews leases and revokes expired leases. */
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
   readonly #expirer: LeaseExpirer;

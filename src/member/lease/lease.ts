@@ -3,18 +3,18 @@ import type { KeyText } from '../../base/bytes.js';
 /** A granted lease. */
 export interface Lease {
   readonly id: bigint;
-  /** TTL at the grant, in seconds. */
+  /** The granted TTL, in seconds. */
   readonly ttlSeconds: number;
   /**
-   * Remaining time at the last checkpoint, in seconds. 0 if there is none, so that the full TTL
-   * applies.
+   * Remaining time at the last checkpoint, in seconds. 0 if there is no checkpoint; the full TTL
+   * then applies.
    */
   remainingTtlSeconds: number;
   /** Expiry time, monotonic ms; Infinity on members that do not lead. */
   expiryMillis: number;
   /** Time of the next checkpoint, monotonic ms; undefined if none is scheduled. */
   checkpointDueMillis: number | undefined;
-  /** The attached keys. Changes of an entry that is still being applied are not included. */
+  /** The attached keys. Changes made by an entry that is still being applied are not included. */
   readonly keys: ReadonlySet<KeyText>;
   /** Functions that are called once when the lease is revoked or this member stops leading. */
   readonly endWaiters: Set<() => void>;

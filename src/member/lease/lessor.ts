@@ -18,7 +18,7 @@ export interface LessorMetrics {
   readonly granted: Counter;
   readonly revoked: Counter;
   readonly renewed: Counter;
-  /** TTL at grant, in seconds. */
+  /** The TTLs of granted leases, in seconds. */
   readonly ttlSeconds: Histogram;
 }
 
@@ -122,8 +122,8 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Hides changes of attachments from readers until {@link endChanges}, because an entry is applied
-   * over several turns of the event loop.
+   * Until {@link endChanges}, readers see the attachments unchanged. This is needed because an
+   * entry may be applied over several turns of the event loop.
    */
   beginChanges(): void {
     this.#changes.begin();
@@ -243,7 +243,7 @@ export class Lessor implements LeaseAttachments {
     return finish(this.listInSteps());
   }
 
-  /** Like {@link list}, in short steps for any number of leases. */
+  /** Like {@link list}, but runs in short steps, so it suits any number of leases. */
   listInSteps(): Steps<Lease[]> {
     const leases: Lease[] = [...this.#leases.values()];
     return sortByInSteps(leases, (a, b) => a.expiryMillis - b.expiryMillis || 0);

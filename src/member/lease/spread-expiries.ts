@@ -2,8 +2,9 @@ import { type Lease, refreshSeconds } from './lease.js';
 
 /**
  * Spreads the expiry times of leases after an election. The new leader refreshes all leases, so
- * many may expire at the same time. Delays some of them, so that the leases that expire in any
- * second need at most three quarters of the revoke rate. The last quarter is left for other leases.
+ * many may expire at the same time. This function delays some leases, so that revoking the leases
+ * that expire in any one second needs at most three quarters of the revoke rate. The last quarter
+ * is left for other leases.
  *
  * @param leases all leases, already refreshed
  * @param now monotonic ms

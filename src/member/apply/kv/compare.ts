@@ -9,7 +9,7 @@ import { leaseOf, valueBytesOf } from '../../../proto/hot/key-value.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 
-/** Keys compared in one step. The number is small because their values may be large. */
+/** Number of keys compared per step. The number is small because their values may be large. */
 const KEYS_PER_STEP = 16;
 
 /** Stands for an absent key in a compare. */
@@ -65,8 +65,8 @@ export function compareAbsent(compare: Compare): boolean {
 
 /**
  * Compares the stored value with the value in the request. Returns a negative number if the stored
- * one is less, 0 if they are equal, and a positive number if it is greater. If the request has no
- * value for its target, the value counts as 0 or empty. An unknown target returns 0.
+ * value is less, 0 if they are equal, and a positive number if it is greater. If the request has no
+ * value for its target, that value counts as 0 or empty. Returns 0 for an unknown target.
  */
 function orderOf(
   reader: MvccReader | undefined,
@@ -96,8 +96,8 @@ function orderOf(
 }
 
 /**
- * Returns the encoded KeyValue of a key, because the index contains neither value nor lease.
- * Returns an empty buffer for an absent key.
+ * Reads the encoded KeyValue of a key. This is needed because the index has neither value nor
+ * lease. Returns an empty buffer for an absent key.
  */
 function keyValueOf(
   reader: MvccReader | undefined,

@@ -12,8 +12,8 @@ export function putCost({ key, value }: Pick<PutRequest, 'key' | 'value'>): numb
 }
 
 /**
- * Returns the estimated number of bytes that a transaction adds to the backend. This is the number
- * for its larger branch, including nested transactions.
+ * Returns the estimated number of bytes that a transaction adds to the backend. This is the
+ * estimate for its larger branch, including nested transactions.
  */
 export function txnCost({ success, failure }: TxnRequest): number {
   return Math.max(branchCost(success), branchCost(failure));

@@ -24,7 +24,7 @@ export function* applyDeleteRange(
   return result;
 }
 
-/** Deletes within a transaction. */
+/** Executes a deletion within a write transaction. */
 export function* executeDeleteRange(
   transaction: WriteTransaction,
   request: DeleteRangeRequest,

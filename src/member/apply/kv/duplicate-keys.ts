@@ -12,9 +12,10 @@ interface Changes {
 /**
  * Refuses a branch that puts a key twice, or both puts and deletes it.
  *
- * As in etcd, the result depends on the order of nested transactions: a put in one of them may be
- * followed by a deletion of the key in a later one, but not the other way round. A deletion of all
- * keys from a start key on is treated as an empty range, so it is accepted together with any put.
+ * As in etcd, the result depends on the order of nested transactions: a key may be put in one
+ * nested transaction and deleted in a later one, but not the other way round. An open-ended
+ * deletion (all keys from a start key on) is treated as an empty range, so it is accepted together
+ * with any put.
  *
  * @throws EtcdError DuplicateKey
  */

@@ -10,7 +10,7 @@ import type { DeleteRangeResult } from './delete-range.js';
 import { AT_ONCE, type RangeResult } from './range.js';
 import type { BranchResult, OperationResult } from './txn.js';
 
-/** KeyValues appended in one step. */
+/** Number of KeyValues appended per step. */
 const STEP_KEYS = 256;
 
 /** Whether the responses are too large to be encoded in one turn of the event loop. */

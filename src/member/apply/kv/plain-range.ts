@@ -14,8 +14,8 @@ import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import { hasFilters, type RangeBounds } from './range.js';
 
 /*
- * Most ranges want the complete rows in key order. For them the rows go from the cache of
- * the store into the response without decoding anything.
+ * Most range requests ask for complete rows in key order. For such requests, the rows are copied
+ * from the store's cache into the response without being decoded.
  */
 
 /** An encoded RangeResponse. */
@@ -39,8 +39,8 @@ export function isPlainRange(request: RangeRequest): boolean {
 }
 
 /**
- * Executes a range for which {@link isPlainRange} is true. Returns undefined if it exceeds the
- * bounds.
+ * Executes a range for which {@link isPlainRange} is true. Returns undefined if the range exceeds
+ * the bounds.
  * @param encodeHeader returns the response header for the store's revision
  * @throws EtcdError FutureRev, Compacted
  */

@@ -17,14 +17,14 @@ import {
   type RangeResult,
 } from './range.js';
 
-/** Keys read from the index in one step. */
+/** Number of keys read from the index per step. */
 const STEP_KEYS = 256;
-/** Bytes of rows read in one step. */
+/** Total size of the rows read per step, in bytes. */
 const STEP_BYTES = 256 * 1024;
 
 /**
- * Executes a range of any size in short steps, as part of a transaction that also writes. The
- * result is the same as that of `executeRange`.
+ * Executes a range of any size in short steps, as part of a transaction that also writes. Returns
+ * the same result as `executeRange`.
  * @throws EtcdError FutureRev, Compacted
  */
 export function* executeRangeInTxn(reader: MvccReader, request: RangeRequest): Steps<RangeResult> {

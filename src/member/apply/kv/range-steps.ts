@@ -14,11 +14,14 @@ import { isPlainRange } from './plain-range.js';
 import { encodeEntry, fetchLimitOf, hasFilters, passesFilters } from './range.js';
 import { RowTable } from './row-table.js';
 
-/** Keys read from the index at a time. This takes about 0.1 ms. */
+/** Number of keys read from the index at a time. This takes about 0.1 ms. */
 const STEP_KEYS = 128;
-/** Limits of one step that copies complete rows. It takes about 0.2 ms. */
+/** Limits of one step that copies complete rows. Such a step takes about 0.2 ms. */
 const ROWS_PER_STEP = { visited: 2048, fetched: STEP_KEYS, bytes: 256 * 1024 };
-/** Comparisons of numbers between two calls of {@link ReadPace.pause}. */
+/**
+ * When sorting by a number, how many comparisons to make between two calls of
+ * {@link ReadPace.pause}.
+ */
 const STEP_COMPARES = 4096;
 /**
  * When sorting by value, the approximate number of bytes to compare between two calls of
@@ -32,7 +35,7 @@ const COUNTED_AT_ONCE = 10_000;
 export interface ReadPace {
   /**
    * Called after each small step. If it returns undefined, the read continues at once. Otherwise
-   * the read continues when the promise resolves, and fails if it rejects.
+   * the read continues when the promise resolves, and fails if the promise rejects.
    * @param heldBytes the memory that the read currently uses
    */
   pause(heldBytes: number): Promise<void> | undefined;
@@ -40,8 +43,8 @@ export interface ReadPace {
 
 /**
  * Executes a range of any size in small steps and returns the encoded response. The result is the
- * same as that of {@link executeRange}. The reader must stay at its revision while other requests
- * are applied.
+ * same as with {@link executeRange}. The reader must stay at its revision while other requests are
+ * applied.
  * @param encodeHeader returns the response header for the store's revision
  * @throws EtcdError FutureRev, Compacted; and the error with which `pace.pause` rejects
  */
@@ -77,7 +80,7 @@ export async function readRangeInSteps(
 
 /** Returns how many keys a response of {@link readRangeInSteps} contains. */
 export function keysIn(response: MessagePieces): number {
-  // One field is the header.
+  // Subtract the field that holds the header.
   return response.fields - 1;
 }
 
@@ -112,7 +115,7 @@ async function* selectInSteps(
 
 /**
  * Counts the keys of a range that exist at a revision.
- * @param heldBytes the memory that the caller uses, passed on to the pace
+ * @param heldBytes the memory that the caller uses, passed on to `pace.pause`
  */
 export async function countInSteps(
   reader: MvccReader,

@@ -11,7 +11,7 @@ import type { MvccStore } from '../../../storage/mvcc/store.js';
 import { arrange, type RangeResult } from './range.js';
 import { countInSteps, type ReadPace } from './range-steps.js';
 
-/** Keys in the first message. */
+/** Number of keys in the first message. */
 const FIRST_CHUNK_KEYS = 10;
 /**
  * Maximum number of keys in a message, so that a message can be read in one turn of the event loop.
@@ -19,7 +19,7 @@ const FIRST_CHUNK_KEYS = 10;
  */
 const MAX_CHUNK_KEYS = 4096;
 /**
- * Maximum number of keys examined for one message, including those that do not exist at the
+ * Maximum number of keys examined for one message, including keys that do not exist at the
  * revision.
  */
 const MAX_VISITED_KEYS = 3 * MAX_CHUNK_KEYS;

@@ -11,12 +11,13 @@ import type { MvccReader } from '../../../storage/mvcc/reader.js';
 /** The result of a range request. */
 export interface RangeResult {
   /**
-   * The store's current revision, for the response header. It may differ from the requested one.
+   * The store's current revision, for the response header. It may differ from the requested
+   * revision.
    */
   readonly revision: number;
   /** Encoded KeyValues in the order of the response. */
   readonly keyValues: readonly Buffer[];
-  /** Whether the limit left out keys. */
+  /** Whether keys were omitted because of the limit. */
   readonly more: boolean;
   /** Number of keys in the range, regardless of limit and filters. */
   readonly count: number;
@@ -24,13 +25,13 @@ export interface RangeResult {
 
 /** Limits above which a range counts as large. */
 export interface RangeBounds {
-  /** Keys examined, including those that do not exist at the revision. */
+  /** Number of keys examined, including keys that do not exist at the revision. */
   readonly keys: number;
   /** Total size of the KeyValues. */
   readonly bytes: number;
 }
 
-/** The limits of a range that is executed without a pause. It takes a few milliseconds. */
+/** A range within these limits takes a few milliseconds and is executed without a pause. */
 export const AT_ONCE: RangeBounds = { keys: 4000, bytes: 1024 * 1024 };
 
 const NO_BOUNDS: RangeBounds = { keys: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY };
@@ -81,16 +82,16 @@ export function executeRangeWithin(
 }
 
 /**
- * Returns how many keys, in key order, are read before they are sorted, or 0 for all. With sort
- * order NONE the limit applies before the sort. So a request with limit 1, sort target CREATE and
- * order NONE reads only the first two keys by name; the second key determines `more`.
+ * Returns how many keys to read in key order before sorting, or 0 to read all keys. With sort order
+ * NONE the limit applies before the sort. So a request with limit 1, sort target CREATE and order
+ * NONE reads only the first two keys by name; the second key determines `more`.
  */
 export function fetchLimitOf(request: RangeRequest): number {
   const { limit } = request;
   return limit > 0 && hasDefaultOrder(request) && !hasFilters(request) ? limit + 1 : 0;
 }
 
-/** Whether the request has no sort order or the default one, ascending by key. */
+/** Whether the request has no sort order or the default order, ascending by key. */
 export function hasDefaultOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   return (
     sortOrder === SortOrder.NONE ||
@@ -107,7 +108,7 @@ export function hasFilters(request: RangeRequest): boolean {
   );
 }
 
-/** Whether the revisions of a key are within the limits of the request. */
+/** Whether the revisions of a key pass the request's revision filters. */
 export function passesFilters(
   { main, created }: Pick<IndexEntry, 'main' | 'created'>,
   request: RangeRequest,
@@ -171,7 +172,7 @@ function encodeEntries(
   return keyValues;
 }
 
-/** Keys with equal numbers stay in key order. */
+/** Sorts keys by a numeric sort target. Keys with equal numbers stay in key order. */
 function sortByNumber(
   entries: IndexEntry[],
   order: SortOrder,

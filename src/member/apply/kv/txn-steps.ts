@@ -10,7 +10,7 @@ import { AT_ONCE, executeRangeWithin } from './range.js';
 import { keysIn, type ReadPace, readRangeInSteps } from './range-steps.js';
 import { checkTxnRange } from './txn.js';
 
-/** Keys read from the index at a time. */
+/** Number of keys read from the index at a time. */
 const STEP_KEYS = 128;
 
 /**
@@ -68,7 +68,7 @@ function rangesOf(operations: TxnRequest['success']): RangeRequest[] {
   });
 }
 
-/** Returns how many compares hold before the first one that does not. */
+/** Returns the number of compares that hold, counting up to the first compare that fails. */
 async function countHeldCompares(
   reader: MvccReader,
   compares: readonly Compare[],

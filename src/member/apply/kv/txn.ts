@@ -26,8 +26,8 @@ export type OperationResult =
 
 export interface BranchResult {
   /**
-   * Whether all compares held. If so, the results are those of the success branch, otherwise those
-   * of the failure branch.
+   * Whether all compares held. If so, the results come from the success branch, otherwise from the
+   * failure branch.
    */
   readonly succeeded: boolean;
   /** The results in the order of the operations. */
@@ -63,7 +63,7 @@ interface Branch {
   readonly nested: readonly Branch[];
 }
 
-/** Operations executed in one step. */
+/** Number of operations executed per step. */
 const OPERATIONS_PER_STEP = 32;
 
 const NO_BRANCHES: readonly Branch[] = [];
@@ -189,8 +189,8 @@ export function executeReadOnlyTxnAtOnce(
 }
 
 /**
- * Selects the branch to execute. The compares of nested transactions, too, are evaluated on the
- * state before the whole transaction.
+ * Selects the branch to execute. All compares, even in nested transactions, are evaluated against
+ * the state before the outermost transaction.
  */
 function* chooseBranch(reader: MvccReader, request: TxnRequest): Steps<Branch> {
   let succeeded = true;
@@ -265,9 +265,9 @@ class BranchCheck {
   #checkPut(request: PutRequest): void {
     checkPut(this.#store, request);
     if (request.prevKv || request.ignoreValue || request.ignoreLease) this.fetched++;
-    // The check for duplicate keys accepts a put after a deletion of the same key only if the
-    // deletion covers all keys from a start key on. The key whose value or lease the put keeps may
-    // then be deleted before the put is executed.
+    // Refuse a put that keeps the value or lease of a key if an earlier operation deletes that key.
+    // Only open-ended deletions matter here, because the check for duplicate keys has already
+    // refused the other cases.
     if (
       this.#deletedFrom !== undefined &&
       (request.ignoreValue || request.ignoreLease) &&

@@ -57,10 +57,10 @@ export function checkDeleteRangeRequest(request: DeleteRangeRequest): void {
 }
 
 /**
- * Checks the operations of a transaction, and that no branch puts a key twice or both puts and
- * deletes it.
+ * Checks each operation of a transaction. Also checks that no branch puts a key twice or both puts
+ * and deletes it.
  * @throws EtcdError TooManyOps, EmptyKey, KeyNotFound (an operation without a request),
- *   DuplicateKey, and the errors of the checks for the single operations
+ *   DuplicateKey, and the errors of the checks for the individual operations
  */
 export function checkTxnRequest(request: TxnRequest, maxOps: number = DEFAULT_MAX_TXN_OPS): void {
   checkStructure(request, maxOps);
