@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { rootCertificates } from 'node:tls';
 
 /**
- * Files with the trusted certificates of various systems. As in Go, the first one that exists is
+ * Paths of the CA bundle on various operating systems. As in Go, the first file that exists is
  * used.
  */
 const ROOT_FILES = [
@@ -15,11 +15,12 @@ const ROOT_FILES = [
 ];
 
 /**
- * Returns the certificates that this system trusts, in PEM. If there are none, returns those that
- * come with Node.js. SSL_CERT_FILE can name another file, as for Go programs.
+ * Returns the certificates that this system trusts, in PEM. If the system has no certificates,
+ * returns the root certificates bundled with Node.js. As in Go programs, SSL_CERT_FILE overrides
+ * the path of the CA bundle.
  *
- * Node.js trusts only its own list by default. With that list, a company's certificate authority
- * that is installed on the system would work with etcdctl but not here.
+ * Node.js trusts only its own list by default. A company CA that is installed on the system would
+ * then work with etcd's etcdctl but not with etcdkit.
  */
 export async function systemRoots(
   environment: Readonly<Record<string, string | undefined>> = process.env,

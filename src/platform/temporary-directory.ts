@@ -14,7 +14,7 @@ export interface TemporaryDirectory {
 
 const directories = new Set<string>();
 
-/** @param prefix beginning of the directory's name */
+/** @param prefix prefix of the directory name */
 export async function temporaryDirectory(prefix: string): Promise<TemporaryDirectory> {
   const path = await mkdtemp(join(tmpdir(), prefix));
   if (directories.size === 0) listen();
@@ -44,8 +44,8 @@ function removeAll(): void {
 }
 
 /**
- * Removes the directories and lets the signal end the process. If there are other listeners for the
- * signal, they decide what happens; the directories are then removed at `exit`.
+ * Removes the directories and lets the signal end the process. If the signal has other listeners,
+ * they decide what happens, and the directories are removed on the `exit` event instead.
  */
 function endBy(signal: NodeJS.Signals): void {
   if (process.listenerCount(signal) > 1) return;

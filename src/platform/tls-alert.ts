@@ -16,7 +16,7 @@ const NONCE_BYTES = 12;
 /** Maximum time to wait until the alert is sent, in milliseconds. */
 const MAX_SEND_MILLIS = 1000;
 
-/** Length of the record with a session ticket that an OpenSSL server sends after the handshake. */
+/** Length of a session ticket record, which an OpenSSL server sends after the handshake. */
 const TICKET_RECORD_BYTES = 79;
 
 interface Suite {
@@ -35,8 +35,8 @@ const SUITES: Readonly<Record<string, Suite>> = {
  * Tells the other side of a connection that its certificate was rejected. Certificates are checked
  * after the handshake, and Node.js cannot send alerts then; the other side would only see that the
  * connection was closed. This class therefore encrypts and writes the alert itself. That works only
- * with TLS 1.3, because Node.js does not provide all data from which the keys of earlier versions
- * are derived.
+ * with TLS 1.3, because Node.js does not expose all the data needed to derive the keys of earlier
+ * TLS versions.
  */
 export class RefusalAlert {
   readonly #socket: TLSSocket;
@@ -78,8 +78,8 @@ export class RefusalAlert {
       this.#socket.destroy();
     };
     const timer = clock.setTimer(MAX_SEND_MILLIS, close);
-    // Wait until the session tickets are written at the end of this turn, because they must be
-    // counted.
+    // Wait until the session tickets are written at the end of this event loop turn, because the
+    // nonce depends on how many were sent.
     setImmediate(() => {
       // Go's clients always send this alert.
       const alert = this.#side === 'client' ? Alert.badCertificate : alertOf(error);
@@ -102,7 +102,7 @@ export class RefusalAlert {
     return encryptedAlert(suite, secret, sent, alert);
   }
 
-  /** Returns the secret with which our side encrypts. */
+  /** Returns the secret that our side uses for encryption. */
   #secret(): Buffer | undefined {
     const name = `${this.#side.toUpperCase()}_TRAFFIC_SECRET_0 `;
     const line = this.#keyLog

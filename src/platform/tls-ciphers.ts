@@ -1,15 +1,15 @@
 import { nodeTls } from './node-tls.js';
 
 /**
- * Returns a list of cipher suites with which OpenSSL accepts RSA keys of 1024 bits or more, as Go
+ * Adjusts a list of cipher suites so that OpenSSL accepts RSA keys of 1024 bits or more, as Go
  * does. Since Node.js 24 the default minimum is 2048 bits, even for our own certificate. A list
- * without suites of TLS 1.2 is returned unchanged.
+ * without TLS 1.2 suites is returned unchanged.
  *
- * @param ciphers in OpenSSL's names; undefined: the default of Node.js
+ * @param ciphers OpenSSL cipher suite names; undefined: the Node.js default
  */
 export function ciphersForGoKeys(ciphers: string | undefined): string {
   const list = ciphers ?? nodeTls().DEFAULT_CIPHERS;
-  // OpenSSL rejects a security level in a list without suites of TLS 1.2.
+  // OpenSSL rejects a security level in a list without TLS 1.2 suites.
   const hasOlderSuites = list.split(':').some((name) => !name.startsWith('TLS_'));
   return hasOlderSuites ? `${list}:@SECLEVEL=1` : list;
 }

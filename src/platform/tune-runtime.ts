@@ -10,21 +10,22 @@ import { loadNativeCrc32c } from './native-crc32c.js';
 const BUFFER_POOL_BYTES = 64 * 1024;
 
 /**
- * Changes global settings of Node.js for a server. Call it only in a process that does nothing else.
+ * Tunes global Node.js settings for a server. Call it only in a process that runs nothing but the
+ * server.
  */
 export function tuneRuntime(): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   useNativeCrc32c(loadNativeCrc32c());
-  // Node.js defines these globals with getters, which V8 calls at every use. V8 treats plain
-  // properties as constants.
+  // Node.js defines these globals with getters, which V8 calls on every access. Replace them with
+  // plain properties, which V8 treats as constants.
   for (const name of ['Buffer', 'performance'] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
   }
   // If many requests are in flight during a garbage collection, V8 may conclude that request
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
-  // stay until a full collection, which costs time and about 100 MB under load.
+  // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // A request passes through many small functions. Inlining twice as many of them as by default
-  // saves about 5 % of the CPU time of a write.
+  // A request passes through many small functions. Doubling V8's default inlining budget saves
+  // about 5 % of the CPU time of a write.
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
 }

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 
 /**
- * Relative paths from a compiled file to the output folder. The file is in that folder or up to two
- * levels below it.
+ * Relative paths from a compiled file to the output folder. A compiled file is in the output folder
+ * itself or up to two levels below it.
  */
 const OUTPUT_FOLDERS = ['./', '../', '../../'];
 

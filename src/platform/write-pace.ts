@@ -1,10 +1,10 @@
 /**
- * A disk is fast if a write usually takes less than this, in milliseconds. Passing the write to
- * another thread would take as long.
+ * A disk counts as fast if a write usually takes less than this many milliseconds. Passing the
+ * write to another thread would take just as long.
  */
 const FAST_MILLIS = 1;
 /**
- * After a write that took longer than this, in milliseconds, the disk counts as slow until several
+ * After a write that took more than this many milliseconds, the disk counts as slow until several
  * fast writes follow.
  */
 const STALL_MILLIS = 10;
@@ -20,7 +20,7 @@ const MOST_MILLIS = FAST_MILLIS * 8;
 /**
  * Estimates how long writes to a file usually take. The estimate follows the median, because a few
  * writes that wait for a busy processor say nothing about the disk. At first, and after a write of
- * more than `STALL_MILLIS`, the disk counts as slow until enough writes were fast.
+ * more than `STALL_MILLIS`, the disk counts as slow until it has completed enough fast writes.
  */
 export class WritePace {
   #estimateMillis = MOST_MILLIS;

@@ -4,9 +4,9 @@ import type { ProgramName } from '../cli/programs.js';
 import { prepareStreams, type Terminal } from '../cli/terminal.js';
 
 /**
- * Loads the commands of etcdctl that scripts call often. The build writes them with all their code
- * into two CommonJS files, because a program starts faster from those than from many ES modules.
- * {@link start} runs all other commands from the ES modules.
+ * Loads the etcdctl commands that scripts call often. The build bundles these commands into two
+ * CommonJS files, because two such files load faster than many ES modules. {@link start} runs all
+ * other commands from the ES modules.
  */
 function loadFrequent(id: string): Promise<CommandModule> | undefined {
   switch (id) {
@@ -102,7 +102,10 @@ export type LoadProgram = () => Promise<typeof import('../cli/main.js')>;
 
 let wasTypical = false;
 
-/** Whether the command that has run used most of the code that other commands need. */
+/**
+ * Whether the executed command was typical, meaning that it used most of the code that other
+ * commands need.
+ */
 export function ranTypically(): boolean {
   return wasTypical;
 }
@@ -119,7 +122,9 @@ export function start(program: ProgramName, loadProgram: LoadProgram): Promise<v
   return main(program, load);
 }
 
-/** Returns a command that runs the command line in the program that has all commands. */
+/**
+ * Returns a command that passes the command line on to the full program, which has all commands.
+ */
 function otherCommand(
   program: ProgramName,
   argv: readonly string[],
@@ -137,7 +142,7 @@ function otherCommand(
         const { runCommandLine } = await loadProgram();
         prepareStreams();
         const exitCode = await runCommandLine(program, argv, this.#terminal);
-        // The command has printed its error.
+        // The command has already printed its error.
         if (exitCode !== ExitCode.Success) throw new CommandFailure(exitCode);
       }
     },

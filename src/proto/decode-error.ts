@@ -1,6 +1,6 @@
 /**
- * Data cannot be decoded. `offset` is the position of the fault in bytes, counted in the decoded
- * buffer or, if `file` is set, in the file.
+ * Thrown if data cannot be decoded. `offset` is the byte position of the error within the buffer,
+ * or within the file if `file` is set.
  */
 export class DecodeError extends Error {
   readonly reason: string;

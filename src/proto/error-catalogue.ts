@@ -5,8 +5,8 @@ import { GrpcCode } from './grpc-code.js';
  * exact texts (etcd: api/v3rpc/rpctypes/error.go). Clients compare the texts, so they must not
  * change.
  *
- * etcd's source gives MemberNotEnoughStarted the code FailedPrecondition and RequestTooManyRequests
- * the code ResourceExhausted, but all versions from 3.4 to 3.7 send both as Unknown.
+ * etcd's source defines MemberNotEnoughStarted as FailedPrecondition and RequestTooManyRequests as
+ * ResourceExhausted, but all versions from 3.4 to 3.7 send both errors as Unknown.
  */
 export const CATALOGUE = {
   EmptyKey: [GrpcCode.InvalidArgument, 'etcdserver: key is not provided'],
@@ -130,7 +130,10 @@ export const CATALOGUE = {
   PasswordTooLong: [GrpcCode.Unknown, 'bcrypt: password length exceeds 72 bytes'],
 } as const satisfies Record<string, readonly [GrpcCode, string]>;
 
-/** Name in the catalogue. For the errors of etcd's API, it is Go's name without `ErrGRPC`. */
+/**
+ * Name of an error in the catalogue. The errors of etcd's API have their Go names without the
+ * prefix `ErrGRPC`.
+ */
 export type EtcdErrorName = keyof typeof CATALOGUE;
 
 /** All names in the order of the catalogue. */

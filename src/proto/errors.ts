@@ -53,7 +53,7 @@ export function statusOf(error: unknown): RpcStatus {
   return { code: GrpcCode.Unknown, message };
 }
 
-/** Returns Go's name of a gRPC code, for example `Unavailable`. */
+/** Returns the Go name of a gRPC code, for example `Unavailable`. */
 export function grpcCodeName(code: number): string {
   const known = Object.entries(GrpcCode).find(([, each]) => each === code);
   return known?.[0] ?? `Code(${code})`;

@@ -1,4 +1,4 @@
-/** The codes of gRPC's statuses. */
+/** gRPC status codes. */
 export const GrpcCode = {
   OK: 0,
   Canceled: 1,

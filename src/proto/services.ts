@@ -214,7 +214,7 @@ export const SERVICES = {
   },
 } as const;
 
-/** All methods by their path. */
+/** Maps each path to its method. */
 export const METHODS_BY_PATH: ReadonlyMap<
   string,
   { readonly path: string; readonly kind: RpcKind }

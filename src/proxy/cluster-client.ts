@@ -16,7 +16,9 @@ const CONNECT_WAIT_MILLIS = 2000;
 /** Time limit for the request that updates the endpoints. */
 const SYNC_MILLIS = 5000;
 
-/** Files and settings with which the proxy identifies itself and checks the other side. */
+/**
+ * The TLS files and settings that the proxy uses to identify itself and to verify the other side.
+ */
 export interface TlsFiles {
   readonly cert: string;
   readonly key: string;
@@ -46,8 +48,8 @@ export async function readTlsFiles(files: TlsFiles): Promise<ClientTlsOptions | 
 }
 
 /**
- * Refuses a certificate with a common name. Members would take it for the name of a user, and
- * handle the requests of all clients of the proxy as requests of that user.
+ * Refuses a certificate with a common name. Members would treat the common name as a user name, and
+ * would run the requests of all proxy clients as that user.
  * @throws Error with etcd's text
  */
 export function refuseCommonName(tls: ClientTlsOptions | undefined, path: string): void {

@@ -15,7 +15,7 @@ import { dial } from './tcp/dial.js';
 
 /** The flags of a proxy that concern DNS discovery. */
 export interface DiscoveryFlags {
-  /** Empty: no discovery. */
+  /** The domain to look up; empty: no discovery. */
   readonly 'discovery-srv': string;
   readonly 'discovery-srv-name': string;
   readonly 'insecure-discovery': boolean;
@@ -31,9 +31,9 @@ export interface DiscoveryOptions extends DiscoveryFlags {
 }
 
 /**
- * Returns the endpoints in the SRV records of a domain, or none if `--discovery-srv` is empty.
- * Without `--insecure-discovery`, it returns only endpoints that use TLS and accept a connection,
- * and none at all if the CA certificate file is unusable.
+ * Returns the endpoints in the SRV records of a domain, or an empty list if `--discovery-srv` is
+ * empty. Without `--insecure-discovery`, it returns only endpoints that use TLS and accept a
+ * connection, and no endpoints at all if the CA certificate file is unusable.
  * @throws ProxyStartError if no records are found
  */
 export async function discoverServers(options: DiscoveryOptions): Promise<DiscoveredEndpoint[]> {
@@ -61,7 +61,7 @@ export async function discoverServers(options: DiscoveryOptions): Promise<Discov
   return valid;
 }
 
-/** Returns why the CA certificates cannot be read, or undefined if they can. */
+/** Returns why the CA certificates cannot be read, or undefined if they are readable. */
 async function authoritiesFault(path: string): Promise<string | undefined> {
   if (path === '') return undefined;
   try {

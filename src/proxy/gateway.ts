@@ -79,7 +79,7 @@ export async function startGateway(
   };
 }
 
-/** Parses an endpoint: `host:port` or a URL, whose scheme has no effect. */
+/** Parses an endpoint, given as `host:port` or as a URL. The scheme of a URL is ignored. */
 function parseRemote(text: string): Remote {
   const address = /^[a-z][a-z0-9+.-]*:\/\/([^/?#]+)/i.exec(text)?.[1] ?? text;
   try {

@@ -137,7 +137,7 @@ async function start(
       timeoutMillis: flags['grpc-keepalive-timeout'],
     },
     observer: createRpcMetrics({ metrics, clock, extensive: false }),
-    // Node's HTTP/2 requests and responses have all members that the HTTP/1 handlers use.
+    // Node's HTTP/2 requests and responses have all properties that the HTTP/1 handlers use.
     http: http as unknown as Http2Listener,
   });
 
@@ -221,7 +221,10 @@ async function connectToCluster(
   return { client, tls, endpoints };
 }
 
-/** Creates the client with which the proxy checks itself; undefined if it advertises no URL. */
+/**
+ * Creates the client that the proxy uses to check its own health. Returns undefined if the proxy
+ * advertises no URL.
+ */
 async function clientOfProxy(flags: GrpcProxyFlags, logger: Logger): Promise<Client | undefined> {
   const url = flags['advertise-client-url'];
   if (url === '') return undefined;
@@ -253,9 +256,9 @@ function metricsUrl(text: string, tls: ListenerTls | undefined): MemberUrl {
 }
 
 /**
- * Waits, like etcd's proxy, until the cluster answers a linearizable read. Before the proxy was
- * restarted, clients may have seen any revision up to the revision of that response, so no later
- * read may return an older revision.
+ * Waits, like etcd's proxy, until the cluster answers a linearizable read. The revision of that
+ * response becomes the minimum for all later reads, because clients may already have seen that
+ * revision before the proxy restarted.
  */
 async function recoverOrdering(
   client: Client,

@@ -7,8 +7,8 @@ import type { DialTarget } from './tcp/dial.js';
 const WILDCARDS = ['0.0.0.0', '::'];
 
 /**
- * Refuses endpoints that lead back to the gateway, because it would connect to itself in an endless
- * loop.
+ * Refuses endpoints that lead back to the gateway, because the gateway would connect to itself in
+ * an endless loop.
  * @throws ProxyStartError
  */
 export async function refuseOwnAddress(

@@ -13,7 +13,9 @@ export interface ProxyHost {
   readonly stderrIsTerminal: boolean;
   /** For example `node20.20.2`. */
   readonly runtimeVersion: string;
-  /** Notifies the service manager when the proxy is ready; absent if there is none. */
+  /**
+   * Notifies the service manager when the proxy is ready; absent if there is no service manager.
+   */
   readonly notifyServiceManager?: NotifyServiceManager;
 }
 

@@ -13,8 +13,8 @@ export interface BootstrapPeer {
 
 /**
  * Creates the first log entries of a new cluster. They add the members, have term 1, and count as
- * committed (raft: bootstrap.go). Every initial member must create the same ones, so `peers` must
- * be in ascending order of their ids.
+ * committed (raft: bootstrap.go). Every initial member must create identical entries, so `peers`
+ * must be in ascending order of their ids.
  */
 export function bootstrap(core: RaftCore, peers: readonly BootstrapPeer[]): void {
   if (peers.length === 0) throw new RaftInvariantError('must provide at least one peer');

@@ -28,12 +28,12 @@ export interface RaftConfig {
   /** Whether entries are appended and applied asynchronously; see RawNode. Default false. */
   readonly asyncStorageWrites?: boolean;
   /**
-   * With asynchronous storage writes: whether vote requests wait until the term and the log entries
-   * they refer to are on disk. Default true.
+   * With asynchronous storage writes: whether a vote request waits until its term and the log
+   * entries that it refers to are on disk. Default true.
    *
-   * etcd's library sends them immediately. A candidate could then crash, lose the end of its log,
-   * start another election in the same term, and win with votes that were granted to the longer
-   * log.
+   * etcd's library sends vote requests immediately. A candidate could then crash, lose the end of
+   * its log, start another election in the same term, and win with votes that were granted to the
+   * longer log.
    */
   readonly holdVoteRequests?: boolean;
   /**
@@ -54,8 +54,8 @@ export interface RaftConfig {
   /** Maximum number of unacknowledged append messages per follower. Must be greater than 0. */
   readonly maxInflightMessages: number;
   /**
-   * Total size of a follower's unacknowledged append messages, in bytes, at which it is sent no
-   * further entries. Must be at least maxSizePerMessage. Default: unlimited.
+   * The leader stops sending entries to a follower when the unacknowledged append messages to that
+   * follower reach this many bytes. Must be at least maxSizePerMessage. Default: unlimited.
    */
   readonly maxInflightBytes?: number;
   /** Whether a leader steps down if it has not heard from a quorum during an election timeout. */
@@ -76,7 +76,7 @@ export interface RaftConfig {
 export type ResolvedRaftConfig = Required<RaftConfig>;
 
 /**
- * Returns the configuration with all defaults.
+ * Returns the configuration with all defaults filled in.
  *
  * @throws {RaftInvariantError} if the values contradict each other
  */

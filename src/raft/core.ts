@@ -24,8 +24,9 @@ export type EntryPayload = Pick<Entry, 'type' | 'data'>;
 const NO_DATA = Buffer.alloc(0);
 
 /**
- * The state of a Raft member and the changes between roles. How messages are handled depends on the
- * role and is implemented in leader.ts, candidate.ts and follower.ts. raft.ts calls them.
+ * The state of a Raft member and the transitions between roles. How messages are handled depends on
+ * the role and is implemented in leader.ts, candidate.ts and follower.ts. raft.ts dispatches to
+ * those files.
  */
 export class RaftCore {
   readonly id: bigint;
@@ -108,8 +109,8 @@ export class RaftCore {
 
   /**
    * Queues a message. Responses that confirm durable state are held back until the append is on
-   * disk, and so are vote requests with `holdVoteRequests`. Only such responses may be addressed to
-   * this member itself.
+   * disk. Only such responses may be addressed to this member itself. If `holdVoteRequests` is set,
+   * vote requests are held back, too.
    */
   send(message: Message): void {
     if (message.from === NONE) message.from = this.id;
@@ -239,7 +240,8 @@ export class RaftCore {
     // Assume that the unapplied entries contain a configuration change, because searching them
     // would take too long.
     this.pendingConfIndex = this.log.lastIndex();
-    // A leader can commit entries of earlier terms only together with an entry of its own term.
+    // Append an empty entry, because a leader can commit entries of earlier terms only together
+    // with an entry of its own term.
     this.pushProposal(EntryType.Normal, NO_DATA);
     this.acknowledgeOwnAppend();
     this.logger.info(`${idText(this.id)} became leader at term ${this.term}`);
@@ -251,8 +253,8 @@ export class RaftCore {
 
   /**
    * Adds `bytes` to the size of uncommitted proposals. If the limit would be exceeded, returns
-   * false and adds nothing. An empty proposal is always accepted, and so is the first one, whatever
-   * its size.
+   * false and adds nothing. An empty proposal is always accepted, and so is the first proposal,
+   * whatever its size.
    */
   chargeUncommitted(bytes: number): boolean {
     const total = this.uncommittedSize + bytes;
@@ -267,7 +269,7 @@ export class RaftCore {
     this.uncommittedSize = Math.max(0, this.uncommittedSize - bytes);
   }
 
-  /** Appends one entry as leader. After the last one, call `acknowledgeOwnAppend`. */
+  /** Appends one entry as leader. After the last entry of a batch, call `acknowledgeOwnAppend`. */
   pushProposal(type: EntryType, data: Buffer): void {
     this.log.push({ type, term: this.term, index: this.log.lastIndex() + 1, data });
   }

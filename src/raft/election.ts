@@ -11,8 +11,8 @@ import {
 } from './types.js';
 
 /**
- * The reason for an election: to check whether it could be won, to win it, or because the leader
- * transfers its role.
+ * The kind of campaign: a pre-election that checks whether the member could win, a real election,
+ * or an election for a leadership transfer.
  */
 export type CampaignType = 'pre-election' | 'election' | 'transfer';
 
@@ -76,7 +76,7 @@ export function campaign(core: RaftCore, type: CampaignType): void {
   const lastIndex = core.log.lastIndex();
   for (const id of core.tracker.config.voters.ids) {
     if (id === core.id) {
-      // The member's own vote also counts only when it is on disk.
+      // Like any other vote, the member's own vote counts only when it is on disk.
       sendVoteResponse(core, id, request, term, false);
       continue;
     }
@@ -117,8 +117,8 @@ function logVoteDecision(core: RaftCore, request: Message, verb: string, suffix 
 
 /**
  * Whether to ignore a vote request of a higher term because this member has heard from its leader
- * within the election timeout. A member that was cut off must not be able to depose a working
- * leader.
+ * within the election timeout. A member that was partitioned from the cluster must not be able to
+ * depose a working leader.
  */
 export function ignoresVoteRequest(core: RaftCore, request: Message): boolean {
   if (request.type !== MessageType.Vote && request.type !== MessageType.PreVote) return false;

@@ -8,7 +8,7 @@ function varintSize(value: number): number {
 }
 
 /**
- * Returns the length of the encoded entry, including numbers with the value 0.
+ * Returns the length of the encoded entry, including numeric fields whose value is 0.
  *
  * Encoded lengths differ between versions of etcd. Use them only to limit the size of batches,
  * never for a decision that must be the same on all members.
@@ -37,8 +37,8 @@ export function payloadSize(entries: readonly Entry[]): number {
 }
 
 /**
- * Returns the first entries with a total encoded length of at most `maxSize` bytes, but at least
- * one.
+ * Returns as many leading entries as fit into `maxSize` encoded bytes, but always at least one
+ * entry.
  */
 export function limitSize(entries: readonly Entry[], maxSize: number): readonly Entry[] {
   if (maxSize === Number.POSITIVE_INFINITY) return entries;

@@ -48,8 +48,8 @@ export function stepFollower(core: RaftCore, message: Message): void {
         `${idText(core.id)} [term ${core.term}] received MsgTimeoutNow from ` +
           `${idText(message.from)} and starts an election to get leadership.`,
       );
-      // The current leader requested the election, so there is no need for a pre-vote, which
-      // protects leaders.
+      // The current leader requested the election, so skip the pre-vote, whose purpose is to
+      // protect a working leader.
       startCampaign(core, 'transfer');
       return;
     case MessageType.ReadIndexResp:
@@ -150,7 +150,7 @@ export function handleAppendEntries(core: RaftCore, message: Message): void {
 export function handleHeartbeat(core: RaftCore, message: Message): void {
   core.log.commitTo(message.commit);
   const response = newMessage(MessageType.HeartbeatResp, message.from);
-  // Leaders with etcd 3.7 decode the context, so return it unchanged.
+  // Leaders that run etcd 3.7 decode the context, so return it unchanged.
   response.context = message.context;
   core.send(response);
 }

@@ -92,7 +92,7 @@ function checkQuorum(core: RaftCore): void {
 }
 
 /**
- * Appends all proposals to the log, or none.
+ * Appends either all proposals to the log or none of them.
  *
  * @throws {RaftError} ProposalDropped
  */
@@ -144,7 +144,7 @@ function charge(core: RaftCore, bytes: number): void {
   throw new RaftError('ProposalDropped');
 }
 
-/** Replaces configuration changes that are not allowed at the moment by empty entries. */
+/** Replaces each configuration change that is not allowed at the moment with an empty entry. */
 function admitConfChanges(
   core: RaftCore,
   payloads: readonly EntryPayload[],
@@ -167,8 +167,8 @@ function admitConfChanges(
 }
 
 /**
- * Decodes a configuration change. A malformed one must not enter the log, because no member could
- * apply it and all would stop.
+ * Decodes a configuration change. A malformed change must not enter the log, because every member
+ * would fail to apply it and stop.
  */
 function readConfChange(core: RaftCore, payload: EntryPayload): ConfChangeV2 {
   try {
@@ -257,8 +257,8 @@ function advanceState(core: RaftCore, message: Message, progress: Progress): voi
 function handleHeartbeatResponse(core: RaftCore, message: Message, progress: Progress): void {
   progress.recentActive = true;
   progress.appendsPaused = false;
-  // An append message may have been lost. Send another one, empty if the window is full; a
-  // rejection will then reveal what is missing.
+  // An append message may have been lost. Send another append message, without entries if the
+  // in-flight window is full. A rejection will then reveal what is missing.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.Probe) {
     maybeSendAppend(core, message.from, progress, true);
   }
@@ -277,8 +277,8 @@ function handleSnapshotStatus(core: RaftCore, message: Message, progress: Progre
     `${idText(core.id)} snapshot ${message.reject ? 'failed' : 'succeeded'}, resumed sending ` +
       `replication messages to ${idText(message.from)} [${progress}]`,
   );
-  // After a success, wait for the follower's next response. After a failure, the next heartbeat
-  // response triggers another attempt.
+  // If the snapshot was sent, wait for the follower's next response. If sending failed, the next
+  // heartbeat response triggers another attempt.
   progress.appendsPaused = true;
 }
 
@@ -331,7 +331,8 @@ function handleReadIndex(core: RaftCore, request: Message): void {
     answerRead(core, request, core.log.committed);
     return;
   }
-  // Until a leader has committed an entry of its own term, it may not know all committed entries.
+  // Until a leader has committed an entry of its own term, it might not know which entries are
+  // committed.
   if (core.log.term(core.log.committed) !== core.term) {
     if (core.postponedReads.length < MAX_PENDING_READS) core.postponedReads.push(request);
     return;

@@ -6,8 +6,8 @@ import { type Entry, NO_ENTRIES, type Snapshot } from './types.js';
 import { Unstable } from './unstable.js';
 
 /**
- * The complete log: entries in storage, followed by unstable ones. Three indexes describe its state;
- * always `applied` <= `applying` <= `committed`:
+ * The complete log: entries in storage, followed by unstable ones. Three indexes describe its
+ * state, and `applied` <= `applying` <= `committed` always holds:
  * - `committed`: the last entry that the cluster has committed.
  * - `applying`: the last entry that was given to the state machine.
  * - `applied`: the last entry that the state machine has applied.
@@ -72,12 +72,12 @@ export class RaftLog {
     return term > own || (term === own && index >= this.lastIndex());
   }
 
-  /** Appends an entry. Its index must follow the last one. */
+  /** Appends an entry. Its index must directly follow the last index. */
   push(entry: Entry): void {
     this.unstable.push(entry);
   }
 
-  /** Appends entries. They replace existing entries from the first one's index on. */
+  /** Appends entries. Existing entries at or after the first new index are replaced. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -90,8 +90,8 @@ export class RaftLog {
   }
 
   /**
-   * Appends entries from the leader that follow the entry (prevIndex, prevTerm), and commits them
-   * as far as the leader has.
+   * Appends the leader's entries that follow the entry (prevIndex, prevTerm), and commits them up
+   * to the leader's commit index.
    *
    * @returns the last index that is now known to match the leader's log, or undefined if the
    *   previous entry does not match
@@ -167,7 +167,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Replaces the whole log by a snapshot, which contains only committed state. */
+  /** Replaces the whole log with a snapshot, which contains only committed state. */
   restore(snapshot: Snapshot): void {
     this.#logger.info(
       `log [committed=${this.committed}, applied=${this.applied}, applying=${this.applying}, ` +
@@ -180,7 +180,7 @@ export class RaftLog {
     this.unstable.restore(snapshot);
   }
 
-  /** Returns the received snapshot that is not saved yet, or the one in storage. */
+  /** Returns a received snapshot if it is not saved yet, and otherwise the snapshot in storage. */
   snapshot(): Snapshot {
     return this.unstable.snapshot ?? this.storage.snapshot();
   }
@@ -227,9 +227,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the committed entries to apply next. Empty while a snapshot must be applied first, and
-   * while the size limit of entries that are being applied is reached. With `allowUnstable`, the
-   * result includes entries that storage has not confirmed yet.
+   * Returns the committed entries to apply next. The result is empty if a snapshot must be applied
+   * first, or if the entries that are being applied have reached their size limit. With
+   * `allowUnstable`, the result includes entries that storage has not confirmed yet.
    */
   nextCommittedEntries(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommittedEntries(allowUnstable)) return NO_ENTRIES;
@@ -250,8 +250,8 @@ export class RaftLog {
   }
 
   /**
-   * Records that the entries up to `index`, with a total encoded length of `size`, were given out
-   * to be applied.
+   * Records that the entries up to `index`, with a total encoded length of `size`, were passed to
+   * the state machine.
    */
   acceptApplying(index: number, size: number, allowUnstable: boolean): void {
     if (this.committed < index) {
@@ -262,7 +262,8 @@ export class RaftLog {
     }
     this.applying = index;
     this.#applyingSize += size;
-    // If fewer entries than available were given out, the next one would exceed the limit.
+    // Also pause if some available entries were held back, because that means that the next entry
+    // would exceed the limit.
     this.#applyingPaused =
       this.#applyingSize >= this.#maxApplyingSize || index < this.#maxAppliableIndex(allowUnstable);
   }

@@ -28,7 +28,7 @@ export function applyConfChange(core: RaftCore, change: AnyConfChange): ConfStat
   return configurationSwitched(core);
 }
 
-/** Replaces the configuration by one from storage or from a snapshot. */
+/** Replaces the current configuration with the configuration from storage or from a snapshot. */
 export function restoreConfiguration(core: RaftCore, confState: ConfState): void {
   core.tracker = restoreTracker(
     confState,
@@ -46,8 +46,8 @@ function configurationSwitched(core: RaftCore): ConfState {
   if (core.role !== Role.Leader) return confState;
   const own = core.tracker.get(core.id);
   if (own === undefined || own.isLearner) {
-    // Without `stepDownOnRemoval` the leader continues, without counting for quorums, until another
-    // member is elected or this one stops.
+    // Without `stepDownOnRemoval` the member remains leader until it stops or another member is
+    // elected, but it no longer counts towards quorums.
     if (core.config.stepDownOnRemoval) core.becomeFollower(core.term, NONE);
     return confState;
   }

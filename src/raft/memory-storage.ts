@@ -12,15 +12,15 @@ import {
 } from './types.js';
 
 /**
- * The recent part of the log in memory, from which Raft reads. The WAL stores it on disk. The
- * caller limits its size with `compact`.
+ * Holds the recent part of the log in memory for Raft to read. The WAL stores the same data on
+ * disk. The caller limits the memory use with `compact`.
  */
 export class MemoryStorage implements Storage {
   #hardState: HardState | undefined;
   #snapshot: Snapshot = { data: EMPTY_BYTES, index: 0, term: 0, confState: EMPTY_CONF_STATE };
   /**
-   * Index and term of the entry before the first one in `#entries`. It was compacted or is covered
-   * by a received snapshot.
+   * Index and term of the entry before the first one in `#entries`. That entry was compacted or is
+   * covered by a received snapshot.
    */
   #cutIndex = 0;
   #cutTerm = 0;
@@ -66,7 +66,7 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Replaces everything by a received snapshot.
+   * Replaces the whole log with a received snapshot.
    *
    * @throws {RaftError} SnapshotOutOfDate if the existing snapshot is as new or newer
    */
@@ -83,7 +83,7 @@ export class MemoryStorage implements Storage {
   /**
    * Stores a snapshot of the member's own state at `index`. Entries are kept until `compact`.
    *
-   * @throws {RaftError} SnapshotOutOfDate if `index` is not greater than that of the previous
+   * @throws {RaftError} SnapshotOutOfDate if `index` is not greater than the index of the previous
    *   snapshot
    */
   createSnapshot(index: number, confState: ConfState | undefined, data: Buffer): Snapshot {
@@ -119,7 +119,7 @@ export class MemoryStorage implements Storage {
     this.#cutTerm = term;
   }
 
-  /** Appends entries. They replace existing entries from the first one's index on. */
+  /** Appends entries. Existing entries at or after the first new index are replaced. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     const last = entries[entries.length - 1];

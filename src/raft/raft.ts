@@ -150,7 +150,8 @@ export class Raft {
       // requests.
       core.send(newMessage(MessageType.AppResp, message.from));
     } else if (type === MessageType.PreVote) {
-      // Without an answer, members with different terms could wait for each other forever.
+      // Reject the stale pre-vote instead of ignoring it. Without an answer, members with different
+      // terms could wait for each other forever.
       rejectVote(core, message);
     } else if (type === MessageType.StorageAppendResp) {
       // This report is from an earlier term, and its entries may have been replaced since. A

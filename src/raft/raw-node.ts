@@ -33,8 +33,8 @@ const NO_MESSAGES: readonly Message[] = [];
 const NO_READ_STATES: readonly ReadState[] = [];
 
 /**
- * Returns the queue itself, or a shared empty array if it has no messages. If the queue is not
- * empty, the caller must replace it by a new array.
+ * Returns the queue itself, or a shared empty array if the queue is empty. The caller must replace
+ * a non-empty queue with a new array.
  */
 function takeAll(queue: readonly Message[]): readonly Message[] {
   return queue.length > 0 ? queue : NO_MESSAGES;
@@ -42,7 +42,8 @@ function takeAll(queue: readonly Message[]): readonly Message[] {
 
 /**
  * Raft as a state machine. Methods such as `tick`, `step` and `propose` provide input, and `ready`
- * returns what the caller must do. No method blocks. None may be called from within another one.
+ * returns what the caller must do. No method blocks. No method may be called from within another
+ * method.
  *
  * With `asyncStorageWrites`, which members use, the caller first passes in all available input.
  * Then it repeats the following steps while `hasReady()` is true:
@@ -52,8 +53,8 @@ function takeAll(queue: readonly Message[]): readonly Message[] {
  *    - Send `ready.messages` to the other members immediately. None of them depends on data that is
  *      not on disk yet. They include a leader's append messages, so followers write to their disks
  *      at the same time as the leader.
- *    - Use `ready.softState` and `ready.readStates`. A read may be answered when the index of its
- *      read state was applied.
+ *    - Use `ready.softState` and `ready.readStates`. A read may be answered once the applied index
+ *      has reached the index in its read state.
  *    - Write `ready.append` to disk: the snapshot, the entries and the hard state, with a sync if
  *      there is a snapshot or `append.mustSync` is set. Then update the Storage (`applySnapshot`,
  *      `append`, `setHardState`), call `node.appendDone(append)`, send the messages it returns, and
@@ -68,9 +69,9 @@ function takeAll(queue: readonly Message[]): readonly Message[] {
  * - Raft returns an entry in `apply` only after its append was reported. After a snapshot, it
  *   returns the following entries only after the append with the snapshot was reported. The state
  *   machine must restore the snapshot before it applies them.
- * - The member can start from a snapshot of its own state only if a hard state with a commit index
- *   that covers it is on disk. Write both to the same log, in this order: the hard state, then the
- *   snapshot.
+ * - The member can restart from a snapshot of its own state only if the commit index on disk covers
+ *   that snapshot. Therefore write the hard state first and then the snapshot, both to the same
+ *   log.
  * - After a crash, appends that were not reported may or may not be on disk. Create a new RawNode
  *   from what storage contains.
  *
@@ -133,8 +134,8 @@ export class RawNode {
 
   /**
    * Proposes an entry. A leader appends it to its log, a follower forwards it to the leader. The
-   * caller learns that it was committed when it is applied; a proposal may also be lost and never
-   * be applied.
+   * caller learns of the commit only when the entry is applied. A proposal may also be lost and
+   * never be applied.
    *
    * @throws {RaftError} ProposalDropped
    */
@@ -143,8 +144,8 @@ export class RawNode {
   }
 
   /**
-   * Proposes several entries together. Either all are accepted or none. Followers receive them in
-   * one message if they fit into it.
+   * Proposes several entries together. Either all are accepted or none. If the entries fit into one
+   * message, followers receive them together.
    *
    * @throws {RaftError} ProposalDropped
    */
@@ -187,7 +188,8 @@ export class RawNode {
 
   /**
    * Requests the index that must be applied before a linearizable read can be answered. The result
-   * is a read state with the same `context`. It may never arrive, so try again after some time.
+   * is a read state with the same `context`. The result may never arrive, so try again after some
+   * time.
    *
    * In a cluster with etcd members, `context` must have 8 bytes and be unique among all members.
    */
@@ -324,9 +326,9 @@ export class RawNode {
   }
 
   /**
-   * Creates the message that reports all current entries as saved. It names the last entry, even if
-   * that was returned in an earlier append. Raft ignores the report of the earlier append if the
-   * term has changed since then, and this report replaces it.
+   * Creates the message that reports all current entries as saved. The message names the last
+   * entry, even if an earlier append already contained that entry. If the term has changed since
+   * then, Raft ignores the report of the earlier append, and this message takes its place.
    */
   #appendResponse(snapshot: Snapshot | undefined): Message | undefined {
     const core = this.#core;

@@ -10,8 +10,8 @@ export interface PendingRead {
 
 /**
  * Read requests that wait until a quorum confirms the leadership, in order of arrival. Each
- * heartbeat contains the sequence number of the newest request as a token, so one response confirms
- * all earlier requests too. The caller limits the length of the queue.
+ * heartbeat contains the sequence number of the newest request as a token, so one response also
+ * counts for all earlier requests. The caller limits the length of the queue.
  */
 export class ReadOnlyQueue {
   #confirmed = 0;

@@ -13,8 +13,8 @@ export interface StorageAppend {
    */
   readonly mustSync: boolean;
   /**
-   * Messages to deliver, in order, when the append is on disk. Some are for other members, some for
-   * this one.
+   * Messages to deliver, in order, when the append is on disk. They may be addressed to other
+   * members or to this member itself.
    */
   readonly responses: readonly Message[];
 }
@@ -22,7 +22,7 @@ export interface StorageAppend {
 /** Committed entries to apply, in the order of their indexes. */
 export interface StorageApply {
   readonly entries: readonly Entry[];
-  /** Reports to Raft that the entries were applied. */
+  /** The message that tells Raft that the entries were applied. */
   readonly response: Message;
 }
 

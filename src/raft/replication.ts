@@ -11,7 +11,7 @@ export function broadcastAppend(core: RaftCore): void {
   }
 }
 
-/** Sends entries to all other members that lack some. */
+/** Sends entries to every other member that is missing entries. */
 export function broadcastMissingEntries(core: RaftCore): void {
   for (const [id, progress] of core.tracker.ordered) {
     if (id !== core.id) maybeSendAppend(core, id, progress, false);
@@ -19,9 +19,10 @@ export function broadcastMissingEntries(core: RaftCore): void {
 }
 
 /**
- * Sends the next entries to a member, unless sending to it is paused. An append message without
- * entries only transmits the commit index and is sent only if `sendIfEmpty` is set. If the next
- * entry was already compacted, sends a snapshot instead. Returns whether anything was sent.
+ * Sends the next entries to a member, unless replication to that member is paused. An append
+ * message without entries only transmits the commit index and is sent only if `sendIfEmpty` is set.
+ * If the next entry was already compacted, sends a snapshot instead. Returns whether anything was
+ * sent.
  */
 export function maybeSendAppend(
   core: RaftCore,
@@ -33,7 +34,8 @@ export function maybeSendAppend(
   const previousIndex = progress.next - 1;
   const previousTerm = core.log.term(previousIndex);
   if (previousTerm === undefined) return maybeSendSnapshot(core, to, progress);
-  // If the window is full, send only an empty message, so that the follower continues to respond.
+  // If the in-flight window is full, send only an empty message, so that the follower continues to
+  // respond.
   const throttled = progress.state === ProgressState.Replicate && progress.inflights.full;
   const entries = throttled ? NO_ENTRIES : readEntries(core, progress.next);
   if (entries === undefined) return sendIfEmpty && maybeSendSnapshot(core, to, progress);
@@ -116,8 +118,8 @@ export function broadcastHeartbeat(core: RaftCore): void {
 }
 
 /**
- * Commits the entries of the current term that a quorum has. Returns whether the commit index
- * advanced.
+ * Commits the entries of the current term that a quorum has acknowledged. Returns whether the
+ * commit index advanced.
  */
 export function maybeCommit(core: RaftCore): boolean {
   return core.log.maybeCommit(core.tracker.committedIndex(), core.term);

@@ -20,15 +20,15 @@ export interface Entry {
   readonly term: number;
   readonly index: number;
   /**
-   * Raft interprets only the data of configuration changes. Empty if there is none, but never
-   * undefined.
+   * The payload, which may be empty but is never undefined. Raft interprets it only for
+   * configuration changes.
    */
   readonly data: Buffer;
 }
 
 /**
- * State that must survive a restart besides the log. `vote` is NONE if the member has not voted in
- * `term`.
+ * The state, other than the log, that must survive a restart. `vote` is NONE if the member has not
+ * voted in `term`.
  */
 export interface HardState {
   readonly term: number;
@@ -68,7 +68,7 @@ export const EMPTY_CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** The state at `index`. It replaces all entries up to there. */
+/** The state at `index`. It replaces all entries up to that index. */
 export interface Snapshot {
   readonly data: Buffer;
   readonly index: number;

@@ -3,16 +3,17 @@ import { RaftInvariantError } from './errors.js';
 import { type Entry, NO_ENTRIES, type Snapshot } from './types.js';
 
 /**
- * The end of the log that storage has not confirmed yet, possibly after a received snapshot. The
- * entry at position i has the index `offset + i`. Entries that were given to storage remain here,
- * marked as in progress, until storage reports that they are saved.
+ * The tail of the log: the entries that storage has not confirmed yet, possibly preceded by a
+ * received snapshot. The entry at position i has the index `offset + i`. Entries that were given to
+ * storage remain here, marked as in progress, until storage reports that they are saved.
  */
 export class Unstable {
   snapshot: Snapshot | undefined = undefined;
   offset: number;
   snapshotInProgress = false;
   /**
-   * Index after the last entry that was given to storage. Always offset <= offsetInProgress <= end.
+   * Index after the last entry that was given to storage. It always lies between `offset` and the
+   * end of the entries, inclusive.
    */
   offsetInProgress: number;
   readonly #logger: Logger;
@@ -99,7 +100,7 @@ export class Unstable {
     this.snapshotInProgress = false;
   }
 
-  /** Replaces everything by a received snapshot. */
+  /** Replaces the whole contents with a received snapshot. */
   restore(snapshot: Snapshot): void {
     this.#set([], snapshot.index + 1);
     this.offsetInProgress = this.offset;
@@ -107,12 +108,12 @@ export class Unstable {
     this.snapshotInProgress = false;
   }
 
-  /** Appends an entry. Its index must follow the last one. */
+  /** Appends an entry. Its index must directly follow the last index. */
   push(entry: Entry): void {
     this.#entries.push(entry);
   }
 
-  /** Appends entries. They replace existing entries from the first one's index on. */
+  /** Appends entries. Existing entries at or after the first new index are replaced. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = entries[0]?.index;
     if (from === undefined) return;

@@ -22,8 +22,8 @@ export function contenderPrefix(name: Buffer): Buffer {
 }
 
 /**
- * Returns the key with which the holder of a lease competes: the prefix, followed by the lease id
- * in hexadecimal without padding.
+ * Returns the key that represents a lease in a lock or an election: the prefix, followed by the
+ * lease id in hexadecimal without padding.
  */
 export function contenderKey(prefix: Buffer, lease: bigint): Buffer {
   return Buffer.concat([prefix, Buffer.from(lease.toString(16))]);
@@ -62,7 +62,7 @@ export function oldestUnder(prefix: Buffer): Partial<RangeRequest> {
 }
 
 /**
- * Waits until no key with the prefix is older than the one created at `revision`. Watches only the
+ * Waits until no key with the prefix is older than the key created at `revision`. Watches only the
  * next older key, so that each deletion wakes only one waiter.
  * @throws RpcError with the code Canceled when `options.signal` is aborted, or Error if the watch
  *   ends

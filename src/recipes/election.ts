@@ -48,8 +48,8 @@ export class LeaseElection {
   }
 
   /**
-   * Header of the last successful operation; after a campaign, the header of the response that
-   * created or found the key.
+   * Header of the last successful operation. After a campaign, this is the header of the response
+   * that created or found the key.
    */
   get header(): ResponseHeader | undefined {
     return this.#header;
@@ -94,7 +94,8 @@ export class LeaseElection {
    */
   async proclaim(value: Buffer, options: RecipeOptions = {}): Promise<void> {
     const { lease, key } = this;
-    // A compare with revision 0 would succeed if the key does not exist, and the put would create it.
+    // Fail early: a compare with revision 0 would succeed for a missing key, and the put would then
+    // create the key.
     if (this.#createRevision === undefined) throw notLeader();
     const response = await this.#store.txn(
       {

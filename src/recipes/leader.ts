@@ -34,8 +34,8 @@ export async function currentLeader(
 }
 
 /**
- * Yields the current leader, each value that it proclaims, then its successors. Ends when a watch
- * fails or is cancelled by `options.signal`.
+ * Yields the current leader and each value that it proclaims, then continues with the next leader.
+ * Ends when a watch fails or is cancelled by `options.signal`.
  * @throws RpcError if the key of the leader cannot be read
  */
 export async function* observeLeaders(
@@ -65,8 +65,8 @@ function oldest(
 }
 
 /**
- * Yields the later values of a leader. Returns true when the leader's key is deleted, false if the
- * watch fails.
+ * Yields each new value that a leader proclaims. Returns true when the leader's key is deleted,
+ * false if the watch fails.
  */
 async function* proclamations(
   store: RecipeStore,
@@ -83,7 +83,7 @@ async function* proclamations(
   return false;
 }
 
-/** Waits for the first put with a prefix. Returns undefined if the watch fails. */
+/** Waits for the first put of a key with the given prefix. Returns undefined if the watch fails. */
 async function firstPut(
   store: RecipeStore,
   prefix: Buffer,
@@ -102,8 +102,8 @@ async function firstPut(
 }
 
 /**
- * Returns the header with the revision of one event. A response may contain several revisions, and
- * the caller must continue after that event, not after the response.
+ * Returns a copy of the header whose revision is set to the revision of one event. A response may
+ * contain several revisions, and the caller must continue after that event, not after the response.
  */
 function at(header: ResponseHeader | undefined, revision: number): ResponseHeader | undefined {
   return header === undefined ? undefined : { ...header, revision };

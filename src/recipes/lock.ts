@@ -50,7 +50,7 @@ export class LeaseLock {
   }
 
   /**
-   * Acquires the lock. Waits until the keys of all earlier leases are deleted; if that fails,
+   * Acquires the lock. Waits until the keys of all earlier leases are deleted. If the wait fails,
    * deletes the key of this lease.
    * @throws LockError `mutex: session is expired`; RpcError Canceled when the signal is aborted
    */
@@ -112,8 +112,8 @@ export class LeaseLock {
   }
 
   /**
-   * Waits until the keys of all earlier leases are deleted, then reads the key of this lease. It is
-   * missing if the lease has expired.
+   * Waits until the keys of all earlier leases are deleted, then reads the key of this lease. That
+   * key is missing if the lease has expired.
    */
   async #waitForTurn(options: RecipeOptions): Promise<RangeResponse> {
     try {

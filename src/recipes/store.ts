@@ -29,8 +29,8 @@ export interface WatchedEvents {
 }
 
 /**
- * The operations that locks and elections need. The client implements them over the network, the
- * server with its own services.
+ * The operations that locks and elections need. The client implements them over the network, and
+ * the server implements them with its own services.
  */
 export interface RecipeStore {
   range(request: Partial<RangeRequest>, options?: RecipeOptions): Promise<RangeResponse>;

@@ -31,8 +31,8 @@ export interface BackgroundJobsOptions {
 }
 
 /**
- * Creates most of the jobs that run independently of requests. `server.ts` adds the others, and
- * starts and stops all of them.
+ * Creates most of the jobs that run independently of requests. `server.ts` adds the remaining jobs,
+ * and starts and stops all jobs.
  */
 export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] {
   const { config, platform, logger, member, directories, leaderStreams } = options;

@@ -23,8 +23,8 @@ export interface ThreadedServer {
 
 /**
  * Returns a function that creates the transport with `threads` connection threads. If `--threads`
- * is set, the threads serve all connections. Otherwise they serve only the connections beyond the
- * main thread's limit. Returns undefined if this machine cannot pass connections to threads.
+ * is set, the threads serve all connections. Otherwise they serve only the connections that exceed
+ * the main thread's limit. Returns undefined if this machine cannot pass connections to threads.
  */
 export async function openClientThreads(
   server: ThreadedServer,

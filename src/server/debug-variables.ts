@@ -2,7 +2,7 @@ import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
 import { commandLine } from '../platform/command-line.js';
 
-/** The names that Go's Raft library gives to the roles, by their number. */
+/** The names that Go's Raft library gives to the roles, indexed by role number. */
 const ROLE_NAMES = ['StateFollower', 'StateCandidate', 'StateLeader', 'StatePreCandidate'];
 
 /** Returns the variables of `/debug/vars` under etcd's names. */

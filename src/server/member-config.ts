@@ -51,7 +51,7 @@ export function initialCluster(config: ServerConfig): InitialCluster {
   );
   return {
     name: config.name,
-    // As in etcd, a restarted member ignores the setting, even if it is invalid.
+    // As in etcd, a restarted member ignores `--initial-cluster`, even if it is invalid.
     get peerUrls() {
       if (error === undefined) return peerUrls;
       throw new Error(`error setting up initial cluster: ${error.message}`);

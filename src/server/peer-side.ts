@@ -40,7 +40,7 @@ export interface ServedMember {
   readonly member: LocalMember;
   readonly membership: MembershipAdmin;
   readonly versions: VersionSource;
-  /** Determines the user whose request a peer forwards. */
+  /** Authenticates the user of a request that a peer forwards. */
   readonly callers: Callers;
 }
 
@@ -120,8 +120,8 @@ export class PeerSide {
 }
 
 /**
- * If members are found through DNS, their certificates may contain only the domain name, so verify
- * them for that name.
+ * If members are found through DNS, their certificates may contain only the domain name, so the
+ * certificates are verified against that name.
  */
 function serverName({ discovery, peerTls }: ServerConfig): { readonly serverName?: string } {
   return discovery?.kind === 'dns' && peerTls.trustedCaFile === ''

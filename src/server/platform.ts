@@ -20,7 +20,7 @@ import type { Backend } from '../storage/backend/backend.js';
 import type { LmdbBackendMetrics } from '../storage/backend/lmdb.js';
 import { MemoryBackend, MemoryDisk } from '../storage/backend/memory.js';
 
-/** Interval between log lines about the progress of a check, ms. */
+/** Interval between log lines about the progress of the database check, ms. */
 const PROGRESS_MILLIS = 2000;
 
 export interface BackendRequest {
@@ -49,8 +49,8 @@ export interface ServerPlatform {
   /** Returns the maximum number of file descriptors of this process; undefined: no limit. */
   readonly descriptorLimit: () => Promise<number | undefined>;
   /**
-   * Returns the URL of a worker thread's program. If it is undefined, the work is done on the main
-   * thread.
+   * Returns the URL of a worker thread's program. If the result is undefined, the work is done on
+   * the main thread.
    */
   readonly workerProgram: (path: string) => URL | undefined;
   readonly openBackend: (request: BackendRequest) => Promise<Backend>;
@@ -102,7 +102,7 @@ export const nodePlatform: ServerPlatform = {
     const onMapped = request.locksMemory ? await openMemoryLock() : undefined;
     return LmdbBackend.open({
       onMapped,
-      // LMDB itself does not check pages, so a damaged one would crash the process.
+      // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
       onCheckProgress: checkProgress(request),
       directory: request.directory,
@@ -116,7 +116,8 @@ export const nodePlatform: ServerPlatform = {
     });
   },
   async lockDirectory(directory) {
-    // etcd does not use etcdkit's lock file, but it locks its database file.
+    // Detect a running etcd by the lock on its database file, because etcd does not use etcdkit's
+    // lock file.
     if (await isFileLocked(join(directory, 'snap', 'db'))) {
       throw new DirectoryLockedError(directory);
     }
@@ -127,7 +128,7 @@ export const nodePlatform: ServerPlatform = {
 
 /**
  * Returns a platform that keeps the server's files in the memory of this process. A server that
- * starts again on it finds its data.
+ * restarts on the same platform object still has its data.
  */
 export function memoryPlatform(): ServerPlatform {
   const disk = new MemoryDisk();

@@ -41,7 +41,7 @@ export interface ServeHost {
   readonly notifyServiceManager?: NotifyServiceManager;
   /** See {@link StartServerOptions}. */
   readonly readOnlyReason?: string | undefined;
-  /** Called when clients are served, with the addresses of the client listeners. */
+  /** Called with the addresses of the client listeners when the server starts to serve clients. */
   readonly onServing?: ((addresses: readonly string[]) => void) | undefined;
   /** Sets the callback for the first stop signal. Later signals are ignored. */
   readonly onStopSignal: (callback: (signal: StopSignal) => void) => void;
@@ -62,8 +62,8 @@ const SIGNAL_NAMES: Readonly<Record<StopSignal, string>> = {
 };
 
 /**
- * Runs `etcd` or `etcdkit serve` until it ends. Never rejects: a failure becomes a log line and an
- * exit code.
+ * Runs `etcd` or `etcdkit serve` until the server stops. Never rejects: a failure becomes a log
+ * line and an exit code.
  */
 export async function runServe(argv: readonly string[], host: ServeHost): Promise<ServeEnd> {
   const parsed = parseServerConfig(argv, host.environment, host.readFile, host.build);

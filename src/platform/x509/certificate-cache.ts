@@ -6,8 +6,8 @@ const MAX_CERTIFICATES = 1000;
 const certificates = new Map<string, Certificate>();
 
 /**
- * Parses a certificate through a cache, because clients and members use the same certificates for
- * many connections.
+ * Parses a certificate and caches the result, because clients and members use the same certificates
+ * for many connections.
  *
  * @throws Error with Go's text
  */

@@ -13,16 +13,16 @@ import { type NameConstraints, parseNameConstraints } from './name-constraints.j
 export interface CertificateExtensions extends CertificatePolicies {
   /** Undefined if the certificate has no basic constraints. */
   readonly isCa: boolean | undefined;
-  /** Maximum number of further authorities below this one; -1: unlimited. */
+  /** Maximum number of intermediate CAs below this certificate; -1: unlimited. */
   readonly maxPathLength: number;
   /**
    * Bits of the key usage extension: `digitalSignature` is 0x80, `encipherOnly` is 0x01 and
    * `decipherOnly` is 0x100. 0: unrestricted.
    */
   readonly keyUsage: number;
-  /** Object identifiers. Empty: unrestricted. */
+  /** Object identifiers of the allowed purposes. Empty: unrestricted. */
   readonly extendedKeyUsages: readonly string[];
-  /** The extension with the alternative names, or undefined. */
+  /** The encoded subject alternative name extension, or undefined if it is absent. */
   readonly rawAlternativeNames: Buffer | undefined;
   readonly dnsNames: readonly string[];
   /** Addresses of 4 or 16 bytes. */
@@ -79,7 +79,7 @@ const READERS: Readonly<Record<string, ExtensionReader>> = {
   '2.5.29.17': readAlternativeNames,
   '2.5.29.19': readBasicConstraints,
   '2.5.29.30': readNameConstraints,
-  // Addresses of revocation lists. They are not downloaded.
+  // CRL distribution points. The revocation lists are not downloaded.
   '2.5.29.31': fields(() => ({})),
   '2.5.29.32': fields((value) => ({ policies: parsePolicies(value) })),
   '2.5.29.33': fields((value) => ({ policyMappings: parsePolicyMappings(value) })),
@@ -166,7 +166,10 @@ function readExtendedKeyUsage(draft: Draft, value: Buffer): boolean {
 
 const GeneralName = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const;
 
-/** Reads email, DNS, URI and IP names and ignores other kinds. Returns false if it finds none. */
+/**
+ * Reads email, DNS, URI and IP names and ignores other kinds. Returns false if there is no name of
+ * these four kinds.
+ */
 function readAlternativeNames(draft: Draft, value: Buffer): boolean {
   const fields = new DerReader(
     new DerReader(value).need(DerTag.sequence, 'x509: invalid subject alternative names').contents,

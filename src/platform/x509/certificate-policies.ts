@@ -2,13 +2,13 @@ import { DerReader, DerTag, objectIdentifierText } from '../../base/der.js';
 
 /** The policies of a certificate and the rules for the certificates below it. */
 export interface CertificatePolicies {
-  /** Object identifiers. */
+  /** Object identifiers of the policies. */
   readonly policies: readonly string[];
-  /** Pairs of an issuer's policy and the equivalent policy of the subject. */
+  /** Each pair contains a policy of the issuer and the equivalent policy of the subject. */
   readonly policyMappings: readonly (readonly [string, string])[];
   /**
-   * The number of further certificates after which the rule applies, or undefined if this
-   * certificate does not set the rule.
+   * This field and the next two each give the number of further certificates after which a rule
+   * applies. A field is undefined if this certificate does not set its rule.
    */
   readonly requireExplicitPolicy: number | undefined;
   readonly inhibitPolicyMapping: number | undefined;
@@ -16,7 +16,7 @@ export interface CertificatePolicies {
 }
 
 /**
- * Parses the extension with the policies.
+ * Parses the certificate policies extension.
  *
  * @throws Error with Go's text
  */

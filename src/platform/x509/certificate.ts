@@ -78,8 +78,8 @@ export function parseCertificate(der: Buffer): Certificate {
 }
 
 /**
- * Returns only the subject, or undefined if the bytes are not a certificate. Faster than parsing
- * everything.
+ * Returns only the subject, or undefined if the bytes are not a certificate. This is faster than
+ * parsing the whole certificate.
  */
 export function subjectOf(der: Buffer): Buffer | undefined {
   const whole = new DerReader(der).read(DerTag.sequence);

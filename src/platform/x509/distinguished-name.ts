@@ -1,6 +1,6 @@
 import { DerReader, DerTag, objectIdentifierText } from '../../base/der.js';
 
-/** The attributes of a subject that are used. */
+/** The subject attributes that etcdkit uses. */
 export interface NameParts {
   /** The last common name, as in Go, or an empty string if the subject has none. */
   readonly commonName: string;

@@ -46,7 +46,8 @@ function nameProblem({ dnsNames }: Certificate, host: string): string {
 
 /**
  * Whether a host matches a name in a certificate. Wildcards and a trailing dot are supported only
- * if both are valid host names. Otherwise the two must be equal, ignoring case.
+ * if `host` and `pattern` are both valid host names. Otherwise the two must be equal, ignoring
+ * case.
  */
 function isNamed(host: string, pattern: string): boolean {
   if (isHostName(host.replace(/\.$/, '')) && isHostName(pattern.replace(/^\*\./, ''))) {
@@ -70,7 +71,7 @@ function isHostName(name: string): boolean {
   return /^[a-z\d_][\w-]*(\.[a-z\d_][\w-]*)*$/i.test(name);
 }
 
-/** Converts only ASCII letters. */
+/** Converts ASCII letters to lower case and leaves other characters unchanged. */
 function lowerCase(text: string): string {
   return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }

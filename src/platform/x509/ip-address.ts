@@ -3,9 +3,9 @@ import { isIP, SocketAddress } from 'node:net';
 const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');
 
 /**
- * Returns the 16 bytes of an IP address, or undefined if the text is not one. IPv4 addresses are
- * mapped into IPv6. As in Go, an address with a zone is not accepted, because certificates cannot
- * contain zones.
+ * Returns the 16 bytes of an IP address, or undefined if the text is not an IP address. IPv4
+ * addresses are mapped into IPv6. As in Go, an address with a zone is not accepted, because
+ * certificates cannot contain zones.
  */
 export function parseIp(text: string): Buffer | undefined {
   const family = text.includes('%') ? 0 : isIP(text);

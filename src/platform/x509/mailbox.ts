@@ -2,7 +2,7 @@
 export interface Mailbox {
   /** The part before the `@`, without quotes and backslashes. It is case-sensitive. */
   readonly local: string;
-  /** In lower case. */
+  /** The part after the `@`, in lower case. */
   readonly domain: string;
 }
 

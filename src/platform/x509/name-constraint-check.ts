@@ -5,8 +5,8 @@ import { isDomain, type Mailbox, parseMailbox } from './mailbox.js';
 import type { IpRange, NameConstraints, Subtrees } from './name-constraints.js';
 
 /**
- * Returns why the names in a chain violate a constraint of an authority above them, in Go's words,
- * or undefined if they do not.
+ * Checks the names in a chain against the name constraints of the CAs above them. Returns Go's
+ * error text for a violation, or undefined if there is no violation.
  *
  * @param chain from the leaf to the root
  */
@@ -73,7 +73,7 @@ function problemOf(certificate: Certificate, constraints: NameConstraints): stri
   return undefined;
 }
 
-/** Pairs of a constraint as text and whether the name matches it. */
+/** For each constraint: its text, and whether the checked name matches it. */
 type Matches = readonly (readonly [string, boolean])[];
 
 function judge(
@@ -124,8 +124,8 @@ function isMailboxBelow({ local, domain }: Mailbox, constraint: string): boolean
 }
 
 /**
- * Whether a wildcard name covers the constraint. `*.a.test` also covers `b.a.test`, so it is
- * excluded if `b.a.test` is.
+ * Whether a wildcard name covers the constraint. For example, `*.a.test` covers `b.a.test`, so a
+ * constraint that excludes `b.a.test` also excludes `*.a.test`.
  */
 function isSibling(name: string, constraint: string): boolean {
   const parent = constraint.toLowerCase().replace(/^[^.]*/, '');

@@ -103,7 +103,7 @@ function domain(bytes: Buffer, kind: string): string {
   return text;
 }
 
-/** Whether the text is a domain, optionally with a leading dot, which stands for its subdomains. */
+/** Whether the text is a domain with an optional leading dot. The dot means "subdomains only". */
 function isDomainConstraint(text: string): boolean {
   return text !== '.' && isDomain(text.replace(/^\./, ''));
 }

@@ -9,7 +9,7 @@ import { CertificatePurpose, verifyCertificate } from './verify-certificate.js';
 
 /** Maximum number of certificates read from one connection. No valid chain has this many. */
 const MAX_PRESENTED = 100;
-/** Checking signatures with longer RSA keys would take too much time. */
+/** Maximum RSA key length. Checking signatures with longer keys would take too much time. */
 const MAX_RSA_BITS = 8192;
 
 const presented = new WeakMap<TLSSocket, readonly X509Certificate[]>();

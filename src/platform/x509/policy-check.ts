@@ -56,7 +56,7 @@ function common(
   return new Set(policies.includes(ANY_POLICY) && isAnyValid ? [...named, ...allowed] : named);
 }
 
-/** Replaces the issuer's policies by the equivalent ones of the subject. */
+/** Replaces the issuer's policies with the subject's equivalent policies. */
 function mapped(
   allowed: ReadonlySet<string>,
   mappings: CertificatePolicies['policyMappings'],

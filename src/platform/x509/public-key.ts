@@ -1,7 +1,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { type DerElement, DerReader, DerTag, objectIdentifierText } from '../../base/der.js';
 
-/** Types of keys under Go's names. `other` stands for all types that are not supported. */
+/** Key types, named as in Go. `other` stands for all types that are not supported. */
 export type KeyKind = 'RSA' | 'ECDSA' | 'Ed25519' | 'other';
 
 export interface PublicKey {
@@ -72,7 +72,7 @@ function modulusBits(key: Buffer): number {
 
 const objects = new WeakMap<PublicKey, KeyObject>();
 
-/** Returns the key as an object of node:crypto. Creates it only once. */
+/** Returns the key as a node:crypto KeyObject. The object is created only once. */
 export function keyObjectOf(key: PublicKey): KeyObject {
   const known = objects.get(key);
   if (known !== undefined) return known;

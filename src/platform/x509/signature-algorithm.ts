@@ -2,7 +2,7 @@ import { DerReader, DerTag, objectIdentifierText } from '../../base/der.js';
 import type { KeyKind } from './public-key.js';
 
 export interface SignatureAlgorithm {
-  /** Go's name. */
+  /** Name of the algorithm in Go. */
   readonly name: string;
   readonly kind: KeyKind;
   /** Name of the hash in node:crypto, or undefined if the message is signed without hashing. */
@@ -36,7 +36,8 @@ const RSA_PSS = '1.2.840.113549.1.1.10';
 const MASK_GENERATION = '1.2.840.113549.1.1.8';
 
 /**
- * RSA-PSS algorithms by the object identifier of their hash. The salt must be as long as the hash.
+ * Maps the object identifier of a hash to its RSA-PSS algorithm. The salt must be as long as the
+ * hash.
  */
 const PSS_ALGORITHMS: Readonly<Record<string, SignatureAlgorithm>> = {
   '2.16.840.1.101.3.4.2.1': algorithm('SHA256-RSAPSS', 'RSA', 'sha256', 32),

@@ -3,7 +3,7 @@ import type { Certificate } from './certificate.js';
 import { type KeyKind, keyObjectOf } from './public-key.js';
 import type { SignatureAlgorithm } from './signature-algorithm.js';
 
-/** Shorter RSA keys are insecure. */
+/** Minimum RSA key length. Shorter keys are insecure. */
 const MIN_RSA_BITS = 1024;
 
 const INSECURE_HASHES: readonly (string | undefined)[] = ['md5', 'sha1'];
@@ -21,8 +21,8 @@ const GO_KEY_TYPES: Readonly<Record<KeyKind, string>> = {
 };
 
 /**
- * Returns why a certificate is not validly signed by `parent`, in Go's words, or undefined if it
- * is. Signatures with MD5 or SHA-1 are rejected.
+ * Checks that `parent` has signed `child`. Returns Go's error text, or undefined if the signature
+ * is valid. Signatures with MD5 or SHA-1 are rejected.
  */
 export function signatureProblem(child: Certificate, parent: Certificate): string | undefined {
   const mayNotSign = parent.isCa === undefined ? parent.version === 3 : !parent.isCa;

@@ -7,15 +7,15 @@ import { CertificatePool } from './certificate-pool.js';
 export interface TrustedCertificates {
   readonly pool: CertificatePool;
   /**
-   * The same certificates in PEM for OpenSSL, which uses them to complete chains and tells clients
-   * about them. Empty for the system's certificates.
+   * The same certificates in PEM for OpenSSL, which uses them to complete chains and announces them
+   * to clients. Empty for the system's certificates.
    */
   readonly pem: string[];
 }
 
 /**
- * Parses a file of trusted certificates. If it contains none, nobody is trusted; this is not an
- * error.
+ * Parses a file of trusted certificates. A file without certificates is not an error; it means that
+ * nobody is trusted.
  *
  * @throws Error with Go's text if any PEM block is not a certificate, whatever its label is
  */

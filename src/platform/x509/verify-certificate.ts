@@ -6,7 +6,9 @@ import { nameConstraintProblem } from './name-constraint-check.js';
 import { hasValidPolicies } from './policy-check.js';
 import { signatureProblem } from './signature.js';
 
-/** Maximum number of signatures checked for one certificate. More indicate an attack. */
+/**
+ * Maximum number of signatures checked for one certificate. A higher number indicates an attack.
+ */
 const MAX_SIGNATURE_CHECKS = 100;
 
 /** Object identifiers of the purposes that a certificate can be checked for. */
@@ -57,9 +59,9 @@ export interface CertificateDemands {
 }
 
 /**
- * Verifies a certificate by the rules of Go's crypto/x509. They differ from OpenSSL's: any trusted
- * certificate can end a chain, the key usage of the leaf is ignored, and the common name is not
- * used as a host name.
+ * Verifies a certificate by the rules of Go's crypto/x509. These rules differ from OpenSSL's: any
+ * trusted certificate can end a chain, the key usage of the leaf is ignored, and the common name is
+ * not used as a host name.
  *
  * @param leaf the certificate to verify
  * @param others further certificates that the other side sent, in any order
@@ -150,7 +152,8 @@ function timeText(millis: number): string {
 
 /**
  * Whether all certificates of a chain allow the purpose. A certificate that lists no purposes
- * allows all. The key usage extension is ignored, because it is wrong in too many certificates.
+ * allows every purpose. The key usage extension is ignored, because it is wrong in too many
+ * certificates.
  */
 function isForPurpose(chain: readonly Certificate[], purpose: string): boolean {
   return chain.every(
@@ -175,7 +178,7 @@ class ChainSearch {
   /**
    * Returns all chains.
    *
-   * @throws CertificateError if there is none
+   * @throws CertificateError if there is no chain
    */
   from(leaf: Certificate): Certificate[][] {
     const found = this.#extend([leaf], leaf);

@@ -20,8 +20,8 @@ export interface EntryFields {
 
 /*
  * Fields are written as in etcd 3.7: term and index always, the type only if it is not Normal, and
- * the data only if it is not empty. Versions up to 3.6 also write the type Normal. All versions
- * read entries with and without it.
+ * the data only if it is not empty. Versions up to 3.6 also write the type Normal. All versions can
+ * read entries with or without the type field.
  */
 
 /** Returns the number of bytes that {@link encodeEntryInto} writes. */

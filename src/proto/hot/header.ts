@@ -65,7 +65,7 @@ export class ResponseHeaderEncoder {
   }
 }
 
-/** Encodes a header that contains only a revision, as in the responses inside of a transaction. */
+/** Encodes a header that contains only a revision, as in the responses inside a transaction. */
 export function encodeRevisionHeader(revision: number): Buffer {
   const buffer = Buffer.allocUnsafe(optionalNumberFieldSize(revision));
   writeOptionalNumberField(buffer, 0, 3, revision);

@@ -101,7 +101,7 @@ export function encodeInternalRequest(
   return buffer;
 }
 
-/** Returns the size of the tag and the length before the contents of a field. */
+/** Returns the combined size of a field's tag and length prefix. */
 function prefixSize(field: number, length: number): number {
   return varintSize(tagOf(field)) + varintSize(length);
 }
@@ -132,8 +132,8 @@ export function decodeProposal<T>(codec: MessageCodec<T>, bytes: Uint8Array): Pr
 /** An InternalRaftRequest whose inner request is still encoded. */
 export interface InternalRequest {
   /**
-   * The id under which the proposer waits: the old `ID` field if it is set, otherwise the header's
-   * id.
+   * The id under which the proposer waits for the result: the old `ID` field if it is set,
+   * otherwise the header's id.
    */
   readonly id: bigint;
   readonly header: InternalRequestHeader | undefined;
@@ -147,7 +147,7 @@ export interface InternalRequest {
  * Decodes an InternalRaftRequest but not the request inside.
  *
  * Logs of etcd 3.4 and 3.5 also contain plain v2 requests, and the only way to recognize them is
- * that they fail to decode here. Therefore a known field with another wire type is an error,
+ * that they fail to decode here. Therefore a known field with the wrong wire type is an error,
  * although protobuf would skip it. Every v2 request has such a field, because its flag `Dir` is
  * always written and has the field number of `delete_range`. Two requests in one entry are an error
  * too.

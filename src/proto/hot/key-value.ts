@@ -131,9 +131,9 @@ export function keyOfChecked(bytes: Uint8Array): Buffer {
 
 /**
  * Checks the KeyValue in `bytes[start, end)` and returns the length of its key, which begins at
- * `start + 2`. This is a fast path for messages in the usual form. Returns -1 for all others, for
- * example if the fields are in another order, the key is missing or longer than 127 bytes, or a
- * number is negative. Use {@link keyOfChecked} for those.
+ * `start + 2`. This is a fast path for messages in the usual form. Returns -1 for all other
+ * messages, for example if the fields are in another order, the key is missing or longer than 127
+ * bytes, or a number is negative. Use {@link keyOfChecked} for such messages.
  */
 export function plainKeyLength(bytes: Uint8Array, start: number, end: number): number {
   const length = bytes[start + 1] as number;
@@ -157,8 +157,8 @@ export function plainKeyLength(bytes: Uint8Array, start: number, end: number): n
 }
 
 /**
- * Returns the offset after a varint of at most nine bytes. Returns infinity if it is longer or
- * truncated.
+ * Returns the offset after a varint of at most nine bytes. Returns infinity if the varint is longer
+ * or truncated.
  */
 function varintEnd(bytes: Uint8Array, start: number): number {
   for (let at = start; at < start + 9; at++) if ((bytes[at] ?? 0x80) < 0x80) return at + 1;
@@ -167,7 +167,7 @@ function varintEnd(bytes: Uint8Array, start: number): number {
 
 /** The fields of a stored KeyValue that {@link PlainKeyValue.read} finds. */
 export class PlainKeyValue {
-  /** Where the key is in the bytes. */
+  /** Position of the key in the encoded bytes. */
   keyStart = 0;
   keyEnd = 0;
   createRevision = 0;
@@ -175,8 +175,9 @@ export class PlainKeyValue {
   #at = 0;
 
   /**
-   * Reads the KeyValue in `bytes[start, end)` without creating objects. Returns false if it is not
-   * in the usual form or has a lease. Decode it with {@link KeyValue} then.
+   * Reads the KeyValue in `bytes[start, end)` without creating objects. Returns false if the
+   * KeyValue is not in the usual form or has a lease. In that case, decode it with
+   * {@link KeyValue}.
    */
   read(bytes: Uint8Array, start: number, end: number): boolean {
     if (bytes[start] !== ((KEY << 3) | 2)) return false;

@@ -10,14 +10,14 @@ import {
 import { encodeRangeResponse, KEY_VALUES, rangeKeyValueSize, writeRangeKeyValue } from './range.js';
 
 /**
- * If the buffers of the rows exceed this average size in bytes, the response references them
+ * If the row buffers are larger than this many bytes on average, the response references them
  * instead of copying them.
  */
 export const REFERENCE_BYTES: number = 32 * 1024;
 
 /** An encoded message whose large parts were not copied. */
 export interface SplitMessage {
-  /** The first piece is the header. The last one has the fields after the rows. */
+  /** The first piece is the header. The last piece contains the fields that follow the rows. */
   readonly pieces: readonly Buffer[];
   readonly length: number;
   /** Size of the memory that cannot be freed while the pieces are in use, in bytes. */
@@ -26,12 +26,12 @@ export interface SplitMessage {
 
 /** Collects the rows of a RangeResponse. Their bytes must not change afterwards. */
 export class RangeBuilder {
-  /** Total size of the rows as fields. */
+  /** Total size of the rows when they are encoded as fields of a RangeResponse. */
   bytes = 0;
   readonly #list: Buffer[] = [];
   /**
-   * For each element of the list: true if it is one bare KeyValue, false if it contains rows that
-   * are already encoded as fields.
+   * For each buffer in `#list`: true if it is one bare KeyValue, false if it contains rows that are
+   * already encoded as fields.
    */
   readonly #isKeyValue: boolean[] = [];
 

@@ -48,7 +48,10 @@ export function writeRangeKeyValue(
   return writeBytesField(buffer, offset, KEY_VALUES, keyValue);
 }
 
-/** Encodes the response to a request for one key. `row` is its KeyValue as a field. */
+/**
+ * Encodes the response to a request for one key. `row` is the key's KeyValue, already encoded as a
+ * field of a RangeResponse.
+ */
 export function encodeRangeRow(header: Uint8Array, row: Uint8Array): Buffer {
   const buffer = Buffer.allocUnsafe(bytesFieldSize(header.length) + row.length + 2);
   const offset = writeBytesField(buffer, 0, 1, header);
@@ -61,12 +64,12 @@ export function appendRangeKeyValue(response: MessagePieces, keyValue: Uint8Arra
   response.appendField(KEY_VALUES, keyValue);
 }
 
-/** Appends the fields after the KeyValues to a RangeResponse that is built in pieces. */
+/** Appends the trailing fields `more` and `count` to a RangeResponse that is built in pieces. */
 export function appendRangeSummary(response: MessagePieces, more: boolean, count: number): void {
   response.append(encodeRangeResponse(undefined, [], more, count));
 }
 
-/** Puts an encoded RangeResponse into a RangeStreamResponse. */
+/** Wraps an encoded RangeResponse in a RangeStreamResponse. */
 export function encodeRangeStreamResponse(rangeResponse: Uint8Array): Buffer {
   const buffer = Buffer.allocUnsafe(bytesFieldSize(rangeResponse.length));
   writeBytesField(buffer, 0, 1, rangeResponse);

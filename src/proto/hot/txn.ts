@@ -18,7 +18,9 @@ export interface EncodedResponse {
   readonly bytes: Uint8Array;
 }
 
-/** Starts a TxnResponse that is built in pieces, without the responses of its operations. */
+/**
+ * Starts a TxnResponse that is built in pieces. The responses of its operations are appended later.
+ */
 export function beginTxnResponse(header: Uint8Array, succeeded: boolean): MessagePieces {
   const response = new MessagePieces();
   response.append(encodeTxnResponse(header, succeeded, []));
@@ -38,8 +40,8 @@ export function appendTxnResponse(
 }
 
 /**
- * Encodes a TxnResponse from an encoded header and the encoded responses in the order of the
- * operations.
+ * Encodes a TxnResponse from an encoded header and encoded responses. The responses must be in the
+ * order of the operations.
  */
 export function encodeTxnResponse(
   header: Uint8Array | undefined,

@@ -53,7 +53,10 @@ export function encodeEventList(events: readonly Uint8Array[]): Buffer {
   return buffer;
 }
 
-/** Writes some of the events into a list, starting at `offset`. Returns the offset after them. */
+/**
+ * Writes `events` into the buffer of an encoded event list, starting at `offset`. Returns the
+ * offset after the last event.
+ */
 export function writeEvents(list: Buffer, offset: number, events: readonly Uint8Array[]): number {
   return writeBytesFields(list, offset, EVENTS_FIELD, events);
 }

@@ -19,9 +19,9 @@ interface Message {
 }
 
 /**
- * Encodes a message that is given as JSON. Field names may be those of the .proto file or in
+ * Encodes a message that is given as JSON. Field names may be spelled as in the .proto file or in
  * lowerCamelCase. Unknown fields and unknown names of enum values are ignored.
- * @param json one value with valid syntax, as a {@link JsonValueSplitter} returns it
+ * @param json one syntactically valid value, as returned by a {@link JsonValueSplitter}
  * @throws JsonError with the text of Go's protobuf library
  */
 export function encodeJson(json: Buffer, table: MessageTable): Buffer {

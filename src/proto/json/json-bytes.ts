@@ -2,7 +2,7 @@ const LINE_BREAKS = /[\r\n]/g;
 
 /**
  * Decodes base64 in the standard or the URL alphabet, with or without padding. Returns undefined if
- * the text is invalid. Like Go's library, ignores line breaks.
+ * the text is invalid. Line breaks are ignored, as in Go's library.
  */
 export function jsonBytes(text: string): Buffer | undefined {
   const isPadded = text.length % 4 === 0;
@@ -14,7 +14,7 @@ export function jsonBytes(text: string): Buffer | undefined {
     else if (bare.endsWith('=')) length--;
   }
   if (length % 4 === 1 || (/[-_]/.test(bare) && /[+/]/.test(bare))) return undefined;
-  // Node skips invalid characters, and the result is then too short.
+  // Node skips invalid characters, so invalid text shows up as a result that is too short.
   const bytes = Buffer.from(bare, 'base64');
   return bytes.length === Math.floor((length * 3) / 4) ? bytes : undefined;
 }

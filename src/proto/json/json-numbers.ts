@@ -1,15 +1,15 @@
 /**
- * A number at the start of a text. Other text may follow if it cannot belong to the number: `5 x` is
- * 5.
+ * Matches a number at the start of a text. Other text may follow if it cannot be part of the
+ * number: `5 x` is read as 5.
  */
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([-+]?\d+))?(?![-+.\w])/;
-/** Maximum length of a number that is read. The longest integer has 20 digits. */
+/** Maximum accepted length of a number, in characters. The longest integer has 20 digits. */
 const MAX_LENGTH = 400;
 const MAX_DIGITS = 20;
 
 /**
  * Returns the integer that a JSON number stands for: `5`, `5.0` and `50e-1` are 5. Returns undefined
- * if it is no integer, or has more digits than 64 bits can hold.
+ * if the number is not an integer or has more digits than 64 bits can hold.
  */
 export function jsonInteger(text: string): bigint | undefined {
   const match = text.length > MAX_LENGTH ? null : NUMBER.exec(text);

@@ -31,7 +31,10 @@ const KINDS: ReadonlyMap<number, TokenKind> = new Map<number, TokenKind>([
   [0x6e, 'null'],
 ]);
 
-/** White space, commas and colons: the syntax was checked, so they carry no information. */
+/**
+ * Matches white space, commas and colons. They can be skipped, because the syntax was already
+ * checked.
+ */
 const isBetweenTokens = (byte: number): boolean => byte <= 0x20 || byte === 0x2c || byte === 0x3a;
 /** Digits, `+`, `-`, `.`, `e` and `E`. */
 const isNumberByte = (byte: number): boolean =>
@@ -41,8 +44,8 @@ const isHighSurrogate = (code: number): boolean => code >= 0xd800 && code < 0xdc
 const isLowSurrogate = (code: number): boolean => code >= 0xdc00 && code < 0xe000;
 
 /**
- * Reads the tokens of one JSON value whose syntax was checked by a {@link JsonValueSplitter}. Errors
- * name line and column, and have the texts of Go's protobuf library.
+ * Reads the tokens of one JSON value whose syntax was checked by a {@link JsonValueSplitter}.
+ * Errors include the line and column, and use the texts of Go's protobuf library.
  */
 export class JsonTokens {
   /** Start of the current token. */
@@ -51,7 +54,7 @@ export class JsonTokens {
   #end = 0;
   readonly #bytes: Buffer;
   readonly #isValidText: boolean;
-  /** Position of the next backslash; a string that ends before it has no escapes. */
+  /** Position of the next backslash; a string that ends before this position has no escapes. */
   #backslash = -1;
 
   constructor(value: Buffer) {
@@ -59,7 +62,7 @@ export class JsonTokens {
     this.#isValidText = isUtf8(value);
   }
 
-  /** Moves to the next token. @throws JsonError if it is a string with invalid characters */
+  /** Moves to the next token. @throws JsonError for a string with invalid characters */
   next(): void {
     const bytes = this.#bytes;
     let start = this.#end;
@@ -161,7 +164,7 @@ export class JsonTokens {
 
   /**
    * Creates the error for half of a surrogate pair. Like Go's library, it quotes the characters
-   * that stand in place of the other half.
+   * found where the other half should be.
    */
   #loneSurrogate(): JsonError {
     const bytes = this.#bytes;

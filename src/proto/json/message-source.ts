@@ -53,7 +53,7 @@ export class MessageSource {
     return this.#piece[this.#offset++] ?? 0;
   }
 
-  /** Goes to the next piece if the current one was read. */
+  /** Moves to the next piece if the current piece has been read completely. */
   #advance(): void {
     while (this.#offset === this.#piece.length && this.#next < this.#pieces.length) {
       this.#piece = this.#pieces[this.#next++] ?? EMPTY_BYTES;

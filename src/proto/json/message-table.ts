@@ -4,17 +4,17 @@ export type ScalarKind = 'bool' | 'bytes' | 'int32' | 'int64' | 'string' | 'uint
 
 /** One field of a message, with its names in JSON. */
 export interface JsonField {
-  /** Position in the declaration. */
+  /** Position of the field in the declaration of its message. */
   readonly index: number;
   readonly number: number;
   /** The name in the .proto file, which etcd uses in its output. */
   readonly name: string;
   /** The lowerCamelCase name, which is accepted, too. */
   readonly jsonName: string;
-  /** The name as it starts a member of a JSON object: `"name":`. */
+  /** The text that precedes the field's value in a JSON object: `"name":`. */
   readonly label: string;
   readonly kind: ScalarKind | 'enum' | 'message';
-  /** Full name of the message or enum; the kind for other fields. */
+  /** Full type name for a message or enum field. For other fields, it equals `kind`. */
   readonly type: string;
   readonly isRepeated: boolean;
   /** Name of the oneof that contains the field. */
@@ -67,7 +67,7 @@ function fieldOf([number, name, type, group]: FieldRow, index: number): JsonFiel
 
 const tables = new Map<string, MessageTable>();
 
-/** Returns the table of a message type. It is made when it is first needed. */
+/** Returns the table of a message type. The table is created on first use. */
 export function messageTable(name: string): MessageTable {
   let table = tables.get(name);
   if (table === undefined) {

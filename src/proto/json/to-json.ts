@@ -2,7 +2,7 @@ import { BinaryReader } from '../wire/reader.js';
 import { MessageSource } from './message-source.js';
 import { enumName, type JsonField, type MessageTable, messageTable } from './message-table.js';
 
-/** Submessages and `bytes` fields of more bytes than this are written in several steps. */
+/** Submessages and `bytes` fields larger than this many bytes are written in several steps. */
 const STEP_BYTES = 64 * 1024;
 /**
  * Number of bytes of a long value that are converted to base64 in one step. It is a multiple of 3,
@@ -16,7 +16,7 @@ const LENGTH_PREFIXED = 2;
 
 /**
  * Converts an encoded message to JSON in several steps, so that the caller can do other work in
- * between. As in etcd, the fields have the names of the .proto file, and fields with their default
+ * between. As in etcd, the fields are named as in the .proto file, and fields with their default
  * value are left out.
  * @param pieces the message, in one or several pieces
  */
@@ -106,9 +106,9 @@ function messageText(reader: BinaryReader, length: number, table: MessageTable):
 }
 
 /**
- * Returns a member of an object, or a further element of an array. The tag and the length of the
- * field were already read.
- * @param size undefined: the value is a single number
+ * Returns the JSON text of a field: an object member, or the next element of an array. The field's
+ * tag and length must have been read already.
+ * @param size length of the field's contents; undefined if the value is a single number
  */
 function fieldText(
   reader: BinaryReader,
@@ -163,7 +163,7 @@ function numberText(reader: BinaryReader, field: JsonField): string {
   }
 }
 
-/** Uses a bigint only for numbers beyond 2^53, because it is much slower. */
+/** Uses a bigint only for numbers beyond 2^53, because bigints are much slower. */
 function wideText(reader: BinaryReader, isSigned: boolean): string {
   const start = reader.pos;
   const number = isSigned ? reader.int64Saturated() : reader.uint64Saturated();

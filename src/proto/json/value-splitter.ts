@@ -5,7 +5,7 @@ import { JsonError } from './json-error.js';
 /** Maximum nesting depth of objects and arrays. */
 const MAX_DEPTH = 10_000;
 
-/** What the next byte belongs to. */
+/** The parser state: the part of the JSON syntax that the next byte belongs to. */
 type State =
   | 'value'
   | 'first element'
@@ -58,7 +58,7 @@ const isHex = (byte: number): boolean =>
  * Go's JSON library.
  */
 export class JsonValueSplitter {
-  /** The last chunk, and the position in it. */
+  /** The most recent chunk. `#position` is the read position in it. */
   #bytes: Buffer = EMPTY_BYTES;
   #position = 0;
   /** Start of the current value in the chunk; undefined before its first byte. */
@@ -67,11 +67,11 @@ export class JsonValueSplitter {
   #parts: Buffer[] = [];
   #heldBytes = 0;
   #state: State = 'value';
-  /** The objects and arrays around the current position. */
+  /** Stack of the objects and arrays that enclose the current position. */
   readonly #open: number[] = [];
   #isKey = false;
   #word = '';
-  /** Number of bytes of `#word`, or of hexadecimal digits, that were read. */
+  /** How many bytes of `#word`, or how many hexadecimal digits of an escape, have been read. */
   #read = 0;
 
   /** Number of buffered bytes. */
@@ -79,7 +79,10 @@ export class JsonValueSplitter {
     return this.#heldBytes;
   }
 
-  /** Adds data. Call it only before `next`, or after `next` has returned undefined. */
+  /**
+   * Adds data. Call this only before the first call of `next`, or after `next` has returned
+   * undefined.
+   */
   push(chunk: Buffer): void {
     this.#bytes = chunk;
     this.#position = 0;
@@ -153,8 +156,8 @@ export class JsonValueSplitter {
   }
 
   /**
-   * Buffers a part of the current value. Merges it with the preceding parts as long as they are no
-   * longer than it, so that a value that arrives byte by byte does not need many buffers.
+   * Buffers a part of the current value. Preceding parts that are not longer than the new part are
+   * merged with it, so that a value that arrives byte by byte does not need many buffers.
    */
   #hold(part: Buffer): void {
     if (part.length === 0) return;
@@ -169,7 +172,9 @@ export class JsonValueSplitter {
     parts.push(joined);
   }
 
-  /** Skips the ordinary characters of a string, and its end. */
+  /**
+   * Skips the characters of a string, up to and including the next backslash or the closing quote.
+   */
   #skipText(): void {
     const bytes = this.#bytes;
     let position = this.#position;

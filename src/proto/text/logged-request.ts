@@ -68,7 +68,7 @@ function valueText({ type }: FieldSchema, value: FieldValue): string {
 }
 
 /**
- * Formats a put or a compare of a value, with `value_size` in place of `value`. Each field is
+ * Formats a put or a value comparison, with `value_size` in place of `value`. Each field is
  * followed by a space, including the last one.
  */
 function writtenText(message: DecodedMessage): string {
@@ -107,7 +107,10 @@ function operationText(operation: DecodedMessage): string {
   return messageText(operation);
 }
 
-/** Requests of which only some fields are shown. All others are shown completely. */
+/**
+ * Formatters for requests that are logged with only some of their fields. All other requests are
+ * logged in full.
+ */
 const SHORTENED: Readonly<Record<string, (request: DecodedMessage) => string>> = {
   put: writtenText,
   txn: transactionText,

@@ -38,7 +38,7 @@ export type FieldValue = bigint | boolean | Buffer | DecodedMessage;
 /** A decoded message. */
 export interface DecodedMessage {
   readonly schema: MessageSchema;
-  /** Values by field name. Only repeated fields can have more than one. */
+  /** Maps a field name to its values. Only a repeated field can have more than one value. */
   readonly values: Map<string, readonly FieldValue[]>;
   /** Encoded fields that the schema does not contain. */
   readonly unknown: readonly Buffer[];
@@ -57,7 +57,7 @@ export function messageSchema(
 }
 
 /**
- * Decodes a message as strictly as etcd up to 3.6: a known field with another wire type is an
+ * Decodes a message as strictly as etcd up to 3.6: a known field with the wrong wire type is an
  * error. This is how requests to the v2 store are distinguished from other requests.
  * @param maxFields maximum number of fields, including those of nested messages; default: no limit
  * @throws DecodeError
@@ -106,7 +106,10 @@ function decodeFields(
   return { schema, values, unknown };
 }
 
-/** Decodes another occurrence of a field and returns all its values. May change `earlier`. */
+/**
+ * Decodes one more occurrence of a field and returns all of the field's values so far. May change
+ * `earlier`.
+ */
 function decodeValues(
   field: FieldSchema,
   reader: BinaryReader,

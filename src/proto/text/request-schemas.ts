@@ -98,7 +98,7 @@ export const V2_REQUEST = messageSchema({
   Refresh: [17, 'bool'],
 });
 
-/** The content of all other normal entries. */
+/** The content of every normal entry that is not a v2 request. */
 export const INTERNAL_RAFT_REQUEST = messageSchema({
   header: [
     100,

@@ -1,6 +1,6 @@
 /**
- * Adds an element to a list and returns the list. `push` would reserve space for 17 elements, but
- * most lists in requests have only one.
+ * Adds an element to a list and returns the list. Use it instead of `push`, which would reserve
+ * space for 17 elements, although most lists in requests have only one element.
  */
 export function appended<T>(list: T[], element: T): T[] {
   if (list.length === 0) return [element];

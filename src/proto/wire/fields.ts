@@ -2,9 +2,10 @@ import { writeBytes } from '../../base/bytes.js';
 import { bigintVarintSize, varintSize, writeBigintVarint, writeVarint } from './varint.js';
 
 /**
- * Sizes and writes protobuf fields with numbers below 16, whose tag takes one byte. Each write
- * function returns the offset after the field. The functions do not check the buffer's length, so
- * compute it with the size functions first.
+ * Functions that compute the size of protobuf fields and write them. Field numbers must be below
+ * 16, so that the tag takes one byte. Each write function returns the offset after the field. The
+ * functions do not check the buffer's length, so compute the required length with the size
+ * functions first.
  */
 
 /** Wire types: the low 3 bits of a tag. */
@@ -16,7 +17,7 @@ export function bytesFieldSize(length: number): number {
   return 1 + varintSize(length) + length;
 }
 
-/** Size of a proto3 bytes field. An empty one is omitted. */
+/** Size of a proto3 bytes field. An empty field is omitted. */
 export function optionalBytesFieldSize(length: number): number {
   return length === 0 ? 0 : bytesFieldSize(length);
 }

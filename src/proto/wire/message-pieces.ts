@@ -42,7 +42,7 @@ export class MessagePieces {
     return this.#pieces;
   }
 
-  /** Ends the current piece, so that following data goes into a new one. */
+  /** Ends the current piece, so that later data goes into a new piece. */
   endPiece(): void {
     if (this.#end === this.#from) return;
     this.#pieces.push(this.#block.subarray(this.#from, this.#end));
@@ -97,8 +97,8 @@ export class MessagePieces {
   }
 
   /**
-   * Appends a field that contains another message in pieces. Nothing may be appended to that
-   * message afterwards.
+   * Appends `message`, which also consists of pieces, as a field. Nothing may be appended to
+   * `message` afterwards.
    */
   appendMessage(field: number, message: MessagePieces): void {
     this.appendPrefix(field, message.length);

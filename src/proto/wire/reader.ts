@@ -4,8 +4,9 @@ import { DecodeError } from '../decode-error.js';
 
 /**
  * Maximum nesting depth of messages, so that a malicious message cannot exhaust the stack. Valid
- * requests stay far below it: only transactions can be nested, each adds two levels, and they count
- * towards the limit of operations in a transaction (128 by default).
+ * requests stay far below this depth, because only transactions can be nested. Each nested
+ * transaction adds two levels and counts towards the limit on operations per transaction (128 by
+ * default).
  */
 export const MAX_MESSAGE_DEPTH = 1000;
 
@@ -33,7 +34,7 @@ export class BinaryReader {
    * fields.
    */
   sawEmptyBytes = false;
-  /** The memory of {@link buf}, once a bytes field was read. */
+  /** The ArrayBuffer behind {@link buf}. It is set when the first bytes field is read. */
   #memory: ArrayBufferLike | undefined = undefined;
   #depth = 0;
   #low = 0;
@@ -51,7 +52,7 @@ export class BinaryReader {
 
   /**
    * Enters a message of `length` bytes (undefined: the rest of the input) and returns its end. The
-   * caller must save {@link len} before and pass it to {@link leave}.
+   * caller must save {@link len} beforehand and pass the saved value to {@link leave}.
    */
   enter(length?: number): number {
     if (this.#depth >= MAX_MESSAGE_DEPTH) throw this.fail('message nested too deeply');
@@ -62,7 +63,7 @@ export class BinaryReader {
     return end;
   }
 
-  /** Leaves the current message. `outerEnd` is the end of the message around it. */
+  /** Leaves the current message. `outerEnd` is the end of the enclosing message. */
   leave(outerEnd: number): void {
     this.#depth -= 1;
     this.len = outerEnd;

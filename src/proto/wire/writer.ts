@@ -8,7 +8,7 @@ const DOUBLE_BYTES = 8;
 
 /**
  * Writes protobuf into a growing buffer. One byte is reserved for the length of each submessage. If
- * the length needs more, the submessage is moved.
+ * the length needs more bytes, the submessage is moved to make room.
  */
 export class BinaryWriter {
   #buffer: Buffer = EMPTY_BYTES;
@@ -89,9 +89,8 @@ export class BinaryWriter {
   }
 
   /**
-   * Writes a bytes field. A string, which a caller without type checks may pass, is written as
-   * UTF-8.
-   * @throws TypeError if the value is neither
+   * Writes a bytes field. Callers without type checks may pass a string, which is written as UTF-8.
+   * @throws TypeError if the value is neither bytes nor a string
    */
   bytes(value: Uint8Array | string): this {
     if (typeof value === 'string') return this.string(value);

@@ -12,8 +12,8 @@ interface Waiting {
 }
 
 /**
- * Renews leases for many clients over one stream to the cluster. Requests for the same lease that
- * arrive while a renewal of that lease is in flight share its response.
+ * Renews leases for many clients over one stream to the cluster. If a renewal of a lease is already
+ * in flight, further requests for that lease share its response.
  */
 export class LeaseRenewals {
   readonly #caller: RpcCaller;

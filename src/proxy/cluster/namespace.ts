@@ -35,7 +35,7 @@ export class Namespace {
     return { key: this.add(key), rangeEnd: isOpen ? this.#end : this.add(rangeEnd) };
   }
 
-  /** Whether a key of the cluster is in the namespace. */
+  /** Whether a key, as stored in the cluster, is in the namespace. */
   contains(key: Buffer): boolean {
     return key.subarray(0, this.#prefix.length).equals(this.#prefix);
   }

@@ -5,14 +5,16 @@ import { tokenOf } from '../../services/callers.js';
 import { requiresLeader } from '../../services/checks.js';
 import { LeaseRenewals } from './lease-renewals.js';
 
-/** Maximum number of remembered identities; the least recently used one is forgotten first. */
+/** Maximum number of remembered identities; the least recently used one is evicted first. */
 const MAX_IDENTITIES = 1024;
 
 /** How the proxy calls the cluster on behalf of the clients that send the same token. */
 export interface Identity {
   readonly token: string;
   readonly caller: RpcCaller;
-  /** The watches of these clients share one stream, or two if some of them require a leader. */
+  /**
+   * The watches of these clients share one stream, or two streams if some watches require a leader.
+   */
   readonly watch: WatchClient;
   /** All lease renewals of these clients share one stream. */
   readonly renewals: LeaseRenewals;
@@ -21,7 +23,7 @@ export interface Identity {
 /** The cluster behind the proxy. Every call carries the token of the client that made it. */
 export class Upstream {
   readonly #caller: RpcCaller;
-  /** The identities by token, least recently used first. */
+  /** Maps each token to its identity. The least recently used entry comes first. */
   readonly #identities = new Map<string, Identity>();
 
   constructor(caller: RpcCaller) {
@@ -36,7 +38,7 @@ export class Upstream {
     return identity;
   }
 
-  /** Passes an encoded request of a unary method on and returns the encoded response. */
+  /** Forwards the encoded request of a unary method and returns the encoded response. */
   call(path: string, request: Uint8Array, context: CallContext): Promise<Buffer> {
     return this.identityOf(context).caller.forward(path, request, callOptions(context));
   }
@@ -61,7 +63,7 @@ export class Upstream {
 }
 
 /**
- * Returns the options for passing a call on: its deadline, its cancellation, and whether it
+ * Returns the options for forwarding a call: its deadline, its cancellation, and whether it
  * requires a leader.
  */
 export function callOptions(context: CallContext): CallOptions {

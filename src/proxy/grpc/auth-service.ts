@@ -19,7 +19,7 @@ const READ_ONLY: ReadonlySet<string> = new Set(
 );
 
 /**
- * The service etcdserverpb.Auth of the proxy. A change of users or permissions empties the cache,
+ * The proxy's etcdserverpb.Auth service. A change of users or permissions empties the cache,
  * because some clients may have lost the permission to read the cached keys.
  */
 export function authService(upstream: Upstream, cache: RangeCache): RpcMethod[] {

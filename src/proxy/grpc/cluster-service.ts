@@ -14,9 +14,9 @@ export interface ClusterServiceOptions {
 }
 
 /**
- * The service etcdserverpb.Cluster of the proxy. If the proxy has an advertised URL, the member
- * list contains proxies instead of members, so that clients that sync their endpoints keep using
- * the proxies.
+ * The proxy's etcdserverpb.Cluster service. If the proxy has an advertised URL, the member list
+ * contains proxies instead of members, so that clients that sync their endpoints keep using the
+ * proxies.
  */
 export function clusterService(options: ClusterServiceOptions): RpcMethod[] {
   const { upstream, advertisedUrl, hostName, registeredProxies } = options;

@@ -6,7 +6,7 @@ import { callOptions, type Upstream } from '../cluster/upstream.js';
 
 type AnyMethod = Pick<RpcDefinition<never, never>, 'path' | 'kind'>;
 
-/** Creates methods that pass requests and responses on unchanged. */
+/** Creates methods that forward requests and responses unchanged. */
 export function forwardedMethods(
   upstream: Upstream,
   definitions: readonly AnyMethod[],
@@ -19,7 +19,7 @@ export function forwardedMethods(
   });
 }
 
-/** Passes on a request and the stream of its responses, at the pace at which the client reads. */
+/** Forwards a request and streams its responses back, only as fast as the client reads them. */
 function forwardStream(upstream: Upstream, path: string, stream: ServerStream): void {
   const { caller } = upstream.identityOf(stream.context);
   const options = callOptions(stream.context);

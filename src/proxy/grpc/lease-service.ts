@@ -11,13 +11,16 @@ import type { Namespace } from '../cluster/namespace.js';
 import type { Upstream } from '../cluster/upstream.js';
 import { forwardedMethods } from './forwarding.js';
 
-/** Maximum number of renewals of one stream that are under way or not yet read by the client. */
+/**
+ * Maximum number of renewals per stream that are in flight or whose responses the client has not
+ * read yet.
+ */
 const MAX_QUEUED_RENEWALS = 100_000;
 
 const { lease } = SERVICES;
 
 /**
- * The service etcdserverpb.Lease of the proxy. Renewals of all clients with the same token share a
+ * The proxy's etcdserverpb.Lease service. Renewals of all clients with the same token share a
  * stream to the cluster.
  */
 export function leaseService(upstream: Upstream, namespace: Namespace): RpcMethod[] {
@@ -48,9 +51,9 @@ export function leaseService(upstream: Upstream, namespace: Namespace): RpcMetho
 class RenewalSession {
   readonly #renewals: LeaseRenewals;
   readonly #stream: ServerStream;
-  /** Renewals under way. */
+  /** Number of renewals in flight. */
   #pending = 0;
-  /** Responses that were sent since the client stopped reading. */
+  /** Number of responses sent since the client stopped reading. */
   #unread = 0;
   #hasEnded = false;
 

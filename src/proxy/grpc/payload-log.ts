@@ -12,7 +12,7 @@ import { jsonSteps } from '../../proto/json/to-json.js';
 import { type RpcDefinition, SERVICES } from '../../proto/services.js';
 import { ROUTES, type Route } from '../../server/gateway/routes.js';
 
-/** The content of larger messages is not logged. */
+/** The content of a message is not logged if the message is larger than this. */
 const MAX_LOGGED_BYTES = 64 * 1024;
 
 const { auth, maintenance } = SERVICES;
@@ -83,7 +83,7 @@ function loggedStream(stream: ServerStream, log: PayloadLog): ServerStream {
 class PayloadLog {
   readonly #logger: Logger;
   readonly #path: string;
-  /** Has the types of the messages. */
+  /** The method's route in the JSON gateway, which provides the request and response types. */
   readonly #route: Route | undefined;
 
   constructor(path: string, logger: Logger) {
@@ -122,7 +122,8 @@ class PayloadLog {
     const table = this.#route?.[role];
     if (table === undefined) return '';
     try {
-      // The conversion to JSON expects a valid message.
+      // Decode the message first to validate it, because the conversion to JSON expects a valid
+      // message.
       DEFINITIONS.get(this.#path)?.[role].decode(message);
       return [...jsonSteps([asBuffer(message)], table)].join('');
     } catch (error) {

@@ -28,20 +28,20 @@ export interface RegistrationOptions {
   readonly signal: AbortSignal;
 }
 
-/** A proxy as it has registered itself. */
+/** The data that a proxy has registered about itself. */
 export interface RegisteredProxy {
   readonly name: string;
   readonly address: string;
 }
 
 /**
- * Registers the proxy below the resolver prefix, in the format of etcd's client library for name
- * resolution, and follows the registrations of the other proxies.
+ * Registers the proxy under the resolver prefix and watches the registrations of the other proxies.
+ * Registrations use the format that etcd's client library uses for name resolution.
  */
 export class Registration {
   readonly #options: RegistrationOptions;
   readonly #directory: Buffer;
-  /** By key. */
+  /** Maps the key of each registration to its proxy. */
   readonly #proxies = new Map<string, RegisteredProxy>();
 
   constructor(options: RegistrationOptions) {
@@ -97,7 +97,7 @@ export class Registration {
     return session;
   }
 
-  /** Reads the registrations and follows their changes until the watch ends. */
+  /** Reads the registrations and tracks changes to them until the watch ends. */
   async #follow(): Promise<void> {
     const { client, signal } = this.#options;
     const range = { key: this.#directory, rangeEnd: prefixEnd(this.#directory) };

@@ -17,8 +17,8 @@ export class ClusterMetrics {
   readonly #tls: ClientTlsOptions | undefined;
 
   /**
-   * @param endpoint the member. If it has no scheme, the proxy uses TLS for it whenever the client
-   *   that asks for the metrics uses TLS
+   * @param endpoint address of the member. If it has no scheme, the proxy connects with TLS
+   *   whenever the client that requests the metrics uses TLS
    */
   constructor(endpoint: string, tls: ClientTlsOptions | undefined) {
     this.#endpoint = endpoint;

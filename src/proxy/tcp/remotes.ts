@@ -16,8 +16,9 @@ export interface Remote extends DialTarget {
 }
 
 /**
- * The endpoints of a gateway, and which of them are active. Chooses among the active ones with the
- * lowest priority number: by weight, or round-robin if none has a weight.
+ * Tracks which endpoints of a gateway are active, and chooses one of the active endpoints with the
+ * lowest priority number. The choice is by weight, or round-robin if none of these endpoints has a
+ * weight.
  */
 export class Remotes {
   readonly all: readonly Remote[];

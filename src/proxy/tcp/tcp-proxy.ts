@@ -81,7 +81,7 @@ export class TcpProxy {
 
   /** Tracks a connection, or ends it if there is no room for it. */
   #admit(socket: Socket): boolean {
-    // A failed connection is also closed, which #join handles.
+    // Only log the error. A failed connection is also closed, and #join handles the close.
     socket.on('error', (error) => this.#options.logger.debug('connection failed', { error }));
     if (this.#closed || socket.destroyed || !this.#room.admit(socket, 'client')) {
       socket.destroy();
@@ -92,7 +92,10 @@ export class TcpProxy {
     return true;
   }
 
-  /** Connects to an active endpoint. Returns undefined if there is none, or the client has gone. */
+  /**
+   * Connects to an active endpoint. Returns undefined if no endpoint is active or the client has
+   * disconnected.
+   */
   async #connect(client: Socket): Promise<Socket | undefined> {
     const { clock, logger } = this.#options;
     for (;;) {
@@ -138,7 +141,7 @@ export class TcpProxy {
 
   /**
    * Ends `other` if `socket` is lost before its side of the connection has ended properly. After a
-   * proper end, data may still flow the other way, so `other` is closed only once it is idle.
+   * proper end, data may still flow the other way, so `other` is closed only when it becomes idle.
    */
   #endAfter(socket: Socket, other: Socket): void {
     socket.once('end', () => this.#endWhenIdle(other));

@@ -12,9 +12,7 @@ export interface ChangedConfig {
   readonly progress: ProgressMap;
 }
 
-/**
- * A copy of the configuration that is being changed. If the change fails, the original is intact.
- */
+/** A working copy of the configuration, so that a failed change leaves the original intact. */
 interface Draft {
   incoming: MajorityConfig;
   outgoing: MajorityConfig;
@@ -25,7 +23,7 @@ interface Draft {
 }
 
 /**
- * Computes new configurations from the tracker's current one, which it does not modify (raft:
+ * Computes new configurations without modifying the tracker's current configuration (raft:
  * confchange/confchange.go).
  */
 export class ConfChanger {

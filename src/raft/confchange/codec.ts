@@ -42,8 +42,8 @@ export function encodeConfChange(change: AnyConfChange): { type: EntryType; data
 }
 
 /**
- * Decodes the configuration change of an entry. An EntryConfChangeV2 without data leaves the joint
- * configuration.
+ * Decodes the configuration change of an entry. An EntryConfChangeV2 without data means "leave the
+ * joint configuration".
  *
  * @throws {DecodeError} if the data is malformed
  * @throws {ConfChangeError} if it contains an unknown type or transition

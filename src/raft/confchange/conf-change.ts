@@ -7,7 +7,7 @@ export const ConfChangeType = {
 } as const;
 export type ConfChangeType = (typeof ConfChangeType)[keyof typeof ConfChangeType];
 
-/** Whether a change uses a joint configuration, and how the cluster leaves it. */
+/** Whether a change uses a joint configuration, and how the cluster leaves that configuration. */
 export const ConfChangeTransition = { Auto: 0, JointImplicit: 1, JointExplicit: 2 } as const;
 export type ConfChangeTransition = (typeof ConfChangeTransition)[keyof typeof ConfChangeTransition];
 
@@ -25,8 +25,8 @@ export interface ConfChange extends ConfChangeSingle {
 }
 
 /**
- * The new format, with any number of changes. Stored in an EntryConfChangeV2. Without changes and
- * with the transition Auto it leaves the joint configuration.
+ * The new format, with any number of changes. Stored in an EntryConfChangeV2. An empty list of
+ * changes with the transition Auto means "leave the joint configuration".
  *
  * etcd's server panics on entries of this type, so never propose one in a cluster with a real etcd
  * member.
@@ -43,7 +43,7 @@ export function isConfChangeV2(change: AnyConfChange): change is ConfChangeV2 {
   return 'changes' in change;
 }
 
-/** Converts either format to the new one. */
+/** Converts a change in either format to a ConfChangeV2. */
 export function asConfChangeV2(change: AnyConfChange): ConfChangeV2 {
   if (isConfChangeV2(change)) return change;
   return {
@@ -54,8 +54,8 @@ export function asConfChangeV2(change: AnyConfChange): ConfChangeV2 {
 }
 
 /**
- * Returns undefined if the change does not need a joint configuration, and otherwise whether the
- * leader leaves the joint configuration automatically.
+ * Returns undefined if the change does not need a joint configuration. Otherwise `autoLeave` tells
+ * whether the leader leaves the joint configuration automatically.
  */
 export function entersJoint(change: ConfChangeV2): { autoLeave: boolean } | undefined {
   if (change.transition === ConfChangeTransition.Auto && change.changes.length <= 1) {
@@ -72,7 +72,7 @@ export function leavesJoint(change: ConfChangeV2): boolean {
 const TYPE_NAMES = Object.keys(ConfChangeType);
 const TRANSITION_NAMES = Object.keys(ConfChangeTransition);
 
-/** Formats a change like the log messages of etcd's Raft library. */
+/** Formats a change as in the log messages of etcd's Raft library. */
 export function confChangeText(change: ConfChangeV2): string {
   let text = `transition:ConfChangeTransition${TRANSITION_NAMES[change.transition]}`;
   for (const { type, nodeId } of change.changes) {

@@ -9,8 +9,8 @@ function steps(type: ConfChangeType, ids: readonly bigint[]): ConfChangeSingle[]
 }
 
 /**
- * Returns a new tracker with the configuration from a snapshot or from storage. It is built by a
- * sequence of configuration changes, like those at run time.
+ * Returns a new tracker with the configuration from a snapshot or from storage. The configuration
+ * is rebuilt by applying a sequence of configuration changes, just as at run time.
  *
  * @param lastIndex last index of the log
  * @throws {ConfChangeError | RaftInvariantError} if no sequence of changes leads to this

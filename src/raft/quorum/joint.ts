@@ -1,8 +1,8 @@
 import { type AckedIndex, MajorityConfig, VoteResult, type Votes } from './majority.js';
 
 /**
- * Two sets of voters. While the cluster changes from one to the other, decisions need a majority in
- * both. Outside of such a joint configuration `outgoing` is empty. Immutable.
+ * Two sets of voters. While the cluster changes from one set to the other, decisions need a
+ * majority in both sets. Outside of such a joint configuration `outgoing` is empty. Immutable.
  */
 export class JointConfig {
   static readonly EMPTY = new JointConfig(MajorityConfig.EMPTY, MajorityConfig.EMPTY);

@@ -1,14 +1,14 @@
 import { RaftInvariantError } from '../errors.js';
 
 /**
- * The append messages to a follower that are not acknowledged yet, as a ring buffer with their last
- * indexes and sizes. It grows when needed, up to `capacity`.
+ * Tracks the append messages that a follower has not acknowledged yet. A ring buffer holds the last
+ * index and the size of each message. The buffer grows when needed, up to `capacity`.
  */
 export class Inflights {
   readonly capacity: number;
   /**
-   * Total size in bytes at which no further message is accepted. The last accepted message may
-   * exceed it. Infinity means no limit.
+   * Total size in bytes at which no further message is accepted. The last accepted message may push
+   * the total above this limit. Infinity means no limit.
    */
   readonly maxBytes: number;
   #start = 0;
@@ -30,7 +30,7 @@ export class Inflights {
     return this.#count === this.capacity || this.#bytes >= this.maxBytes;
   }
 
-  /** Records that a message was sent whose last entry has this `index`. */
+  /** Records a sent message. `index` is the index of its last entry. */
   add(index: number, bytes: number): void {
     if (this.full) throw new RaftInvariantError('cannot add into a Full inflights');
     if (this.#count === this.#indexes.length) this.#grow();

@@ -12,7 +12,7 @@ export type ProgressState = (typeof ProgressState)[keyof typeof ProgressState];
 
 const STATE_NAMES = ['StateProbe', 'StateReplicate', 'StateSnapshot'] as const;
 
-/** The leader's information about a follower. Always match < next. */
+/** The leader's information about a follower. `match` is always less than `next`. */
 export class Progress {
   /** Highest index that is known to be replicated. */
   match: number;
@@ -87,7 +87,7 @@ export class Progress {
           this.next += count;
           this.inflights.add(this.next - 1, bytes);
         }
-        // If the window is full, wait for a response before sending more.
+        // If the in-flight window is full, wait for a response before sending more.
         this.appendsPaused = this.inflights.full;
         break;
       case ProgressState.Probe:
@@ -116,8 +116,8 @@ export class Progress {
   }
 
   /**
-   * Handles the rejection of an append message whose entries follow the index `rejected`. The logs
-   * may match up to `hint`. Returns false if the rejection is outdated.
+   * Handles a rejected append message. `rejected` is the index that precedes the message's entries.
+   * The logs may match up to `hint`. Returns false if the rejection is outdated.
    */
   maybeDecreaseTo(rejected: number, hint: number): boolean {
     if (this.state === ProgressState.Replicate) {

@@ -88,7 +88,7 @@ export class ProgressTracker {
     return this.config.voters.incoming.size === 1 && !this.config.voters.isJoint;
   }
 
-  /** Returns the highest index that a quorum has. */
+  /** Returns the highest index that a quorum has acknowledged. */
   committedIndex(): number {
     return this.config.voters.committedIndex((id) => this.#progress.get(id)?.match);
   }

@@ -41,8 +41,8 @@ interface KnownCaller extends AuditCaller {
 }
 
 /**
- * Caches the JSON members that describe a caller. There is one entry for each address, which is
- * replaced if another user calls from there.
+ * Caches the JSON members that describe a caller. The cache has one entry per address. The entry is
+ * replaced if another user calls from that address.
  */
 export class KnownCallers {
   readonly #callers = new Map<string, KnownCaller>();
@@ -92,8 +92,8 @@ export class AuditLines {
   }
 
   /**
-   * Whether a request must be logged. If reads are not logged, this still includes failed reads,
-   * but not cancelled ones.
+   * Whether a request must be logged. Even if logging of reads is off, failed reads are logged,
+   * unless they were cancelled.
    */
   wants(code: GrpcCode, isRead = this.isRead): boolean {
     return !isRead || this.#options.reads || !(code === GrpcCode.OK || code === GrpcCode.Canceled);

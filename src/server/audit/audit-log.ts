@@ -23,8 +23,8 @@ import { txnMembers } from './txn-members.js';
 const MAX_REFUSED_OPERATIONS = 128;
 
 /**
- * Wraps methods so that their requests are written to the audit log, in the order in which they
- * end. The record of a request is queued before the response is sent.
+ * Wraps methods so that their requests are written to the audit log, in the order in which the
+ * requests finish. The record of a request is queued before the response is sent.
  */
 export function auditedMethods(
   methods: readonly RpcMethod[],
@@ -69,7 +69,7 @@ function unaryRecorder(
     started: () => clock.monotonicMillis(),
     answered: answeredOf(path, lines, write),
     refused(call, request, started, error) {
-      // The request was refused before it started, so it gets no line.
+      // The request was refused before it started, so it is not logged.
       if (error instanceof AuditRefusal) return;
       write(call, request, started, undefined, statusOf(error).code);
     },
@@ -85,9 +85,9 @@ type Write = (
 ) => void;
 
 /**
- * Returns the recorder for successful calls. Puts and gets are the most frequent calls. If their
- * request is short, apart from the value, it is only copied, and the log thread extracts the
- * fields.
+ * Returns the recorder for successful calls. Puts and gets are the most frequent calls. If such a
+ * request is short (not counting the value), the main thread only copies it, and the log thread
+ * extracts the fields.
  */
 function answeredOf(path: string, lines: AuditLines, write: Write): UnaryRecorder['answered'] {
   const { put, range } = SERVICES.kv;

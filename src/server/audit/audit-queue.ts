@@ -5,7 +5,7 @@ import { etcdError, GrpcCode, RpcError } from '../../proto/errors.js';
 import { RecordChunk, USUAL_RECORD_BYTES } from './record-chunk.js';
 
 /**
- * Maximum size of the records that are not written yet, bytes. Above that, new requests must wait.
+ * Maximum total size of the unwritten records, in bytes. Above this size, new requests must wait.
  */
 const MAX_QUEUED_AUDIT_BYTES = 8 * 1024 * 1024;
 /** Maximum number of requests that wait for the audit log; further ones are refused. */
@@ -26,9 +26,9 @@ const CLOCK_TOLERANCE_MILLIS = 2;
 
 /** The result of writing some chunks. */
 export interface AuditProgress {
-  /** Number of records whose lines were written, counted from the first one. */
+  /** Number of records whose lines were written, counted from the first record. */
   readonly records: number;
-  /** Why the remaining records were not written; undefined if all were. */
+  /** Why the remaining records were not written; undefined if all records were written. */
   readonly failure?: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface AuditSink {
 
 /**
  * Thrown for a request that was refused before it started, because it could not be logged or the
- * server was stopping. It gets no line in the log.
+ * server was stopping. Such a request is not logged.
  */
 export class AuditRefusal extends RpcError {}
 
@@ -76,8 +76,7 @@ interface Waiter {
 
 /**
  * Queues records in order until they are written. No record is dropped while the server runs: if
- * the disk is slower than the requests or fails, new requests wait, and are refused after a
- * timeout.
+ * the disk fails or cannot keep up, new requests wait and are refused after a timeout.
  */
 export class AuditQueue {
   readonly #options: AuditQueueOptions;
@@ -113,8 +112,8 @@ export class AuditQueue {
   }
 
   /**
-   * Calls `run` as soon as there is room, in the order of the calls, or `refuse` if that takes too
-   * long. A refused request has not started.
+   * Calls `run` as soon as there is room, or `refuse` if that takes too long. Requests are admitted
+   * in the order of their arrival. A refused request has not started.
    */
   admit(run: () => void, refuse: (error: RpcError) => void): void {
     if (this.hasRoom) {
@@ -183,7 +182,7 @@ export class AuditQueue {
 
   /**
    * Returns the difference between wall clock and monotonic clock, ms. Changes within the clocks'
-   * resolution are ignored, so that times in the log never go back.
+   * resolution are ignored, so that timestamps in the log never go backwards.
    */
   #wallOffset(now: number): number {
     const offset = this.#options.clock.wallMillis() - now;

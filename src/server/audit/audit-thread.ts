@@ -22,7 +22,7 @@ interface Asker {
 
 /**
  * Formats and writes the log on a worker thread. If the thread dies, the next write starts a new
- * one; lines that were being written may then appear twice.
+ * thread; lines that were being written may then appear twice.
  */
 export class AuditThread implements AuditSink {
   readonly #options: AuditThreadOptions;
@@ -79,10 +79,7 @@ export class AuditThread implements AuditSink {
     return worker;
   }
 
-  /**
-   * @param question undefined: send nothing, and wait for the message that the thread sends after
-   * its start
-   */
+  /** @param question undefined: send nothing, and wait for the thread's startup message */
   #ask(worker: Worker, question: AuditThreadQuestion | undefined): Promise<AuditThreadMessage> {
     return new Promise((answered, failed) => {
       this.#asker = { answered, failed };

@@ -99,7 +99,10 @@ function conversationOf(call: AuditedCall, options: AuditedStreamOptions): Conve
   }
 }
 
-/** Logs a stream with one request and any number of responses as one line, at its end. */
+/**
+ * Handles a stream with one request and any number of responses. Logs a single line when the stream
+ * ends.
+ */
 class SingleQuestion implements Conversation {
   readonly #call: AuditedCall;
   readonly #lines: AuditLines;

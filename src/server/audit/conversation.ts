@@ -11,7 +11,7 @@ export interface Conversation {
   request(message: Buffer): void;
   /**
    * Called before the service sends a message.
-   * @param message the message, or its first part without the events of a watch
+   * @param message the message; for a watch response, this may be only the part before the events
    * @param bytes length of the whole message
    */
   response(message: Uint8Array, bytes: number): void;

@@ -8,9 +8,9 @@ const MAX_LENGTH_BYTES = 4;
 export const MAX_EXCERPT_BYTES = 1024;
 
 /**
- * Finds the value in a PutRequest, because values must not reach the log. Clients encode it
- * directly after the key. Returns the position where the field of the value starts, or -1 if the
- * request is encoded differently or its key is too long for an excerpt.
+ * Finds the value in a PutRequest, because values must not reach the log. Clients encode the value
+ * directly after the key. Returns the position where the value field starts, or -1 if the request
+ * is encoded differently or its key is too long for an excerpt.
  */
 export function putValueStart(request: Uint8Array): number {
   if (request[0] !== KEY) return -1;
@@ -19,8 +19,8 @@ export function putValueStart(request: Uint8Array): number {
 }
 
 /**
- * Returns where the length-delimited field at `start` ends, or -1 if the request is cut off or the
- * field is too long.
+ * Returns where the length-delimited field at `start` ends, or -1 if the request is truncated or
+ * the field is too long.
  */
 export function fieldEnd(request: Uint8Array, start: number): number {
   let length = 0;

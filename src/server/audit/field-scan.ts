@@ -11,7 +11,7 @@ export interface AuditField {
   readonly tag: number;
   /** Reads the value and returns its JSON members, each preceded by a comma. */
   readonly read: (reader: BinaryReader) => string;
-  /** The text for a message without this field. */
+  /** The text to log if the message does not contain this field. */
   readonly absent: string;
   /** Name of a repeated field; `read` then returns one element. */
   readonly list?: string;
@@ -27,8 +27,7 @@ function field(
 }
 
 /**
- * Describes a field of bytes, written as text if possible (see `json-text.ts`), and omitted if
- * empty.
+ * Describes a bytes field, written as text if possible (see `json-text.ts`), and omitted if empty.
  */
 export function bytesField(number: number, name: string): AuditField {
   return field(number, LENGTH_DELIMITED, (reader) => {
@@ -91,7 +90,7 @@ export function choiceField(number: number, name: string, choices: readonly stri
   return field(number, VARINT, (reader) => told(reader.int32()), told(0));
 }
 
-/** Describes a nested message, of which only `fields` are written. */
+/** Describes a nested message. Only the given `fields` of that message are written. */
 export function messageField(number: number, fields: readonly AuditField[]): AuditField {
   return field(number, LENGTH_DELIMITED, (reader) =>
     inMessage(reader, () => readFields(reader, fields)),
@@ -181,7 +180,7 @@ function withElement(list: string, name: string, element: string): string {
   return list === '' ? `,"${name}":[${element}]` : `${list.slice(0, -1)},${element}]`;
 }
 
-/** Like {@link readFields}, for a request. Returns no members for a malformed one. */
+/** Like {@link readFields}, for a request. Returns an empty string if the request is malformed. */
 export function requestMembers(bytes: Uint8Array, fields: readonly AuditField[]): string {
   if (fields.length === 0) return '';
   return membersOrNone(() => readFields(new BinaryReader(bytes), fields));
@@ -189,7 +188,7 @@ export function requestMembers(bytes: Uint8Array, fields: readonly AuditField[])
 
 /**
  * Like {@link readFields}, for a response. This server encodes fields in order, so reading stops
- * after the last one that is needed.
+ * after the last field that is needed.
  */
 export function responseMembers(bytes: Uint8Array, fields: readonly AuditField[]): string {
   const last = fields.at(-1);
@@ -198,8 +197,8 @@ export function responseMembers(bytes: Uint8Array, fields: readonly AuditField[]
 }
 
 /**
- * Calls `read`. Returns an empty string for a malformed request: it is refused, and none of its
- * fields are logged.
+ * Calls `read`. Returns an empty string if the request is malformed. Such a request is refused, and
+ * none of its fields are logged.
  */
 export function membersOrNone(read: () => string): string {
   try {

@@ -8,9 +8,9 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
 /**
- * Returns a JSON member, preceded by a comma. Printable UTF-8 is written as text, everything else
- * in base64 under another name: `"key":"a"`, `"key_base64":"AA=="`. Different bytes therefore never
- * result in the same member.
+ * Returns a JSON member, preceded by a comma. Printable UTF-8 is written as text. Any other byte
+ * string is written in base64 under a different name: `"key":"a"`, `"key_base64":"AA=="`. Different
+ * bytes therefore never result in the same member.
  */
 export function bytesMember(name: string, buffer: Buffer, start: number, end: number): string {
   if (isPlain(buffer, start, end)) return `,"${name}":"${buffer.toString('latin1', start, end)}"`;

@@ -29,7 +29,8 @@ export class KeepAliveConversation implements Conversation {
   readonly #lines: AuditLines;
   readonly #clock: AuditLinesOptions['clock'];
   /**
-   * Renewals without a response. Bounded, because the service ends a stream that queues too many.
+   * Renewals that have no response yet. The list is bounded, because the service ends a stream that
+   * queues too many renewals.
    */
   readonly #open: Renewal[] = [];
   #responseBytes = 0;

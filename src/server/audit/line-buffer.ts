@@ -42,7 +42,7 @@ export class LineBuffer {
 
   /**
    * Copies ASCII characters that need no escaping in a JSON string.
-   * @returns false if there are other bytes; nothing is written then
+   * @returns false, without writing anything, if the source contains any other byte
    */
   copyPlain(source: Uint8Array, start: number, end: number): boolean {
     this.#reserve(end - start);

@@ -28,8 +28,8 @@ const METHODS: readonly string[] = METHOD_PATHS.map((path) => JSON.stringify(sho
 
 /**
  * The logged fields of a method whose records contain the request itself. `keyAndOthers` is for the
- * fast path, which has already written the key. Its key field writes nothing and only detects a
- * second key in the request.
+ * fast path, which has already written the key. The key field in that list writes nothing and only
+ * detects a second key in the request.
  */
 interface ExcerptFields {
   readonly all: readonly AuditField[];
@@ -40,7 +40,7 @@ interface ExcerptFields {
 export class LineFormatter {
   readonly #line = new LineBuffer();
   readonly #fields: ReadonlyMap<number, ExcerptFields>;
-  /** The beginning of the previous line, and the time, method and caller from which it was made. */
+  /** The beginning of the previous line. The next fields hold its time, method and caller. */
   #head: Buffer = Buffer.alloc(0);
   #headMillis = Number.NaN;
   #headMethod = -1;
@@ -159,7 +159,7 @@ export class LineFormatter {
     return !this.#keyRepeats;
   }
 
-  /** Returns no members for malformed bytes. */
+  /** Returns an empty string if the bytes are malformed. */
   #membersOf(bytes: Buffer, start: number, end: number, fields: readonly AuditField[]): string {
     let reader = this.#reader;
     // A reader that has thrown cannot be reused.

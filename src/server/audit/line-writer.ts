@@ -8,7 +8,8 @@ const NEW_LINE = 0x0a;
 /** Writes lines. Only one {@link append} may run at a time. */
 export interface AuditOutput {
   /**
-   * Writes complete lines: all of them, or at least the first one.
+   * Writes complete lines. It may write only some of them, but always writes at least the first
+   * line.
    * @returns number of bytes written, up to the end of a line
    */
   append(text: Buffer): Promise<number>;

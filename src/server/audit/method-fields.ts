@@ -149,14 +149,14 @@ const READS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Whether `--audit-log-reads=false` excludes the method. For transactions, this is decided per
- * request.
+ * Whether the method is left out of the log with `--audit-log-reads=false`. For transactions, this
+ * is decided per request.
  */
 export function isReadMethod(path: string): boolean {
   return READS.has(path);
 }
 
-/** Method paths, indexed by the numbers that records contain. */
+/** Method paths. A record identifies its method by an index into this list. */
 export const METHOD_PATHS: readonly string[] = [...METHODS_BY_PATH.keys()];
 
 /** Returns the number that represents a method in records. */

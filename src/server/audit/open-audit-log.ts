@@ -17,7 +17,8 @@ export interface AuditLogOptions {
   readonly logger: Logger;
   readonly metrics: AuditMetrics;
   /**
-   * URL of the program for the thread that writes the file; undefined: write it on the main thread.
+   * URL of the program for the thread that writes the file; undefined: the main thread writes the
+   * file.
    */
   readonly thread: URL | undefined;
   /** Writes to standard output; undefined: not available. */
@@ -29,7 +30,7 @@ export interface AuditLogOptions {
 export interface AuditLog {
   /**
    * Wraps methods so that their requests are logged.
-   * @param clock measures the requests; see `BatchClock`
+   * @param clock measures the duration of requests; see `BatchClock`
    */
   track(methods: readonly RpcMethod[], clock: Pick<Clock, 'monotonicMillis'>): RpcMethod[];
   /** Writes the queued lines and closes the log. */

@@ -6,14 +6,19 @@ import type { GrpcCode } from '../../proto/errors.js';
  */
 export const CHUNK_BYTES = 256 * 1024;
 
-/** Header of a chunk: its start on the wall clock in ms, and the number of records. */
+/**
+ * Size of a chunk's header, which holds the wall-clock start time in ms and the number of records.
+ */
 const CHUNK_HEAD_BYTES = 16;
 const COUNT_AT = 8;
 /** Maximum size of a record that fits into an empty chunk of normal size, bytes. */
 export const USUAL_RECORD_BYTES = CHUNK_BYTES - CHUNK_HEAD_BYTES;
-/** Header of a record; see `#begin`. */
+/** Size of a record's header; see `#begin`. */
 const RECORD_HEAD_BYTES = 16;
-/** Second header, only for excerpts: sizes of request and response, and the revision. */
+/**
+ * Size of the second header that only excerpts have. It holds the request size, the response size
+ * and the revision.
+ */
 const EXCERPT_HEAD_BYTES = 16;
 
 /** The kind of data in a record. */
@@ -32,9 +37,9 @@ const SHORT_BYTES = 128;
 const LITTLE_ENDIAN = true;
 
 /**
- * A buffer of records about requests, which is passed to the thread that formats them. The records
- * are bytes in shared memory, so they are not copied, and cause no garbage collection. Each chunk
- * can be read on its own. Records are small, because memory that another core wrote is slow to
+ * A buffer of request records. It is passed to the thread that formats the records. The records are
+ * bytes in shared memory, so they are not copied, and cause no garbage collection. Each chunk can
+ * be read on its own. Records are kept small, because memory that another core wrote is slow to
  * read.
  *
  * A record has two times, both in milliseconds: the time since the start of the chunk, and the
@@ -95,7 +100,7 @@ export class RecordChunk {
   }
 
   /**
-   * Adds a record with finished JSON members.
+   * Adds a record whose JSON members are already formatted.
    * @param memberBytes length of the members in UTF-8
    */
   addMembers(
@@ -182,8 +187,8 @@ export class RecordChunk {
 }
 
 /**
- * Returns the maximum size of a record with `bytes` bytes of content, including a record for the
- * caller.
+ * Returns the maximum size of a record with `bytes` bytes of content, including the caller record
+ * that may precede it.
  */
 export function recordBytes(caller: Buffer, bytes: number): number {
   return 2 * RECORD_HEAD_BYTES + EXCERPT_HEAD_BYTES + caller.length + bytes;
@@ -227,7 +232,8 @@ export class ChunkReader {
     this.method = view.getUint16(at + 2, LITTLE_ENDIAN);
     const length = view.getUint32(at + 4, LITTLE_ENDIAN);
     const ended = this.#wallBase + view.getFloat32(at + 8, LITTLE_ENDIAN);
-    // Round to microseconds first, so that the limited precision does not make times go back.
+    // Round to microseconds first, so that the limited precision does not make timestamps go
+    // backwards.
     this.endedMillis = Math.floor(Math.round(ended * 1000) / 1000);
     this.durationMillis = view.getFloat32(at + 12, LITTLE_ENDIAN);
     this.start = at + RECORD_HEAD_BYTES;

@@ -2,8 +2,9 @@ const HEADER = (1 << 3) | 2;
 const REVISION = (3 << 3) | 0;
 
 /**
- * Returns the revision in the header of a response that this server encoded; 0 if there is none. A
- * general decoder would cost as much as the rest of the log line.
+ * Returns the revision in the header of a response that this server encoded; 0 if there is no
+ * revision. The bytes are read directly, because a general decoder would cost as much as the rest
+ * of the log line.
  */
 export function revisionOf(bytes: Uint8Array): number {
   // The header has at most four numbers of ten bytes, so its length takes one byte.

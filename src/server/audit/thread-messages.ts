@@ -13,8 +13,8 @@ export type AuditThreadQuestion =
   | { readonly kind: 'close' };
 
 /**
- * Messages from the log thread: one response to its start and to each request, and errors for the
- * server's log.
+ * Messages from the log thread: one message after startup, one response per request, and errors for
+ * the server's log.
  */
 export type AuditThreadMessage =
   | { readonly kind: 'opened' }

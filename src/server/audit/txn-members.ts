@@ -10,7 +10,7 @@ const KEY = bytesField(1, 'key');
 const RANGE_END = bytesField(2, 'range_end');
 const COMPARED = [bytesField(3, 'key'), bytesField(64, 'range_end')];
 
-/** Operations by tag in a RequestOp: their names, and the fields that are logged. */
+/** Maps the tag of an operation in a RequestOp to the operation's name and logged fields. */
 const OPERATIONS: ReadonlyMap<number, readonly [name: string, fields: readonly AuditField[]]> =
   new Map([
     [(1 << 3) | 2, ['range', [KEY, RANGE_END]]],
@@ -22,12 +22,12 @@ const OPERATIONS: ReadonlyMap<number, readonly [name: string, fields: readonly A
 export interface TxnMembers {
   /** `,"operations":[...]` */
   readonly members: string;
-  /** Whether the transaction, including nested ones, contains no write. */
+  /** Whether the transaction, including nested transactions, contains no write. */
   readonly isReadOnly: boolean;
 }
 
 /**
- * Reads a transaction with all nested ones.
+ * Reads a transaction and all transactions nested in it.
  * @param limit maximum number of operations listed; further ones are only counted
  * @throws DecodeError
  */

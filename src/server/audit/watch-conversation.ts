@@ -22,20 +22,23 @@ interface Question {
 }
 
 /**
- * Logs a watch stream: one line for each watcher that is created, one for each that the client or
- * the server cancels, and one for the end of the stream. Events and progress notifications are not
- * logged.
+ * Logs a watch stream: one line for each watcher that is created, one for each watcher that the
+ * client or the server cancels, and one for the end of the stream. Events and progress
+ * notifications are not logged.
  */
 export class WatchConversation implements Conversation {
   readonly #call: AuditedCall;
   readonly #lines: AuditLines;
   readonly #clock: AuditLinesOptions['clock'];
   /**
-   * Create requests without a response. Bounded, because the service ends a stream that queues too
-   * many.
+   * The create requests that have no response yet. The list is bounded, because the service ends a
+   * stream that queues too many requests.
    */
   readonly #creations: Question[] = [];
-  /** Open watchers by id, each with the client's cancel request if there is one. */
+  /**
+   * Maps the id of each open watcher to the client's cancel request, or to undefined if the client
+   * has not sent one.
+   */
   readonly #watchers = new Map<bigint, Question | undefined>();
   #responseBytes = 0;
 

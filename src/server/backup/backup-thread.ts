@@ -23,7 +23,7 @@ export interface ThreadedBackup extends DueBackup {
 }
 
 /**
- * Does the same as makeDueBackup, on a worker thread.
+ * Runs makeDueBackup on a worker thread.
  * @throws Error with the reason why the backup failed
  */
 export async function backUpOnThread(options: ThreadedBackup): Promise<void> {
@@ -69,8 +69,8 @@ export async function backUpOnThread(options: ThreadedBackup): Promise<void> {
 }
 
 /**
- * Joins small parts. Each result has its own memory, because a message to a thread copies the whole
- * buffer to which an array belongs.
+ * Joins small parts. Each result has its own memory, because sending an array to a thread copies
+ * its whole underlying buffer.
  */
 async function* joined(parts: AsyncIterable<SnapshotPart>): AsyncGenerator<SnapshotPart> {
   let waiting: Uint8Array[] = [];

@@ -21,7 +21,7 @@ export interface DueBackup {
   readonly report: (report: BackupReport) => void;
 }
 
-/** What the metrics and the log show. */
+/** Information about backups for the metrics and the log. */
 export type BackupReport =
   | { readonly kind: 'made'; readonly place: string; readonly revision: number }
   | { readonly kind: 'removed'; readonly count: number }

@@ -70,7 +70,7 @@ export class LeaderBackups {
       leading?.abort(new Error('the member no longer leads'));
       leading = member.isLeader ? new AbortController() : undefined;
       const signal = leading?.signal;
-      // Earlier work may still be removing its files.
+      // Wait for the previous run, which may still be removing its files.
       if (signal !== undefined) working = working.then(() => this.#run(member, signal));
     };
     return {

@@ -4,7 +4,7 @@ import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
 
-/** Facts about the member that a worker thread can receive. */
+/** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;
 
 export function sourceFacts({ cluster, term }: LocalMember): SourceFacts {
@@ -17,8 +17,8 @@ export function sourceFacts({ cluster, term }: LocalMember): SourceFacts {
 }
 
 /**
- * Yields the database of the member that runs in this process, like the RPC Snapshot. Waits until
- * the member has applied everything that was committed before.
+ * Yields the database of the member that runs in this process, like the Snapshot RPC. First waits
+ * until the member has applied everything that was committed before the call.
  */
 export async function* memberSnapshot(
   member: LocalMember,

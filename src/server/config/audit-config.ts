@@ -13,7 +13,9 @@ export interface AuditConfig {
   readonly rotation: LogRotation | undefined;
 }
 
-/** @throws Error if rotation is configured without a file, or its parameters are invalid */
+/**
+ * @throws Error if rotation is configured without a file, or if the rotation parameters are invalid
+ */
 export function parseAudit(settings: Settings): AuditConfig {
   const output = settings.text('audit-log') || undefined;
   const rotation = settings.text('audit-log-rotation-config-json');

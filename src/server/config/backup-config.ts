@@ -1,6 +1,6 @@
 import type { Settings } from './settings.js';
 
-/** Backups that the leader makes, a feature that etcd does not have. */
+/** Settings for the backups that the leader makes. etcd does not have this feature. */
 export interface BackupConfig {
   /** A directory or `s3://BUCKET/PREFIX`. */
   readonly to: string;

@@ -22,7 +22,7 @@ export function decodeError(what: string, { line }: YamlValue, expected?: string
   );
 }
 
-/** Returns the name of a value's type in error texts of Go's JSON decoder. */
+/** Returns the type name that Go's JSON decoder uses for a value in its error texts. */
 export function jsonType(value: YamlValue): string {
   if (value.kind === 'list') return 'array';
   if (value.kind === 'map') return 'object';

@@ -13,8 +13,8 @@ export interface FileSettings {
 }
 
 /**
- * Finds the settings of a configuration file. Keys are case-insensitive. If several differ only in
- * case, the last one in byte order counts, as in etcd.
+ * Finds the settings of a configuration file. Keys are case-insensitive. If several keys differ
+ * only in case, the last one in byte order counts, as in etcd.
  * @throws ConfigFileError if a section has a value that is not a map
  */
 export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSettings {
@@ -81,7 +81,7 @@ export function warnIgnored(
       fields: { line: document.nextDocumentLine },
     });
   }
-  // Do not warn about an unknown key whose value a setting uses through a YAML alias.
+  // Do not warn about an unknown key if a setting refers to its value through a YAML alias.
   const ignored = unknown.filter(({ value }) => !document.referenced.has(value));
   if (ignored.length === 0) return;
   const places = ignored.flatMap(({ path }) => {

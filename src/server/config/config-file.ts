@@ -20,15 +20,15 @@ import { decodeYaml } from './yaml-text.js';
 const PEER_SECTION = 'peer-transport-security';
 
 /**
- * Thrown for those errors in the file that make etcd exit at once and print only the error text to
+ * Thrown for configuration file errors that make etcd exit at once and print only the error text to
  * stderr.
  */
 export class ConfigFileFatal extends Error {}
 
 /**
  * Sets flags from a YAML configuration file. Keys are case-insensitive; null keeps the default.
- * Unknown keys, all but the last of repeated keys, and further documents are ignored as in etcd,
- * but with a warning.
+ * As in etcd, unknown keys and further documents are ignored, and only the last occurrence of a
+ * repeated key counts. Unlike in etcd, each of these cases produces a warning.
  * @throws ConfigFileFatal, ConfigFileError, or Error with etcd's text
  */
 export function applyConfigFile(
@@ -88,7 +88,7 @@ function readValue(spec: FlagSpec, value: YamlValue): FlagValue | undefined {
     case 'origins':
       return origins(text(spec, value));
     case 'uniqueList':
-      // `host-whitelist` is a comma-separated string, all other settings of this kind are YAML
+      // `host-whitelist` is a comma-separated string. All other settings of this kind are YAML
       // lists.
       return spec.name === 'host-whitelist'
         ? uniqueList(text(spec, value))

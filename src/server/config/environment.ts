@@ -10,8 +10,8 @@ const PREFIX = 'ETCD_';
 const ARCHITECTURE_VARIABLE = 'ETCD_UNSUPPORTED_ARCH';
 
 /**
- * Thrown if a flag is set both by a variable and on the command line. etcd exits then, even if both
- * values are equal.
+ * Thrown if a flag is set both by a variable and on the command line. etcd exits in this case, even
+ * if both values are equal.
  */
 export class EnvironmentConflict extends Error {
   readonly variable: string;

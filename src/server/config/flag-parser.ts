@@ -2,7 +2,7 @@ import { parseGoFlags } from '../../base/go-flags.js';
 import type { FlagSpec } from './flag-spec.js';
 import { defaultFlagValue, type FlagValue, parseFlagValue } from './flag-values.js';
 
-/** Flags by name: their values, and which of them were set. */
+/** The values of all flags, and which flags were set explicitly. */
 export interface FlagSet {
   readonly specs: ReadonlyMap<string, FlagSpec>;
   readonly values: Map<string, FlagValue>;

@@ -40,7 +40,8 @@ export interface FlagSpec {
   /** The default as it would be written on the command line. */
   readonly defaultText: string;
   /**
-   * Path in the configuration file, with dots between the levels; undefined: not settable there.
+   * Path in the configuration file, with dots between the levels; undefined if the file cannot set
+   * this flag.
    */
   readonly yaml: string | undefined;
   /**
@@ -52,7 +53,10 @@ export interface FlagSpec {
   readonly choices: readonly string[];
 }
 
-/** Kind, default, YAML path (`=`: the flag's name; empty: none), first release, help, choices. */
+/**
+ * A row of the flag table: kind, default, YAML path, first release, help text and choices. A YAML
+ * path of `=` stands for the flag's name, and an empty path means that the flag has no YAML path.
+ */
 export type FlagRow = readonly [FlagKind, string, string, string, string, (readonly string[])?];
 
 export type FlagRows = Readonly<Record<string, FlagRow>>;

@@ -55,7 +55,7 @@ export function defaultFlagValue(spec: FlagSpec): FlagValue {
 /**
  * Parses a comma-separated list; the result is sorted and has no duplicates. As in etcd, an empty
  * text is a list with one empty entry. An empty `--host-whitelist` therefore refuses all host
- * names; to allow all, omit the flag or use `*`.
+ * names; to allow all host names, omit the flag or use `*`.
  */
 export function uniqueList(text: string): string[] {
   return [...new Set(text.split(','))].sort();
@@ -99,7 +99,7 @@ export const INTEGER_BOUNDS: Readonly<Record<IntegerKind, readonly [bigint, bigi
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
 };
 
-/** Accepts Go's prefixes (`0x`, `0o`, `0b`). */
+/** Parses an integer. Accepts Go's prefixes (`0x`, `0o`, `0b`). */
 function flagInteger(kind: IntegerKind, text: string): number {
   const [lowest, highest] = INTEGER_BOUNDS[kind];
   // etcd parses 32-bit flags with a different type, whose errors have the text of Go's strconv

@@ -17,9 +17,10 @@ import { flagHelp, USAGE } from './usage.js';
 import { MissingAdvertiseClientUrls, validate } from './validation.js';
 
 /**
- * The result of reading command line, environment and file: a configuration, or an exit code with
- * the text to print. In both cases, write the log lines first. Before an exit, write them to stderr
- * as JSON, because no logger is configured.
+ * The result of reading the command line, the environment and the configuration file: either a
+ * configuration, or an exit code with the text to print. In both cases, the caller must write the
+ * deferred log lines first. Before an exit, it must write them to stderr as JSON, because no logger
+ * is configured.
  */
 export type ParsedServerConfig =
   | {
@@ -82,7 +83,7 @@ export function parseServerConfig(
   }
 }
 
-/** Returns the values of all flags, from the file if there is one. */
+/** Returns the values of all flags, taken from the configuration file if one is given. */
 function readFlags(
   flags: FlagSet,
   environment: Environment,
@@ -186,7 +187,10 @@ function explain(error: unknown, argv: readonly string[], logs: DeferredLog[]): 
   return exit(1, logs);
 }
 
-/** Returns the line in the configuration file and the valid values, for the log. */
+/**
+ * Returns the log fields for an error in the configuration file: the line number and the valid
+ * values.
+ */
 function placeOf(error: unknown): DeferredLog['fields'] {
   if (!(error instanceof ConfigFileError)) return {};
   const { line, expected } = error;

@@ -40,8 +40,8 @@ export interface LogConfig {
 }
 
 /**
- * The configuration of one member. Durations are milliseconds, sizes bytes. Where 0 means "default"
- * in etcd's flags, the default is filled in, unless a field says otherwise.
+ * The configuration of one member. Durations are in milliseconds and sizes in bytes. Where 0 means
+ * "default" in etcd's flags, the default is filled in, unless a field says otherwise.
  */
 export interface ServerConfig {
   readonly name: string;
@@ -56,7 +56,7 @@ export interface ServerConfig {
   readonly maxWalFiles: number;
   readonly heartbeatMillis: number;
   readonly electionMillis: number;
-  /** Number of heartbeats in an election timeout. */
+  /** Number of heartbeat intervals in an election timeout. */
   readonly electionTicks: number;
   readonly initialElectionTickAdvance: boolean;
   readonly preVote: boolean;
@@ -72,7 +72,7 @@ export interface ServerConfig {
   readonly socketReusePort: boolean;
   /**
    * Number of threads that serve the connections of clients. With 0 the main thread serves them.
-   * If it is undefined, the number depends on the cores.
+   * If it is undefined, the number of cores determines the number of threads.
    */
   readonly threads: number | undefined;
   /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
@@ -82,9 +82,12 @@ export interface ServerConfig {
 
   /** The text as given, for the log. */
   readonly initialClusterText: string;
-  /** Peer URLs by member name. */
+  /** Maps each member name to its peer URLs. */
   readonly initialCluster: ReadonlyMap<string, readonly MemberUrl[]>;
-  /** Why `initialCluster` could not be parsed. Only a new member needs it and reports the error. */
+  /**
+   * Why `initialCluster` could not be parsed. Only a new member needs that setting, so only a new
+   * member reports this error.
+   */
   readonly initialClusterError: Error | undefined;
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;
@@ -134,7 +137,7 @@ export interface ServerConfig {
   readonly bcryptCost: number;
   /** Allowed origins; `*` as the only entry allows all. */
   readonly cors: readonly string[];
-  /** Allowed host names; all if the list contains `*`. */
+  /** Allowed host names. If the list contains `*`, all host names are allowed. */
   readonly hostWhitelist: readonly string[];
   readonly enableGrpcGateway: boolean;
   readonly metrics: 'basic' | 'extensive';
@@ -262,7 +265,7 @@ function cluster(settings: Settings) {
   const name = settings.text('name');
   let initialClusterText = settings.text('initial-cluster');
   // As in etcd, detect the default by comparing the text. A configuration file that spells out the
-  // default value is therefore treated as if it had not set it.
+  // default value is therefore treated like a file without this setting.
   if (initialClusterText === DEFAULT_INITIAL_CLUSTER && name !== 'default') {
     const own = settings.urls('initial-advertise-peer-urls').map(({ text }) => `${name}=${text}`);
     initialClusterText = own.join(',');

@@ -11,8 +11,8 @@ export interface TracingConfig {
   /** May be empty. */
   readonly instanceId: string;
   /**
-   * Share of the calls to trace, 0 to 1, among those whose client did not decide whether to trace
-   * them.
+   * Fraction of calls to trace, from 0 to 1. It applies only to calls for which the client made no
+   * sampling decision.
    */
   readonly samplingRatio: number;
 }

@@ -21,7 +21,7 @@ type Check = (settings: Settings, warn: Warn) => void;
 type Warn = (message: string, fields?: DeferredLog['fields']) => void;
 
 /**
- * Validates a configuration in etcd's order and with its texts.
+ * Validates a configuration. The order of the checks and the error texts are the same as in etcd.
  * @throws Error for the first problem found
  */
 export function validate(settings: Settings, fromFile: boolean, logs: DeferredLog[]): void {
@@ -108,7 +108,7 @@ function checkBindUrl(url: MemberUrl): void {
   if (!isIpAddress(host)) throw new Error(`expected IP in URL for binding (${url.text})`);
 }
 
-/** More threads would only take memory. */
+/** Maximum of `--threads`. More threads would only use more memory. */
 const MAX_THREADS = 64;
 
 const checkThreads: Check = (settings) => {

@@ -42,9 +42,9 @@ export interface YamlMap {
 export interface YamlDocument {
   /** Undefined: the document is empty. */
   readonly root: YamlValue | undefined;
-  /** Keys that occur twice in a map, with the line of the later one. */
+  /** Keys that occur twice in a map, each with the line of its later occurrence. */
   readonly repeatedKeys: readonly { readonly key: string; readonly line: number }[];
-  /** Values to which others refer by `*name`. */
+  /** Values that are referenced by an alias (`*name`). */
   readonly referenced: ReadonlySet<YamlValue>;
   /** Line of a second document, which is ignored. */
   readonly nextDocumentLine: number | undefined;
@@ -57,9 +57,9 @@ export interface YamlDocument {
 const MAX_MERGED_ENTRIES = 100_000;
 
 /**
- * Parses the first document of a text like etcd (go-yaml v2, YAML 1.1): the last of equal keys
- * counts, and a merge key (`<<`) overrides entries before it.
- * @throws Error that names the line, except for too many merged entries
+ * Parses the first document of a text like etcd (go-yaml v2, YAML 1.1): the last occurrence of a
+ * repeated key counts, and a merge key (`<<`) overrides the entries that precede it.
+ * @throws Error with the line number; only the error for too many merged entries has no line number
  */
 export function parseYamlDocument(text: string): YamlDocument {
   const given = parseFirst(text);
@@ -71,8 +71,8 @@ export function parseYamlDocument(text: string): YamlDocument {
     return readFirst(indented, second);
   }
   const { line } = given.lines.linePos(fault.pos[0]);
-  // Mention a no-break space, because it looks like a space. Text copied from a web page often
-  // contains one.
+  // If the line contains a no-break space, say so in the error, because it looks like a normal
+  // space. Text copied from a web page often contains such spaces.
   const isCopied = text.split('\n')[line - 1]?.includes('\u00a0');
   throw new Error(`line ${line}: ${fault.message}${isCopied ? ' (no-break space)' : ''}`);
 }
@@ -206,8 +206,8 @@ class NodeReader {
   }
 
   /**
-   * Copies the entries of one or several maps. If several have the same key, the first map takes
-   * precedence.
+   * Copies the entries of one or several maps. If several maps have the same key, the first map
+   * takes precedence.
    */
   #merge(from: YamlValue, entries: Map<string, YamlValue>): void {
     const maps = from.kind === 'list' ? from.items.toReversed() : [from];

@@ -7,9 +7,9 @@ const BLOCK_TEXT = /[:-][ \t]+[|>][-+\d]*[ \t]*(#.*)?$/m;
 const BEFORE_BRACKET = /(^|:[ \t]|-[ \t]|[&!]\S*[ \t])[ \t]*$/;
 
 /**
- * Indents the continuation lines of flow lists and maps (`[...]`, `{...}`). YAML 1.1 allows them at
- * any indentation, but the parser does not. Returns undefined if there are none, or if they cannot
- * be detected reliably.
+ * Indents the continuation lines of flow lists and maps (`[...]`, `{...}`). YAML 1.1 allows such
+ * lines at any indentation, but the parser does not. Returns undefined if there are no such lines,
+ * or if they cannot be detected reliably.
  */
 export function indentBrackets(text: string): string | undefined {
   if (BLOCK_TEXT.test(text)) return undefined;
@@ -25,7 +25,7 @@ export function indentBrackets(text: string): string | undefined {
   return depth === 0 && indented !== text ? indented : undefined;
 }
 
-/** Maximum number of characters before a bracket that are examined. */
+/** Maximum number of characters to examine before a bracket. */
 const CONTEXT = 200;
 
 const QUOTED = /"(?:\\.|[^"\\])*"|'(?:''|[^'])*'/y;

@@ -9,7 +9,7 @@ const NOT_PRINTABLE =
 /**
  * Decodes a YAML file in UTF-8, or in UTF-16 with a byte order mark. All line breaks of YAML 1.1
  * become newlines.
- * @throws Error that names the line, for invalid text
+ * @throws Error with the line number if the text is invalid
  */
 export function decodeYaml(file: string | Uint8Array): string {
   const decoded = typeof file === 'string' ? file : decode(file);

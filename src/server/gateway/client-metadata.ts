@@ -3,9 +3,9 @@ import type { CallMetadata } from '../../grpc/transport.js';
 import { splitHostPort } from '../../net/address.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 
-/** Headers with this prefix become metadata without it. */
+/** Headers with this prefix become metadata, with the prefix removed. */
 const METADATA_PREFIX = 'grpc-metadata-';
-/** Standard headers become metadata with this prefix. */
+/** Standard headers become metadata, with this prefix added. */
 const STANDARD_PREFIX = 'grpcgateway-';
 const BINARY_SUFFIX = '-bin';
 

@@ -13,7 +13,7 @@ import type { GatewayReply } from './reply.js';
 import { RequestMessages } from './request-messages.js';
 import { ROUTES, type Route } from './routes.js';
 
-/** Time for which converting a response may block the event loop, ms. */
+/** How long the conversion of a response may block the event loop, ms. */
 const TURN_MILLIS = 5;
 
 /** Stream messages up to this many characters are written in one piece. */
@@ -127,7 +127,9 @@ export class JsonGateway {
     reply.end();
   }
 
-  /** Writes text in turns of limited length, as fast as the client reads. */
+  /**
+   * Writes text as fast as the client reads it, and yields to the event loop at regular intervals.
+   */
   async #write(steps: Iterable<string>, reply: GatewayReply): Promise<void> {
     const { clock } = this.#options;
     let end = clock.monotonicMillis() + TURN_MILLIS;

@@ -3,13 +3,16 @@ import { reply } from '../../net/responses.js';
 
 /** The response to a client's request to the JSON gateway, over HTTP or a WebSocket. */
 export interface GatewayReply {
-  /** Aborted when the client has gone before the end of the response. */
+  /** Aborted when the client disconnects before the end of the response. */
   readonly gone: AbortSignal;
   /** Sends a complete response. */
   send(status: number, headers: OutgoingHttpHeaders, text: string): void;
   /** Starts a response of unknown length. */
   begin(status: number, headers: OutgoingHttpHeaders): void;
-  /** Sends text. Returns a promise if the client reads too slowly; wait for it before sending more. */
+  /**
+   * Sends text. Returns a promise if the client reads too slowly; await the promise before sending
+   * more.
+   */
   write(text: string): Promise<void> | undefined;
   end(): void;
 }

@@ -9,7 +9,7 @@ import { JsonValueSplitter } from '../../proto/json/value-splitter.js';
 
 /**
  * Maximum size of the JSON form of a message, relative to the encoded message: base64 takes a third
- * more, and some clients escape characters.
+ * more space, and some clients escape characters.
  */
 const JSON_OVERHEAD = 2;
 
@@ -77,7 +77,8 @@ export class RequestMessages {
   }
 
   async *#chunks(): AsyncGenerator<Buffer> {
-    // Destroying the request would also close the connection before the response was sent.
+    // Do not destroy the request, because that would also close the connection before the response
+    // was sent.
     for await (const chunk of this.#body.iterator({ destroyOnReturn: false })) {
       yield asBuffer(chunk as Uint8Array);
     }

@@ -10,7 +10,10 @@ export interface Route {
   readonly response: MessageTable;
 }
 
-/** Path below `/v3/`, method, and the name that its request and response messages begin with. */
+/**
+ * A row of the route table: the path below `/v3/`, the method, and the common prefix of the
+ * method's request and response type names.
+ */
 type RouteRow = readonly [string, Pick<RpcDefinition<unknown, unknown>, 'path' | 'kind'>, string];
 
 const { kv, watch, lease, cluster, maintenance, auth, lock, election } = SERVICES;

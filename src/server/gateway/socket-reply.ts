@@ -3,14 +3,14 @@ import type { GatewayReply } from './reply.js';
 
 /** `write` returns a promise once this many bytes are buffered for a slow client. */
 const BUFFERED_BYTES = 64 * 1024;
-/** Close code of a conversation that has ended as expected. */
+/** WebSocket close code for a connection that has ended normally. */
 const NORMAL_CLOSURE = 1000;
 
-/** A response over a WebSocket: each line is a message. There are no status and headers. */
+/** A response over a WebSocket: each line is a message. No status or headers are sent. */
 export class SocketReply implements GatewayReply {
   readonly gone: AbortSignal;
   readonly #socket: WebSocket;
-  /** Whether a part of a line was sent. */
+  /** Whether the current line has been sent only in part. */
   #isOpen = false;
 
   constructor(socket: WebSocket) {

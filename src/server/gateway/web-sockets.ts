@@ -70,7 +70,7 @@ export class GatewaySockets {
   }
 }
 
-/** Returns the messages of a client as one stream, with a line break after each. */
+/** Returns the messages of a client as one stream, with a line break after each message. */
 function lines(client: WebSocket): Readable {
   const body = new Readable({ read: () => client.resume() });
   client.on('message', (message: Buffer) => {

@@ -15,9 +15,12 @@ interface Refusal {
 }
 
 export interface AccessOptions {
-  /** Allowed origins of browsers; all if the list contains `*`. */
+  /** Allowed browser origins. If the list contains `*`, all origins are allowed. */
   readonly cors: readonly string[];
-  /** Allowed values of the Host header; all if the list is empty or contains `*`. */
+  /**
+   * Allowed values of the Host header. If the list is empty or contains `*`, all values are
+   * allowed.
+   */
   readonly hostWhitelist: readonly string[];
   /**
    * Whether the JSON gateway must refuse clients whose certificate has a common name. Such clients

@@ -22,9 +22,9 @@ export interface OpenConnection {
 }
 
 /**
- * Limits the connections of a server on all its listeners together, so that there is always a file
- * descriptor for files. Without a free descriptor, the server could not write its log and would
- * have to exit.
+ * Limits the total number of connections on all listeners of a server, so that a descriptor is
+ * always free for opening files. Without a free descriptor, the server could not write its log and
+ * would have to exit.
  */
 export class ConnectionRoom {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
@@ -60,7 +60,7 @@ export class ConnectionRoom {
 
   /**
    * Counts a new connection until it closes. Returns false if there is no room; the caller must
-   * then close it.
+   * then close the connection.
    */
   admit(socket: Socket, kind: ConnectionKind): boolean {
     const reserved = kind === 'client' ? RESERVED_DESCRIPTORS : FILE_DESCRIPTORS;
@@ -74,7 +74,7 @@ export class ConnectionRoom {
   }
 
   /**
-   * Continues to count the connection of a socket that another thread takes over.
+   * Keeps counting a connection after another thread takes over its socket.
    * @returns a function to call when the connection is closed
    */
   handOver(socket: Socket, connection: OpenConnection): () => void {
@@ -82,7 +82,7 @@ export class ConnectionRoom {
     return () => this.#sockets.delete(connection);
   }
 
-  /** Closes all connections without an answer to their open requests. */
+  /** Closes all connections without answering their open requests. */
   breakAll(): void {
     for (const socket of this.#sockets) socket.destroy();
   }

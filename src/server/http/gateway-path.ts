@@ -1,6 +1,6 @@
 /**
- * Returns the path of a request target, decoded unless its escapes are invalid. Replaces the prefix
- * `/v3beta/` of etcd 3.3 by `/v3/`.
+ * Returns the path of a request target, decoded unless its escapes are invalid. Replaces etcd 3.3's
+ * prefix `/v3beta/` with `/v3/`.
  */
 export function gatewayPath(target: string): string {
   const [path = ''] = target.split('?', 1);

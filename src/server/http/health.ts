@@ -19,9 +19,12 @@ export interface HealthSource {
 export interface HealthMetrics {
   readonly successes: Counter;
   readonly failures: Counter;
-  /** Labels: `livez` or `readyz`, name of the check. */
+  /** Labels: the probe (`livez` or `readyz`) and the name of the check. */
   readonly check: { with(type: string, name: string): Gauge };
-  /** Labels: `livez` or `readyz`, name of the check, `success` or `error`. */
+  /**
+   * Labels: the probe (`livez` or `readyz`), the name of the check, and the result (`success` or
+   * `error`).
+   */
   readonly checks: { with(type: string, name: string, status: string): Counter };
 }
 

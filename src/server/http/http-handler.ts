@@ -17,7 +17,7 @@ export interface HttpHandlerOptions {
   readonly cors: readonly string[];
   readonly hostWhitelist: readonly string[];
   readonly refusesCommonNames?: () => boolean;
-  /** Serves the paths of the JSON gateway; absent: there is none. */
+  /** Serves the paths of the JSON gateway; absent if the gateway is disabled. */
   readonly gateway?: Endpoint | undefined;
   /** Values for `/debug/vars`, by name. They are encoded as JSON. */
   readonly debugVariables: () => Readonly<Record<string, unknown>>;
@@ -25,7 +25,7 @@ export interface HttpHandlerOptions {
   readonly profiles?: Pick<PprofEndpoints, 'serve'> | undefined;
 }
 
-/** Serves a request and returns true, or returns false if the path is not its own. */
+/** Serves a request and returns true, or returns false if the endpoint does not handle the path. */
 export type Endpoint = (
   request: IncomingMessage,
   url: URL,
@@ -111,7 +111,7 @@ function listener(endpoints: readonly Endpoint[], logger: Logger): RequestListen
 }
 
 /**
- * Returns the URL of a request. For targets that are not a path, such as `*`, it is a URL that
+ * Returns the URL of a request. For a target that is not a path, such as `*`, returns a URL that
  * matches no endpoint.
  */
 function requestUrl(request: IncomingMessage): URL {

@@ -6,8 +6,8 @@ import { isErrno } from '../../platform/errno.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
 /**
- * Whether this Node.js can listen on a port together with other processes. Releases 22.12 and later
- * can, except 23.0.
+ * Whether this Node.js version can share a listening port with other processes. Releases 22.12 and
+ * later support this, except 23.0.
  */
 export const CAN_REUSE_PORT: boolean = supportsReusePort(process.versions.node);
 
@@ -46,8 +46,8 @@ export interface Listener {
 }
 
 /**
- * Binds a URL: TCP (IPv4, IPv6, or both for a wildcard host) or a unix socket, whose path is the
- * URL's host followed by its path.
+ * Binds a URL: TCP (IPv4, IPv6, or both for a wildcard host) or a unix socket. The path of a unix
+ * socket is the URL's host followed by the URL's path.
  * @throws ListenError
  */
 export async function listen(url: MemberUrl, options: ListenOptions): Promise<Listener> {
@@ -59,10 +59,10 @@ async function listenTcp(url: MemberUrl, options: ListenOptions): Promise<Listen
   const address = await resolve(host);
   const wildcard = address === '0.0.0.0' || address === '::';
   const server = createServer(options);
-  // The types of Node.js 20 lack `reusePort`.
+  // The type definitions for Node.js 20 lack `reusePort`.
   const target = { port: Number(port), ...(options.reusesPort === true && { reusePort: true }) };
   try {
-    // Like Go, listen on both IPv4 and IPv6 if the host is a wildcard address of either.
+    // Like Go, listen on both IPv4 and IPv6 if the host is an IPv4 or IPv6 wildcard address.
     await bind(server, { host: wildcard ? '::' : address, ...target });
   } catch (error) {
     if (!wildcard || !lacksIpv6(error))
@@ -77,8 +77,8 @@ async function listenTcp(url: MemberUrl, options: ListenOptions): Promise<Listen
 }
 
 /**
- * Returns the address to bind for a host. Like Go, prefer IPv4 if a name such as `localhost` has
- * both.
+ * Returns the address to bind for a host. Like Go, it prefers IPv4 if a name such as `localhost`
+ * has both IPv4 and IPv6 addresses.
  */
 async function resolve(host: string): Promise<string> {
   if (host === '') return '::';
@@ -133,8 +133,8 @@ function bind(server: net.Server, target: net.ListenOptions): Promise<void> {
 
 function close(server: net.Server): Promise<void> {
   return new Promise((resolve) => {
-    // Do not wait for the callback: it is called only after all connections are closed, and their
-    // owners close them.
+    // Do not wait for the callback: it is called only after all connections are closed, and closing
+    // them is up to their owners.
     server.close();
     resolve();
   });

@@ -16,7 +16,9 @@ export interface ScrapeMetrics {
   readonly requests: { with(code: string): Counter };
 }
 
-/** Serves `/metrics` in the format that the client prefers, with gzip if it accepts that. */
+/**
+ * Serves `/metrics` in the format that the client prefers, compressed if the client accepts gzip.
+ */
 export async function serveMetrics(
   source: MetricsSource,
   metrics: ScrapeMetrics,

@@ -63,9 +63,9 @@ interface Security {
 const PLAINTEXT: Security = { tls: undefined, isPlain: true };
 
 /**
- * A request whose `upgrade` property is true only for a WebSocket handshake. Otherwise a server
- * with an `upgrade` listener would cut off the body of requests that offer an upgrade to HTTP/2
- * (`h2c`).
+ * A request whose `upgrade` property is true only for a WebSocket handshake. Without this class, a
+ * server with an `upgrade` listener would truncate the body of requests that offer an upgrade to
+ * HTTP/2 (`h2c`).
  */
 class SelectiveUpgrade extends http.IncomingMessage {
   declare isUpgrade: boolean;
@@ -82,8 +82,8 @@ class SelectiveUpgrade extends http.IncomingMessage {
 
 /**
  * Serves gRPC and HTTP on the same listeners. Plaintext connections are distinguished by their
- * first bytes, TLS connections by the negotiated protocol (ALPN). It owns its listeners and all
- * connections that they accept.
+ * first bytes, TLS connections by the negotiated protocol (ALPN). The multiplexer owns its
+ * listeners and all connections that they accept.
  */
 export class PortMultiplexer {
   readonly #options: PortMultiplexerOptions;
@@ -91,7 +91,7 @@ export class PortMultiplexer {
   readonly #listeners: Listener[] = [];
   /** Connections whose protocol is not known yet. */
   readonly #undecided = new Map<Socket, Security>();
-  /** The connections in `#undecided`, and those that use HTTP/1. */
+  /** The connections in `#undecided`, and the connections that use HTTP/1. */
   readonly #sockets = new Set<Socket>();
   #started = false;
   #closing = false;
@@ -113,15 +113,15 @@ export class PortMultiplexer {
       });
     });
     this.#http.headersTimeout = HEADER_TIMEOUT_MILLIS;
-    // Node starts to track connections and their timeouts at this event. It must be emitted here,
-    // because this HTTP server never listens on a port.
+    // Node starts to track connections and their timeouts at this event. The event must be emitted
+    // here, because this HTTP server never listens on a port.
     this.#http.emit('listening');
   }
 
   /**
    * Binds a listener. Connections are accepted at once but served only after {@link start}.
    * @param tls undefined: plaintext
-   * @param isPlain with TLS: accept plaintext on the same address, too
+   * @param isPlain whether a TLS listener also accepts plaintext on the same address
    * @throws ListenError
    */
   async listen(url: MemberUrl, tls?: ListenerTls, isPlain = false): Promise<Listener> {
@@ -248,7 +248,7 @@ export class PortMultiplexer {
     } else if (handler !== undefined) {
       this.#http.emit('connection', socket);
     } else {
-      // `destroySoon` sends the last message of a TLS 1.2 handshake first.
+      // Use `destroySoon`, so that the last message of a TLS 1.2 handshake is still sent.
       socket.destroySoon();
     }
   }

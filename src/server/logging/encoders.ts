@@ -13,7 +13,7 @@ export interface LogEntry {
   readonly caller: string;
   readonly message: string;
   readonly fields: LogFields | undefined;
-  /** Set for errors that do not end the process. */
+  /** The stack trace. It is set only for errors that do not end the process. */
   readonly stack: string | undefined;
 }
 
@@ -136,7 +136,7 @@ function nonFinite(value: number): string {
   return value > 0 ? '+Inf' : '-Inf';
 }
 
-/** Returns the text of values that are printed as strings; undefined for others. */
+/** Returns the text of values that are printed as strings; undefined for all other values. */
 function plainText(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   if (isError(value)) return value.message;

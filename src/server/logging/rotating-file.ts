@@ -40,7 +40,7 @@ export class RotatingFile {
     return new RotatingFile(options, await openForAppend(options));
   }
 
-  /** Completes a line that was cut off by a crash, so that the next one starts on a new line. */
+  /** Ends a line that a crash left incomplete, so that the next entry starts on a new line. */
   async finishLine(): Promise<void> {
     const size = await this.#handle.size();
     if (size === 0) return;
@@ -49,9 +49,9 @@ export class RotatingFile {
   }
 
   /**
-   * Writes lines from position `from` on: at least one, and as many as fit into one file.
-   * @returns the position of the first line that was not written
-   * @throws ErrnoException; no line was written then, and the caller may try again
+   * Writes lines, starting at index `from`: as many as fit into one file, but at least one line.
+   * @returns the index of the first line that was not written
+   * @throws ErrnoException; in that case no line was written, and the caller may try again
    */
   async append(lines: readonly string[], from: number): Promise<number> {
     // Determine the size each time, because an external tool may have truncated the file.
@@ -93,7 +93,7 @@ export class RotatingFile {
         size = 0;
         end = endOfLines(text, limit);
       }
-      // A line that is larger than a file gets its own file.
+      // A line that exceeds the maximum file size gets its own file.
       if (end === 0) end = text.indexOf(NEW_LINE) + 1;
     }
     await this.#write(text.subarray(0, end), size);
@@ -198,8 +198,8 @@ function backupPath(path: string, timeMillis: number, localTime: boolean): strin
 }
 
 /**
- * Returns when a file was rotated, from its name; undefined if it is not a rotated file of this
- * log.
+ * Reads the rotation time from a file name. Returns undefined if the file is not a rotated file of
+ * this log.
  */
 function backupTime(
   name: string,

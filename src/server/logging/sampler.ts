@@ -1,8 +1,8 @@
 import type { LogLevel } from '../../base/logger.js';
 
-/** Number of lines with the same level and message that are logged in each second. */
+/** In each second, this many lines with the same level and message are always logged. */
 const FIRST = 100;
-/** After that, every hundredth line is logged. */
+/** After the first {@link FIRST} lines, only every hundredth line is logged. */
 const THEREAFTER = 100;
 const TICK_MILLIS = 1000;
 /** Maximum number of distinct messages counted per second; further ones are always logged. */
@@ -15,7 +15,7 @@ export class LogSampler {
 
   /** Whether the line should be written. */
   admit(level: LogLevel, message: string, nowMillis: number): boolean {
-    // Start a new period also if the clock was set back.
+    // Also start a new period if the clock was set back.
     if (nowMillis >= this.#tickEnds || nowMillis < this.#tickEnds - TICK_MILLIS) {
       this.#tickEnds = nowMillis + TICK_MILLIS;
       this.#counts.clear();

@@ -20,11 +20,11 @@ export interface LogEnvironment {
   readonly stderrIsTerminal: boolean;
   /** Whether terminal output is coloured. */
   readonly hasColours: boolean;
-  /** The socket of systemd's journal, for tests; default: the system's. */
+  /** The socket of systemd's journal, for tests; default: the system's journal socket. */
   readonly journalSocket?: string | undefined;
 }
 
-/** The name of the server's lines in systemd's journal. */
+/** The identifier of the server's entries in the systemd journal. */
 const JOURNAL_IDENTIFIER = 'etcd';
 
 export interface ServerLog {
@@ -97,7 +97,10 @@ export async function openServerLog(
   };
 }
 
-/** Creates the logger for lines before the configuration is known: JSON, level info and above. */
+/**
+ * Creates the logger that is used until the configuration is known. It writes JSON at level info
+ * and above.
+ */
 export function earlyLogger(clock: Pick<Clock, 'wallMillis'>, write: TextOutput): Logger {
   const sink = new LogSink('info', clock, (entry) => write(encodeJson(entry)));
   return new SinkLogger(sink, '', DEFAULT_CALLER);
@@ -137,8 +140,8 @@ class LogSink {
     if (severity < this.#severity) return;
     const timeMillis = this.#clock.wallMillis();
     if (level !== 'fatal' && !this.#sampler.admit(level, message, timeMillis)) return;
-    // No stack trace for fatal errors: the user must fix them, for example a wrong flag or a port
-    // in use.
+    // Fatal errors get no stack trace, because they are problems that the user must fix, such as a
+    // wrong flag or a port in use.
     const hasStack = severity >= SEVERITY.error && level !== 'fatal';
     const stack = hasStack ? callStack() : undefined;
     this.#output({ level, timeMillis, loggerName, caller, message, fields, stack });

@@ -1,12 +1,12 @@
 import type { Logger } from '../../base/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 
-/** Time between two counts of the descriptors, ms; as in etcd. */
+/** Interval at which the open descriptors are counted, ms; as in etcd. */
 const LOOK_MILLIS = 10 * 60 * 1000;
 /** A warning is logged if at least this share of the limit is used. */
 const WARNING_SHARE = 0.8;
 
-/** The number of open file descriptors of this process and its limit; 0 if unknown. */
+/** The number of open file descriptors of this process, and the limit. Unknown values are 0. */
 export interface DescriptorUse {
   readonly used: number;
   readonly limit: number;

@@ -41,10 +41,10 @@ export interface EventLoopMonitorOptions {
 
 /**
  * Measures the turns of the event loop: a timer checks how long the loop was busy since the last
- * check. A long turn always delays the timer, so no long turn is missed. The measured time is at
- * most {@link BUSY_LOOK_MILLIS} too long in a busy process, and {@link IDLE_LOOK_MILLIS} when load
- * has just begun. Idle time is not counted; `monitorEventLoopDelay` of `node:perf_hooks` cannot
- * distinguish a late wake-up by the system from a long turn.
+ * check. A long turn always delays the timer, so no long turn is missed. A turn is overestimated by
+ * at most {@link BUSY_LOOK_MILLIS} in a busy process, and by at most {@link IDLE_LOOK_MILLIS} when
+ * load has just begun. Idle time is not counted. `monitorEventLoopDelay` from `node:perf_hooks` is
+ * not used, because it cannot distinguish a late wake-up by the system from a long turn.
  */
 export class EventLoopMonitor {
   readonly #options: EventLoopMonitorOptions;

@@ -41,7 +41,7 @@ export function serverMetrics(registry: MetricRegistry, options: ServerMetricsOp
       "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
       'server_id',
     ),
-    /** Label: for example `3.7`. The series of an old value is set to 0. */
+    /** Label: the cluster version, for example `3.7`. The series of an old value is set to 0. */
     clusterVersion: one(
       'etcd_cluster_version',
       "Which version is running. 1 for 'cluster_version' label with current cluster version",
@@ -157,7 +157,7 @@ function executionMetrics(registry: MetricRegistry) {
       'etcd_server_slow_apply_total',
       'The total number of slow apply requests (likely overloaded from slow disk).',
     ),
-    /** Labels: `v3`, operation, `true` if it succeeded, else `false`. */
+    /** Labels: the constant `v3`, the operation, and whether it succeeded (`true` or `false`). */
     applySeconds: registry.labelledHistogram(
       'etcd_server_apply_duration_seconds',
       'The latency distributions of v2 apply called by backend.',
@@ -166,14 +166,14 @@ function executionMetrics(registry: MetricRegistry) {
       'op',
       'success',
     ),
-    /** Label: `true` if it succeeded, else `false`. */
+    /** Label: whether the range request succeeded (`true` or `false`). */
     rangeSeconds: registry.labelledHistogram(
       'etcd_server_range_duration_seconds',
       'The latency distributions of txn.Range',
       APPLY_SECONDS,
       'success',
     ),
-    /** Labels: type of the request, `true` if it succeeded, else `false`. */
+    /** Labels: the type of the request, and whether it succeeded (`true` or `false`). */
     requestSeconds: registry.labelledHistogram(
       'etcd_server_request_duration_seconds',
       'Response latency distribution in seconds for each type.',

@@ -11,7 +11,7 @@ export function networkMetrics(registry: MetricRegistry) {
       'etcd_network_client_grpc_sent_bytes_total',
       'The total number of bytes sent to grpc clients.',
     ),
-    /** Labels: `receive` or `send`, `watch` or `lease-keepalive`. */
+    /** Labels: the direction (`receive` or `send`) and the API (`watch` or `lease-keepalive`). */
     streamFailures: registry.labelledCounter(
       'etcd_network_server_stream_failures_total',
       'The total number of stream failures from the local server.',

@@ -90,8 +90,8 @@ export function readMetrics(metrics: ServerMetrics): ReadMetrics {
 }
 
 /**
- * Returns a function that records a value in the histogram for successes or for failures. Each is
- * created with its first value.
+ * Returns a function that records a value in the histogram for successes or for failures. Each
+ * histogram is created when its first value is recorded.
  */
 function byOutcome(
   create: (success: string) => HistogramInstrument,

@@ -7,7 +7,7 @@ const UNLIMITED = 2 ** 64;
 
 export type ProcessMetrics = ReturnType<typeof processMetrics>;
 
-/** Metrics of the process, under the names of Go's Prometheus library and etcd. */
+/** Metrics of the process, named as in Go's Prometheus library and in etcd. */
 export function processMetrics(registry: MetricRegistry) {
   // These metrics have no labels, but use the labelled type because such a metric is omitted until
   // it has a value. Not every system provides all values.
@@ -37,7 +37,7 @@ export function processMetrics(registry: MetricRegistry) {
 
 /**
  * Updates the metrics of the process; called before each scrape.
- * @returns how many file descriptors are used, and the limit; 0 for what is unknown
+ * @returns how many file descriptors are used, and the limit; unknown values are 0
  */
 export async function refreshProcessMetrics(metrics: ProcessMetrics): Promise<DescriptorUse> {
   const { user, system } = process.cpuUsage();

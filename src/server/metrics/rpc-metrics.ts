@@ -33,15 +33,17 @@ const GRPC_TYPES: Readonly<Record<MethodKind, string>> = {
 /** Services whose counters exist, with value 0, before the first call. */
 const PRECREATED = /^(etcdserverpb\.|grpc\.health\.v1\.Health$)/;
 
-/** Streams whose failures are counted, with their names in the label `API`. */
+/**
+ * The streams whose failures are counted. Maps each method path to its value in the label `API`.
+ */
 const STREAM_APIS: ReadonlyMap<string, string> = new Map([
   [SERVICES.watch.watch.path, 'watch'],
   [SERVICES.lease.leaseKeepAlive.path, 'lease-keepalive'],
 ]);
 
 /**
- * Codes with which these streams end when the server cannot read a message. A client that cancels
- * the call or disappears is not a failure.
+ * The status codes of a stream that ends because the server cannot read a message. A client that
+ * cancels the call or disappears is not a failure.
  */
 const RECEIVE_FAILURES: ReadonlySet<GrpcCode> = new Set([
   GrpcCode.Unknown,
@@ -126,7 +128,7 @@ class ClientVersions {
     );
   }
 
-  /** Returns the counter for the calls of a client with this version. */
+  /** Returns the counter for calls from clients with this API version. */
   counter(kind: 'unary' | 'stream', version: string): NumberInstrument {
     const counters = this.#byKind[kind];
     let counter = counters.get(version);

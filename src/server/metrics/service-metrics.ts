@@ -115,14 +115,17 @@ export function healthMetrics(registry: MetricRegistry) {
       'etcd_server_health_failures',
       'The total number of failed health checks',
     ),
-    /** Labels: `livez` or `readyz`, name of the check. */
+    /** Labels: the probe (`livez` or `readyz`) and the name of the check. */
     check: registry.labelledGauge(
       'etcd_server_healthcheck',
       'The result of each kind of healthcheck.',
       'type',
       'name',
     ),
-    /** Labels: `livez` or `readyz`, name of the check, `success` or `error`. */
+    /**
+     * Labels: the probe (`livez` or `readyz`), the name of the check, and the result (`success` or
+     * `error`).
+     */
     checks: registry.labelledCounter(
       'etcd_server_healthchecks_total',
       'The total number of each kind of healthcheck.',
@@ -173,7 +176,7 @@ export function addDeadMetrics(registry: MetricRegistry): void {
   registry.gauge('etcd_debugging_store_watchers', 'Count of currently active watchers.');
 }
 
-/** Metrics of `etcd grpc-proxy`. A server has them, too, but they are always 0 there. */
+/** Metrics of `etcd grpc-proxy`. A server also exports them, but always with the value 0. */
 export function grpcProxyMetrics(registry: MetricRegistry) {
   const gauge = (name: string, help: string) => registry.gauge(`etcd_grpc_proxy_${name}`, help);
   return {

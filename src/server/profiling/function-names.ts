@@ -13,13 +13,14 @@ const MAX_PREFIX = 200;
 interface ClassStart {
   /** Empty for a class without a name. */
   readonly name: string;
-  /** Where the body begins. */
+  /** Offset in the source at which the class body begins. */
   readonly body: number;
 }
 
 /**
- * Returns the names of the functions of one source file. V8 leaves out the class of a method; here
- * `get` becomes `LmdbBackend.get`, because many classes have a method of that name.
+ * Returns a function that names the profiled functions of one source file. V8 reports a method
+ * without its class, and many classes have methods with the same name. The class is therefore
+ * added: `get` becomes `LmdbBackend.get`.
  */
 export function functionNames(source: string): (called: ProfiledFunction) => string {
   const lines = lineStarts(source);
@@ -29,7 +30,7 @@ export function functionNames(source: string): (called: ProfiledFunction) => str
   }));
   return ({ functionName, lineNumber, columnNumber }) => {
     const name = functionName.replace(/^[gs]et /, '');
-    // V8 gives the position of the parameters.
+    // V8 reports the position of the parameter list, which follows the name.
     const nameStart = (lines[lineNumber] ?? 0) + columnNumber - name.length;
     if (name === '' || !source.startsWith(`${name}(`, nameStart)) return functionName;
     const before = source

@@ -116,7 +116,7 @@ export class PprofEndpoints {
   }
 }
 
-/** Reads the sources of functions, to name them. */
+/** Reads the source files of the profiled functions, which are needed to name the functions. */
 async function nameFunction(urls: Iterable<string>): Promise<NameFunction> {
   const names = new Map<string, NameFunction>();
   for (const url of new Set(urls)) names.set(url, functionNames(await readSource(url)));

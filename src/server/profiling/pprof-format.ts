@@ -10,7 +10,7 @@ export interface ValueType {
 export interface Frame {
   readonly name: string;
   readonly file: string;
-  /** Counts from 1; 0: unknown. */
+  /** Line number, starting at 1; 0: unknown. */
   readonly line: number;
 }
 
@@ -104,7 +104,7 @@ export function encodePprof(profile: Profile): Buffer {
   return writer.finish();
 }
 
-/** Numbers values in the order in which they first occur. */
+/** Assigns numbers to values in the order in which they first occur. */
 class Numbering<Value> {
   readonly #numbers = new Map<Value, number>();
   readonly #first: number;

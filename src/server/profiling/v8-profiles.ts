@@ -12,7 +12,7 @@ const IDLE = '(idle)';
 /** V8's name for the root of each tree. */
 const ROOT = '(root)';
 
-/** The file of Node.js that starts and ends profiles. */
+/** The Node.js module that starts and ends profiles. */
 const PROFILER_FILE = 'node:inspector';
 
 const CPU_TIME = { type: 'cpu', unit: 'nanoseconds' };

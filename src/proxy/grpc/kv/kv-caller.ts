@@ -2,7 +2,7 @@ import type { CallContext } from '../../../grpc/transport.js';
 import type { RpcDefinition } from '../../../proto/services.js';
 import type { KvCall } from './kv-call.js';
 
-/** Makes a call of the KV service with messages instead of their bytes. */
+/** Calls the KV service with message objects instead of encoded bytes. */
 export async function callWith<Request, Response>(
   call: KvCall,
   { path, request: codec, response }: RpcDefinition<Request, Response, 'unary'>,

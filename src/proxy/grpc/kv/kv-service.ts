@@ -19,7 +19,7 @@ import { writtenRanges } from './written-ranges.js';
 
 const { kv } = SERVICES;
 
-/** The service etcdserverpb.KV of the proxy. Repeated serializable reads come from a cache. */
+/** The proxy's etcdserverpb.KV service. Repeated serializable reads are served from a cache. */
 export function kvService(
   call: KvCall,
   cache: RangeCache,
@@ -87,8 +87,8 @@ class KvService {
   }
 
   /**
-   * Also removes the compared keys from the cache, because a comparison that does not hold can mean
-   * that a cached value is outdated.
+   * Removes the written keys and also the compared keys from the cache, because a failed comparison
+   * can mean that a cached value is outdated.
    */
   txn(bytes: Buffer, context: CallContext): Promise<Buffer> {
     const request = decodeRequest((input) => TxnRequest.decode(input), bytes);

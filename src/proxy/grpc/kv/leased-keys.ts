@@ -6,7 +6,7 @@ import { intervalOf, overlap } from './interval.js';
 
 /** Maximum number of keys that the proxy owns at a time. Further keys are not cached. */
 const MAX_KEYS = 10_000;
-/** Responses whose keys and values are larger in total are not cached. */
+/** A response is not cached if the total size of its keys and values exceeds this. */
 const MAX_RESPONSE_BYTES = 16 * 1024;
 /**
  * After another client has taken a key, the proxy waits this long before it tries to own the key
@@ -24,9 +24,12 @@ export interface LeasedKey {
   readonly revision: number;
   /** The response to a read of the key; undefined after a write. */
   response: RangeResponse | undefined;
-  /** Number of writes under way. */
+  /** Number of writes in flight. */
   writers: number;
-  /** Increases with each write, so that a read that began before it is not cached. */
+  /**
+   * Increases with each write, so that the result of a read that began before the write is not
+   * cached.
+   */
   version: number;
 }
 
@@ -35,7 +38,7 @@ interface Revocation {
   readonly atMillis: number;
 }
 
-/** A write that may change keys of the proxy. */
+/** A write that may change keys that the proxy owns. */
 export interface LeasedWrite {
   /** Whether the proxy owned one of the written keys when the write began. */
   readonly ownedKey: boolean;
@@ -47,7 +50,7 @@ export interface LeasedWrite {
 export class LeasedKeys {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #keys = new Map<KeyText, LeasedKey>();
-  /** The oldest first. */
+  /** Recently revoked keys, oldest first. */
   readonly #revoked = new Map<KeyText, Revocation>();
 
   constructor(clock: Pick<Clock, 'monotonicMillis'>) {
@@ -64,7 +67,7 @@ export class LeasedKeys {
     return !this.#revoked.has(key) && (this.#keys.has(key) || this.#keys.size < MAX_KEYS);
   }
 
-  /** Adds a key. Returns undefined if it was revoked or added again after `revision`. */
+  /** Adds a key. Returns undefined if the key was revoked or added again after `revision`. */
   add(key: KeyText, revision: number): LeasedKey | undefined {
     const known = this.#keys.get(key);
     if (known?.revision === revision) return known;
@@ -98,7 +101,10 @@ export class LeasedKeys {
     this.#keys.clear();
   }
 
-  /** Must be called before a write. Until it ends, reads of the written keys go to the cluster. */
+  /**
+   * Must be called before a write. Until the write ends, reads of the written keys go to the
+   * cluster.
+   */
   beginWrite(ranges: readonly WireRange[]): LeasedWrite {
     const written = ranges.map(intervalOf);
     const keys = [...this.#candidates(ranges)].filter(({ key }) =>

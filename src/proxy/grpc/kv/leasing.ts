@@ -31,12 +31,12 @@ import { callWith } from './kv-caller.js';
 import { LeasedKeys, selectCached } from './leased-keys.js';
 import { writtenRanges } from './written-ranges.js';
 
-/** The value by which a client asks the owner of a leasing key to delete that key. */
+/** A client writes this value to a leasing key to ask the owner to delete that key. */
 const REVOKE = Buffer.from('REVOKE');
 /** Pause before a new session if the last one could not be opened or was lost. */
 const RETRY_MILLIS = 1000;
 
-/** Codes of errors that leave it unknown whether a write was applied. */
+/** After an error with one of these codes, it is unknown whether a write was applied. */
 const UNANSWERED: ReadonlySet<GrpcCode> = new Set([
   GrpcCode.Canceled,
   GrpcCode.Unknown,
@@ -59,9 +59,9 @@ export interface LeasingOptions {
 
 /**
  * Answers linearizable reads of single keys from a cache, with the leasing protocol of etcd's
- * client library. For each key that a proxy owns, it has written a "leasing key" to the cluster.
- * Another client that wants to write the owned key first sets the leasing key to `REVOKE` and waits
- * until the owner has deleted it. All writers of the owned keys must follow the protocol.
+ * client library. A proxy writes a "leasing key" to the cluster for each key that it owns. Another
+ * client that wants to write the owned key first sets the leasing key to `REVOKE` and waits until
+ * the owner has deleted the leasing key. All writers of the owned keys must follow the protocol.
  */
 export class Leasing {
   readonly #next: KvCall;
@@ -130,7 +130,7 @@ export class Leasing {
       {
         compare: [
           createdBefore({ key: leasingKey, rangeEnd: EMPTY_BYTES }, 1),
-          // A key with a lease can disappear without a write.
+          // Do not own a key that has a lease, because such a key can disappear without a write.
           CompareCodec.create({
             key,
             target: CompareTarget.LEASE,
@@ -154,7 +154,9 @@ export class Leasing {
     return response;
   }
 
-  /** Carries out an operation once no other client owns the keys that it may write. */
+  /**
+   * Executes an operation as soon as no other client owns the keys that the operation may write.
+   */
   async #write(operation: RequestOp, context: CallContext): Promise<Buffer> {
     const ranges = writtenRanges(operation);
     if (ranges.length === 0) return this.#direct(operation, context);
@@ -182,7 +184,7 @@ export class Leasing {
     }
   }
 
-  /** Passes on a transaction that writes nothing. */
+  /** Forwards a transaction that writes nothing. */
   #direct({ request }: RequestOp, context: CallContext): Promise<Buffer> {
     const txn = request?.$case === 'requestTxn' ? request.value : TxnRequest.create();
     return this.#next(kv.txn.path, Buffer.from(TxnRequest.encode(txn).finish()), context);
@@ -283,7 +285,8 @@ export class Leasing {
       }
     } finally {
       signal.removeEventListener('abort', cancel);
-      // Revokes the lease, because other clients wait until the leasing keys are deleted.
+      // Closing the session revokes its lease. This is needed because other clients wait until the
+      // leasing keys are deleted.
       await session.close();
     }
   }
@@ -311,7 +314,7 @@ export class Leasing {
   }
 }
 
-/** Returns whether a write may be carried out although it was answered with this error. */
+/** Returns whether a write may take effect even though it failed with this error. */
 function mayBeCarriedOut(error: unknown): boolean {
   return !(error instanceof RpcError) || UNANSWERED.has(error.code);
 }

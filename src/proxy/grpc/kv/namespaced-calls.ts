@@ -19,7 +19,7 @@ import type { KvCall } from './kv-call.js';
 
 const { kv } = SERVICES;
 
-/** Adds a prefix to all keys of requests and removes it from those of responses. */
+/** Adds a prefix to all keys in requests and removes it from all keys in responses. */
 export function namespacedCalls(next: KvCall, namespace: Namespace): KvCall {
   if (namespace.isEmpty) return next;
   const translator = new Translator(namespace);
@@ -77,7 +77,9 @@ class Translator {
     this.#namespace = namespace;
   }
 
-  /** @throws EtcdError EmptyKey, which the server could no longer detect */
+  /**
+   * @throws EtcdError EmptyKey, because the server cannot detect an empty key once it has a prefix
+   */
   withKey<Message extends { key: Buffer }>(message: Message): Message {
     if (message.key.length === 0) throw etcdError('EmptyKey');
     return { ...message, key: this.#namespace.add(message.key) };

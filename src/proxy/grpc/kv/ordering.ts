@@ -3,7 +3,7 @@ import { SERVICES } from '../../../proto/services.js';
 import { revisionOf } from '../../../server/audit/response-revision.js';
 import type { KvCall } from './kv-call.js';
 
-/** How often a read is repeated for each endpoint before the members count as outdated. */
+/** How many times a read is repeated per endpoint before the members count as outdated. */
 const ATTEMPTS_PER_ENDPOINT = 5;
 
 const { range, txn } = SERVICES.kv;
@@ -24,7 +24,7 @@ export class NewestRevision {
 /**
  * Repeats a read if its response has a lower revision than an earlier response, because the member
  * that answered is behind. Transactions are repeated, too. This is safe, because the response to a
- * transaction with writes never has a lower revision.
+ * transaction with writes never has a lower revision than an earlier response.
  */
 export function orderedReads(
   next: KvCall,

@@ -8,14 +8,14 @@ import { type Interval, intervalOf, isOneKey, overlap } from './interval.js';
 const MAX_ENTRIES = 2048;
 /** Maximum size of all cached responses together. */
 const MAX_TOTAL_BYTES = 128 * 1024 * 1024;
-/** Larger responses are not cached, so that one of them does not replace all others. */
+/** Larger responses are not cached, so that a single response cannot evict all others. */
 const MAX_ENTRY_BYTES = MAX_TOTAL_BYTES / 16;
 
 interface Entry {
   readonly response: Buffer;
   /**
-   * The keys on which the response depends: a write to them makes it outdated. Undefined if the
-   * request names a revision.
+   * The keys on which the response depends: a write to any of them makes the response outdated.
+   * Undefined if the request names a revision.
    */
   readonly keys: Interval | undefined;
 }
@@ -31,15 +31,15 @@ export interface PendingRead {
 }
 
 /**
- * Responses to range requests, for later serializable reads. The least recently used one is removed
- * first. Only writes through this proxy remove outdated responses.
+ * Caches the responses to range requests for later serializable reads. The least recently used
+ * response is evicted first. Only writes through this proxy remove outdated responses.
  */
 export class RangeCache {
   /** Keyed by the client's token and the request. The least recently used entry comes first. */
   readonly #entries = new Map<string, Entry>();
-  /** The entries for a single key, by that key. */
+  /** Maps a key to the ids of the entries that cover only this key. */
   readonly #byKey = new Map<KeyText, Set<string>>();
-  /** The entries for more than one key. */
+  /** Maps the id of each entry that covers several keys to its range. */
   readonly #ranges = new Map<string, Interval>();
   readonly #pending = new Set<PendingRead>();
   #bytes = 0;
@@ -89,7 +89,7 @@ export class RangeCache {
     }
   }
 
-  /** Must be called after a write, also after one that may have failed. */
+  /** Must be called after a write, even if the write may have failed. */
   written(range: WireRange): void {
     const written = intervalOf(range);
     for (const read of this.#pending) read.isOutdated ||= overlap(read.keys, written);
@@ -145,7 +145,10 @@ function detached(response: Buffer): Buffer {
   return response.buffer.byteLength === response.length ? response : Buffer.from(response);
 }
 
-/** A linearizable read and a serializable one of the same keys share an entry. */
+/**
+ * Returns the id of a cache entry. Linearizable and serializable reads of the same keys share an
+ * entry.
+ */
 function idOf(request: RangeRequest, token: string): string {
   const bytes = RangeRequest.encode({ ...request, serializable: true }).finish();
   return `${token}\0${keyText(bytes)}`;

@@ -7,7 +7,7 @@ import type { Namespace } from '../../cluster/namespace.js';
 
 /** Which events of a range a watcher wants. */
 export interface EventSelection {
-  /** The first revision that it has not received yet. */
+  /** The first revision that the watcher has not received yet. */
   readonly nextRevision: number;
   readonly excludesPuts: boolean;
   readonly excludesDeletes: boolean;
@@ -15,8 +15,8 @@ export interface EventSelection {
 }
 
 /**
- * An update from the cluster for all watchers of a range. The events are encoded once for all
- * watchers that want the same ones.
+ * An update from the cluster for all watchers of a range. Watchers that want the same events share
+ * one encoding of them.
  */
 export class SharedUpdate {
   readonly header: Uint8Array;

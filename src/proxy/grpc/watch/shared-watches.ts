@@ -19,12 +19,12 @@ export interface WatchEnd {
   readonly hasNoLeader: boolean;
 }
 
-/** A watcher of a client of the proxy. */
+/** A watcher that a client has created on the proxy. */
 export interface Subscriber {
   readonly range: WireRange;
   readonly identity: Identity;
   readonly requireLeader: boolean;
-  /** The first revision that it has not received yet; 0: it starts now. */
+  /** The first revision that the watcher has not received yet; 0: the watcher starts now. */
   readonly nextRevision: number;
   /**
    * Called when the cluster has created the watch for this watcher, and again whenever that watch
@@ -45,7 +45,7 @@ export interface Subscriber {
 export class SharedWatches {
   readonly namespace: Namespace;
   readonly metrics: ServerMetrics['grpcProxy'];
-  /** By range and whether a leader is required. */
+  /** The watches, grouped by their range and by whether they require a leader. */
   readonly #ranges = new Map<string, Set<SharedWatch>>();
   readonly #watches = new Map<Subscriber, SharedWatch>();
 
@@ -85,7 +85,7 @@ export class SharedWatches {
   }
 }
 
-/** One watch on the cluster and the watchers of clients that use it. */
+/** One watch on the cluster and the client watchers that use it. */
 class SharedWatch {
   readonly #all: SharedWatches;
   /** The watcher for which the watch was created. */
@@ -178,8 +178,8 @@ class SharedWatch {
   }
 
   /**
-   * Moves the watchers to another watch of the same range, if there is one that will deliver all
-   * events that they need. The watchers skip events that they have already received.
+   * Moves the watchers to another watch of the same range, if such a watch will deliver all events
+   * that they need. The watchers skip events that they have already received.
    */
   #joinSibling(): void {
     if (this.#isOver) return;
@@ -199,7 +199,7 @@ class SharedWatch {
 
   /**
    * Reports the end to the watcher that created the watch. Each of the other watchers gets a new
-   * watch of its own, because the reason, such as an expired token, may not apply to it.
+   * watch of its own, because the reason, such as an expired token, may not apply to that watcher.
    */
   #end(end: WatchEnd): void {
     if (this.#isOver) return;

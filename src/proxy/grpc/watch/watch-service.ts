@@ -16,12 +16,12 @@ import type { Identity, Upstream } from '../../cluster/upstream.js';
 import { encodeHeader, type SharedUpdate } from './shared-update.js';
 import type { SharedWatches, Subscriber, WatchEnd } from './shared-watches.js';
 
-/** Maximum number of responses that wait for a client, as in etcd. */
+/** Maximum number of responses queued for a client, as in etcd. */
 const MAX_QUEUED_RESPONSES = 1024;
-/** Maximum size of the responses that wait for a client. */
+/** Maximum total size of the responses queued for a client. */
 const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 
-/** Maximum number of watchers of one stream that the cluster has not created yet. */
+/** Maximum number of watchers per stream that are waiting for the cluster to create them. */
 const MAX_PENDING_WATCHERS = 100_000;
 
 /** The id in the response to a request that creates no watcher. */
@@ -29,7 +29,7 @@ const NO_WATCHER = -1n;
 /** The smallest possible key. */
 const FIRST_KEY = Buffer.of(0);
 
-/** The service etcdserverpb.Watch of the proxy. Watchers of the same range share a watch. */
+/** The proxy's etcdserverpb.Watch service. Watchers of the same range share a watch. */
 export function watchService(upstream: Upstream, watches: SharedWatches): RpcMethod[] {
   return [
     {
@@ -82,13 +82,13 @@ class WatchSession {
     this.#queue.push(response);
     this.#queuedBytes += response.length;
     if (this.#queue.length <= MAX_QUEUED_RESPONSES && this.#queuedBytes <= MAX_QUEUED_BYTES) return;
-    // With this code, clients open a new stream and continue where they were.
+    // With this code, clients open a new stream and resume where they left off.
     this.end(new RpcError(GrpcCode.Unavailable, 'etcdkit: the client reads its events too slowly'));
   }
 
   /**
-   * Called once for each watcher, when the cluster has created or refused it, or the client has
-   * cancelled it before that.
+   * Called once for each watcher, as soon as the cluster creates or refuses it or the client
+   * cancels it.
    */
   settled(): void {
     this.#pending--;
@@ -132,7 +132,7 @@ class WatchSession {
     const { requestUnion: request } = decodeRequest((bytes) => WatchRequest.decode(bytes), message);
     if (request?.$case === 'createRequest') this.#create(request.value);
     else if (request?.$case === 'cancelRequest') this.#cancel(request.value.watchId);
-    // Like etcd's proxy, ignore a request for progress.
+    // Like etcd's proxy, ignore progress requests.
   }
 
   #create(request: WatchCreateRequest): void {
