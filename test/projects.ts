@@ -1,4 +1,4 @@
-/** A Vitest project. {@link PROJECTS} lists the test files of each. */
+/** A Vitest project. {@link PROJECTS} lists the test files of each project. */
 
 export type ProjectName = 'unit' | 'simulation' | 'interop' | 'e2e';
 
@@ -10,7 +10,8 @@ interface TestFiles {
 const ALL_TESTS = 'test/**/*.test.ts';
 
 /**
- * Simulated clusters, damaged files and random sequences. Environment variables set their length.
+ * Tests with simulated clusters, damaged files and random sequences. Environment variables control
+ * how long these tests run.
  */
 const SIMULATION = [
   'test/sim/**/*.test.ts',
@@ -28,7 +29,7 @@ const INTEROP = [
   'test/client/{auth,client,concurrency,lease-keep-alive,watch}.test.ts',
 ];
 
-/** Tests that take more than a second, because they wait or need much data. */
+/** Tests that take more than a second, because they wait or need a lot of data. */
 const SLOW = [
   'test/backup/{s3/s3-store,segments/point-in-time}.test.ts',
   'test/client/proxy.test.ts',
@@ -46,7 +47,7 @@ const SLOW = [
   'test/storage/backend/{lmdb,replace}.test.ts',
 ];
 
-/** Tests that start the built program or other processes, and slow ones. */
+/** Tests that start the built program or other processes, plus the slow tests. */
 const E2E = [
   ...SLOW,
   'test/e2e/**/*.test.ts',
@@ -64,7 +65,7 @@ const E2E = [
   'test/docs/examples.test.ts',
 ];
 
-/** In the order in which they run. The project with the shortest tests is the last one. */
+/** The projects, in the order in which they run. The project with the shortest tests runs last. */
 export const PROJECTS: Readonly<Record<ProjectName, TestFiles>> = {
   simulation: { include: SIMULATION, exclude: [] },
   interop: { include: INTEROP, exclude: [] },

@@ -18,7 +18,7 @@ const LOSSES = 50;
 const CLIENTS = 8;
 /** Maximum number of file system operations between the start of the writes and a power loss. */
 const MAX_OPERATIONS = 160;
-/** The approximate number of file system operations in a start. */
+/** Approximate number of file system operations during startup. */
 const START_OPERATIONS = 60;
 /** One in this many starts is interrupted by a power loss. */
 const LOST_START_EVERY = 5;
@@ -82,7 +82,7 @@ class Machine {
     }
   }
 
-  /** Ends the member after a power loss, and gives its disks to the next one. */
+  /** Stops the member after a power loss, and keeps its disks for the next start. */
   async restart(): Promise<void> {
     const { backend, fs } = { backend: this.#backend, fs: this.#survivor };
     if (fs === undefined) throw new Error('there was no power loss');
@@ -138,8 +138,8 @@ async function startAgain(machine: Machine, random: Random): Promise<void> {
 }
 
 /**
- * Runs a member through power losses. Returns their number, and whether the log was refused at the
- * end.
+ * Runs a member through a series of power losses. Returns the number of losses, and whether the
+ * member refused its log after the last loss.
  */
 async function live(seed: number, mode: CrashMode): Promise<{ losses: number; refused: boolean }> {
   const random = seededRandom(seed);

@@ -17,7 +17,7 @@ function setUp() {
   const clock = new ManualClock();
   const logger = new RecordingLogger();
   const { cluster } = clusterOf([member(1n), member(2n), member(3n)]);
-  /** Releases by peer; undefined if the peer does not answer. */
+  /** Maps each peer to its release, or to undefined if the peer does not answer. */
   const releases = new Map<string, string | undefined>();
   const entries: Buffer[] = [];
   const firstCommits = new Set<() => void>();
@@ -65,7 +65,7 @@ function setUp() {
 }
 
 describe('the version monitor', () => {
-  it('waits until it knows the release of every member, and then writes entries that all can read', async () => {
+  it('waits until it knows the release of every member, and then writes entries that all members can read', async () => {
     const { monitor, answer, pass, cluster, entries } = setUp();
     answer('3.7.1', undefined);
     const form = monitor.entryForm();
@@ -79,7 +79,7 @@ describe('the version monitor', () => {
     expect(cluster.version).toBe('3.4.0');
   });
 
-  it('continues after a timeout if a member does not answer, and raises the version when it is back', async () => {
+  it('continues after a timeout if a member does not answer, and raises the version when that member is back', async () => {
     const { monitor, answer, pass, cluster, entries } = setUp();
     answer('3.7.1', undefined);
     monitor.start();

@@ -39,7 +39,7 @@ async function entriesOf(list: readonly Change[], runBytes: number) {
 }
 
 describe('the differences between two databases', () => {
-  it('are found in key order with any limit of memory', async () => {
+  it('are found in key order with any memory limit', async () => {
     await fc.assert(
       fc.asyncProperty(
         history,

@@ -75,7 +75,7 @@ describe('the disk usage by prefix', () => {
     expect(prefixOf(key, '/', depth)).toBe(expected);
   });
 
-  it('uses shorter prefixes if there are too many', async () => {
+  it('reduces the depth if there are too many prefixes', async () => {
     const rows = Array.from({ length: 100_500 }, (_, index) =>
       keyRow({ main: index + 2, key: `/p${index % 10}/${index}/x`, value: '' }),
     );

@@ -23,7 +23,7 @@ async function serve(directory: string): Promise<TestEtcd> {
   return etcd;
 }
 
-/** Creates a data directory of etcdkit with all kinds of data, and a path for the output. */
+/** Creates an etcdkit data directory with all kinds of data, and a path for the output. */
 async function filledDirectory() {
   const directory = await tempDir();
   const data = join(directory, 'data');
@@ -72,7 +72,7 @@ async function append(data: string, entry: Buffer): Promise<number> {
 }
 
 describe('exportDataDirectory', () => {
-  it('creates a directory with the same content and does not change the old one', async () => {
+  it('creates a directory with the same content and does not change the source', async () => {
     const { directory, data, output, contents } = await filledDirectory();
     const { index, term, entries, bytes } = await exportTo(data, output);
     expect(entries).toBe(0);
@@ -115,7 +115,7 @@ describe('exportDataDirectory', () => {
     expect(await contentsOf(taken.endpoint)).toEqual(contents);
   });
 
-  it('rejects an entry that not every etcd can read', async () => {
+  it('rejects an entry that some etcd releases cannot read', async () => {
     const { data, output } = await filledDirectory();
     const request = ClusterVersionSetRequest.encode({ ver: '3.7.0' }).finish();
     const header = { id: 1n, username: '', authRevision: 0 };
@@ -123,7 +123,7 @@ describe('exportDataDirectory', () => {
     await expect(exportTo(data, output)).rejects.toThrow(
       `the log entry ${index} (clusterVersionSet) is not in the database yet`,
     );
-    // Do what the message suggests.
+    // Follow the advice in the error message.
     await (await serve(data)).stop();
     await exportTo(data, output);
   });

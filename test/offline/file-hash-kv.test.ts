@@ -18,8 +18,8 @@ function recorded(version: string): { hash: number; compact_revision: number; re
   return { ...first.HashKV, revision: first.HashKV.header.revision };
 }
 
-describe('the hash of a file of a real etcd', () => {
-  it.each(['v3.4.23', 'v3.5.30'])('equals the answer of its HashKV (%s)', async (version) => {
+describe('the hash of a file written by a real etcd', () => {
+  it.each(['v3.4.23', 'v3.5.30'])('equals the HashKV response of etcd %s', async (version) => {
     const { hash, compact_revision: compactRevision, revision } = recorded(version);
     const directory = await tempDir();
     const data = unpackRealEtcd(version.slice(1), directory);
@@ -84,7 +84,7 @@ describe('the hash of a file', () => {
     expect(await hashWith('scheduledCompactRev', [first, ...rest])).toEqual(done);
   });
 
-  it('of an empty store is that of revision 1', async () => {
+  it('is computed at revision 1 for an empty store', async () => {
     const fs = await withFile(bboltImage({ key: [], meta: [] }));
     const expected = { hash: 1084519789, compactRevision: -1, revision: 1 };
     expect(await fileHashKv(fs, '/db', 0)).toEqual(expected);

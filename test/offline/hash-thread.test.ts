@@ -28,7 +28,7 @@ const flipped = (bytes: Buffer): Buffer => {
 };
 
 describe('the thread that checks the hash of a snapshot', () => {
-  it('returns true for a right hash', async () => {
+  it('returns true for a correct hash', async () => {
     expect(await provesTrailingHash(program, await snapshot(), never)).toBe(true);
   });
 
@@ -41,7 +41,7 @@ describe('the thread that checks the hash of a snapshot', () => {
     expect(await provesTrailingHash(program, await path(), never)).toBe(false);
   });
 
-  it('returns false if it is ended or cannot start', async () => {
+  it('returns false if it is terminated or cannot start', async () => {
     const path = await snapshot();
     const ended = new AbortController();
     const proof = provesTrailingHash(program, path, ended.signal);
@@ -52,7 +52,7 @@ describe('the thread that checks the hash of a snapshot', () => {
     expect(await provesTrailingHash(none, path, never)).toBe(false);
   });
 
-  it('leaves it to the snapshot reader to report a wrong hash', async () => {
+  it('lets the snapshot reader report a wrong hash', async () => {
     const provesHash = (path: string, _bytes: number, signal: AbortSignal) =>
       provesTrailingHash(program, path, signal);
     const sound = await snapshot();

@@ -121,7 +121,7 @@ describe('a failed restore', () => {
     expect(refused).toBeGreaterThan(3);
   });
 
-  it('leaves no files behind, whichever operation of the disk fails', async () => {
+  it('leaves no files behind, whichever disk operation fails', async () => {
     const operations: readonly FsOperation[] = [
       'open',
       'read',
@@ -186,7 +186,7 @@ describe('a failed restore', () => {
     expect(await treeOf(fs, '/')).toEqual(before);
   });
 
-  it('leaves a complete directory or none after a power failure', async () => {
+  it('leaves either a complete directory or no directory after a power failure', async () => {
     const random = seededRandom(5);
     const seen = { whole: 0, none: 0 };
     for (let round = 0; round < 60; round++) {

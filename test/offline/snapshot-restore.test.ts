@@ -138,7 +138,7 @@ describe('a restore', () => {
     ]);
   });
 
-  it('is refused while another one writes to the same place', async () => {
+  it('is refused while another restore writes to the same directory', async () => {
     const directory = await tempDir();
     const path = join(directory, 's.db');
     await writeFile(path, snapshotBytes());

@@ -19,7 +19,7 @@ export const PEERS = new Map([
   ['m2', ['http://10.0.0.2:2380', 'http://10.0.0.2:2381']],
   ['m3', ['http://10.0.0.3:2380']],
 ]);
-/** The path of the snapshot on a disk of {@link diskWithSnapshot}. */
+/** The path of the snapshot on a disk created by {@link diskWithSnapshot}. */
 export const SOURCE = '/backup/s.db';
 
 /** Returns the recorded snapshot of a release. */
@@ -33,7 +33,7 @@ export function clusterOf(name: string) {
   return planCluster({ name, peerUrls: PEERS, advertisedPeerUrls, token: 'tok' });
 }
 
-/** Creates a file system in memory that holds a snapshot. */
+/** Creates an in-memory file system that holds a snapshot. */
 export async function diskWithSnapshot(
   bytes = snapshotBytes(),
   options: MemoryFsOptions = {},
@@ -47,7 +47,7 @@ export async function diskWithSnapshot(
   return fs;
 }
 
-/** Restores the snapshot for m2 in the format of etcd, unless the options differ. */
+/** Restores the snapshot, by default for member m2 and in etcd's format. */
 export function restore(fs: Fs, options: Partial<SnapshotRestoreOptions> = {}): Promise<void> {
   return restoreSnapshot({
     fs,
@@ -65,7 +65,7 @@ export function restore(fs: Fs, options: Partial<SnapshotRestoreOptions> = {}): 
   });
 }
 
-/** Reads the rows of a bucket of a bbolt file. */
+/** Reads the rows of one bucket from a bbolt file. */
 export async function rowsOf(fs: Fs, path: string, name: string): Promise<[string, Buffer][]> {
   const file = await BboltFile.open(fs, path);
   const bucket = await file.bucket(name);

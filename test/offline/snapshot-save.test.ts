@@ -79,7 +79,7 @@ describe('saving a snapshot', () => {
 });
 
 describe('the checksum at the end of a snapshot', () => {
-  it('is found however the bytes are divided', () => {
+  it('is found however the bytes are split into chunks', () => {
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 3 });
     fc.assert(
       fc.property(

@@ -30,7 +30,7 @@ async function statusOf(bytes: Buffer, options: SnapshotStatusOptions = {}) {
   return snapshotStatus(fs, '/db', options);
 }
 
-/** Returns the only row of a table by heading. The lines may be ASCII or Unicode. */
+/** Maps each heading of a one-row table to its cell. The borders may be ASCII or Unicode. */
 function cells(table: string): Record<string, string> {
   const [head = [], row = []] = table
     .split('\n')
@@ -39,8 +39,8 @@ function cells(table: string): Record<string, string> {
   return Object.fromEntries(head.slice(1, -1).map((name, at) => [name, row[at + 1] ?? '']));
 }
 
-describe('the status of a snapshot of a real etcd', () => {
-  it.each(['v3.4.23', 'v3.5.30'])('equals that of etcd (%s)', async (version) => {
+describe('the status of a snapshot saved by a real etcd', () => {
+  it.each(['v3.4.23', 'v3.5.30'])('equals the status that etcd reports (%s)', async (version) => {
     const status = await statusOf(gunzipSync(fixture(`${version}.snapshot.db.gz`)));
     const recorded = JSON.parse(fixture(`${version}.snapshot-status.json`).toString());
     const keys = JSON.parse(fixture(`${version}.all-keys.json`).toString());
@@ -85,7 +85,7 @@ describe('the status of a snapshot of a real etcd', () => {
   );
 
   it('is either returned or fails with an error that names the file, for any flipped bit', async () => {
-    // Without the hash, like a copy of a member's db.
+    // Remove the hash, so that the file is like a copy of a member's database.
     const sound = gunzipSync(fixture('v3.5.30.snapshot.db.gz')).subarray(0, -32);
     const random = seededRandom(7);
     const expected = await statusOf(sound);
@@ -103,7 +103,8 @@ describe('the status of a snapshot of a real etcd', () => {
         answers.error++;
       }
     }
-    // Flipped bits in free pages change nothing, and those in values change the hash.
+    // Flipped bits in free pages change nothing, and flipped bits in values change the reported
+    // hash.
     expect(answers.error).toBeGreaterThan(20);
     expect(answers.error + answers.other + answers.same).toBe(400);
   });
@@ -126,7 +127,7 @@ describe('the status of a snapshot of a real etcd', () => {
     expect(errors.tree).toBeGreaterThan(5);
   });
 
-  it('is the same for any limit of keys in memory', async () => {
+  it('does not depend on the memory limit for keys', async () => {
     const bytes = gunzipSync(fixture('v3.4.23.snapshot.db.gz'));
     const expected = await statusOf(bytes);
     for (const keys of [1, 7, 100]) {
@@ -136,7 +137,7 @@ describe('the status of a snapshot of a real etcd', () => {
     }
   });
 
-  it('names the place of an invalid row', async () => {
+  it('names the location of an invalid row', async () => {
     const bytes = Buffer.from(gunzipSync(fixture('v3.4.23.snapshot.db.gz')).subarray(0, -32));
     const fs = new MemoryFs({ tracked: false });
     await putFile(fs, '/db', bytes);
@@ -195,7 +196,7 @@ describe('LiveKeyCount', () => {
     return { changes, live: live.size };
   }
 
-  it('counts like a set', () => {
+  it('returns the same count as a set', () => {
     const { changes, live } = randomChanges(50_000);
     expect(counted(changes)).toEqual({ keys: live, passes: 1 });
   });

@@ -55,14 +55,14 @@ export function bboltImage(buckets: Readonly<Record<string, readonly Row[]>>): B
   }
 }
 
-/** Returns a file system in memory with one file, `/db`. */
+/** Returns an in-memory file system with one file, `/db`. */
 export async function withFile(bytes: Buffer): Promise<MemoryFs> {
   const fs = new MemoryFs({ tracked: false });
   await putFile(fs, '/db', bytes);
   return fs;
 }
 
-/** Exports a data directory of etcdkit like the command. */
+/** Exports an etcdkit data directory as the export command does. */
 export function exportTo(
   data: string,
   output: string,

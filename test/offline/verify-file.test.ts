@@ -43,7 +43,7 @@ async function damageEverywhere(sound: Buffer, seed: number) {
   for (let round = 0; round < 400; round++) {
     const damaged = Buffer.from(sound);
     const at = random.integer(damaged.length);
-    // Half of the flips hit headers of pages and elements.
+    // Half of the bit flips hit page headers and element headers.
     const place = round % 2 === 0 ? at : at - (at % PAGE) + (at % 64);
     damaged[place] = (damaged[place] ?? 0) ^ (1 << random.integer(8));
     const what = (await outcome(damaged)).split(' ')[0] ?? '';
@@ -74,7 +74,7 @@ describe('the check of a bbolt file', () => {
     });
   });
 
-  it('finds damaged pages and rows after flips of random bits', async () => {
+  it('finds damaged pages and rows after random bit flips', async () => {
     const counts = await damageEverywhere(sound, 5);
     expect(counts.get('page')).toBeGreaterThan(30);
     expect(counts.get('row')).toBeGreaterThan(5);
@@ -125,7 +125,7 @@ describe('the check of a bbolt file', () => {
 });
 
 describe('the check of an etcdkit file', () => {
-  it('accepts a valid file, and finds damaged pages after flips of random bits', async () => {
+  it('accepts a valid file, and finds damaged pages after random bit flips', async () => {
     const { path } = await ownFile();
     const sound = await readFile(path);
     const verdict = await verifyFile(nodeFs, path);
@@ -155,7 +155,7 @@ describe('the check of an etcdkit file', () => {
   });
 });
 
-describe('the check of files of a real etcd', () => {
+describe('the check of files written by a real etcd', () => {
   it.each(['v3.4.23', 'v3.5.30'])('accepts snapshots and directories (%s)', async (version) => {
     const snapshot = gunzipSync(readFileSync(`${FIXTURES}/${version}.snapshot.db.gz`));
     expect(await outcome(snapshot)).toMatch(/^sound/);

@@ -54,7 +54,10 @@ export const messages: fc.Arbitrary<Message> = fc
   })
   .map((fields) => ({ ...newMessage(fields.type, fields.to), ...fields }));
 
-/** Appends from leader 1 to follower 2. Most of them continue the previous one. */
+/**
+ * Sequences of append messages from leader 1 to follower 2. Most messages continue where the
+ * previous message ended.
+ */
 export const appendSequences: fc.Arbitrary<Message[]> = fc
   .array(
     fc.record({

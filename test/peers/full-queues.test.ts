@@ -56,7 +56,7 @@ describe('a peer that does not read', () => {
   it('has at most 4096 messages queued for it; further ones are dropped and reported', async () => {
     const member = await startMember();
     await attachDeafReader(member);
-    // The kernel and the socket buffer several megabytes.
+    // The kernel and the socket can hold several megabytes in their buffers.
     member.transport.send(Array.from({ length: 300 }, () => append(64 * 1024)));
     member.transport.send(Array.from({ length: 5000 }, () => append(10)));
     const drops = member.receiver.unreachable.length;
@@ -76,7 +76,7 @@ describe('a peer that does not read', () => {
     expect(member.receiver.unreachable.length).toBeGreaterThan(200 - 64 - 40);
   });
 
-  it('is disconnected if it accepts nothing for the write timeout', async () => {
+  it('is disconnected if it accepts no data within the write timeout', async () => {
     const member = await startMember({ readTimeoutMillis: 1200, writeTimeoutMillis: 300 });
     const socket = await attachDeafReader(member);
     member.transport.send(Array.from({ length: 300 }, () => append(64 * 1024)));
@@ -106,7 +106,7 @@ describe('a peer that reads late', () => {
 });
 
 describe('a peer without streams that does not respond', () => {
-  it('gets 4 messages at a time; 64 are queued, the rest is dropped', async () => {
+  it('gets 4 messages at a time; 64 are queued and the rest are dropped', async () => {
     let posts = 0;
     const server = http.createServer((request, response) => {
       if (request.url === '/raft') posts++;
@@ -160,7 +160,7 @@ describe('a member whose receiver is full', () => {
     expect(answer).toMatchObject({ status: 500, body: 'error processing raft message\n' });
   });
 
-  it('refuses the message of a snapshot, although it has stored the database', async () => {
+  it('refuses a snapshot message even though it has stored the database', async () => {
     const sender = await startMember();
     const member = await startMember({ id: 2n });
     await connectMembers(sender, member);
@@ -183,7 +183,7 @@ describe('a member whose receiver is full', () => {
 });
 
 describe('MessageQueue', () => {
-  it('keeps the order and its limits', () => {
+  it('preserves message order and enforces its limits', () => {
     const queue = new MessageQueue(3000, 1e9);
     const at = (index: number) => messageOf(MessageType.App, 1n, 2n, { index });
     let next = 0;

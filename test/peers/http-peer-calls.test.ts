@@ -245,7 +245,7 @@ describe('requests to unreachable or faulty peers', () => {
     await expect(calls[call]([url], TIMEOUT_MILLIS)).rejects.toThrow(url);
   });
 
-  it('fail for responses that are cut off, endless, or about another lease', async () => {
+  it('fail for responses that are truncated, endless, or about another lease', async () => {
     const cut = await raw((_request, response) => {
       response.writeHead(200, { 'Content-Length': 10 });
       response.write('12345', () => response.destroy());
@@ -293,7 +293,7 @@ describe('requests to unreachable or faulty peers', () => {
     agent.destroy();
   });
 
-  it('report no downgrade for a member of etcd 3.4, which has no such endpoint', async () => {
+  it('report no downgrade for an etcd 3.4 member, which has no such endpoint', async () => {
     const url = await raw(() => false);
     expect(await calls.downgradeEnabled([url], TIMEOUT_MILLIS)).toBe(false);
   });

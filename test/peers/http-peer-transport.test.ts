@@ -58,7 +58,7 @@ describe('transports on the loopback interface', () => {
     expect(a.transport.activeSince(2n)).toBeDefined();
   });
 
-  it('connect three members, also after one was killed and restarted', async () => {
+  it('connect three members, even after one of them was killed and restarted', async () => {
     const [a, b, c] = [await start({ id: 1n }), await start({ id: 2n }), await start({ id: 3n })];
     await connectMembers(a, b, c);
     await c.stop();
@@ -76,7 +76,7 @@ describe('transports on the loopback interface', () => {
     await until('the message has arrived', () => again.receiver.messages.length === 1);
   });
 
-  it('send messages by POST if there is no stream, and respond to a sender that was unknown', async () => {
+  it('send messages by POST if there is no stream, and respond to a previously unknown sender', async () => {
     const [a, b] = [await start({ id: 1n }), await start({ id: 2n })];
     b.transport.start();
     a.transport.start();
@@ -84,7 +84,7 @@ describe('transports on the loopback interface', () => {
     a.transport.send([messageOf(MessageType.App, 1n, 2n, { entries: entriesFrom(1, 2) })]);
     await until('the message has arrived', () => b.receiver.messages.length === 1);
     expect(b.receiver.messages[0]?.entries).toEqual(entriesFrom(1, 2));
-    // The POST told b the URLs of its sender.
+    // Member b learned the sender's URLs from the POST.
     b.transport.send([messageOf(MessageType.AppResp, 2n, 1n)]);
     await until('the response has arrived', () => a.receiver.messages.length === 1);
   });

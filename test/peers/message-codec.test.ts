@@ -43,7 +43,7 @@ describe('the message codec', () => {
     expect(isLinkHeartbeat(message)).toBe(true);
   });
 
-  it('decodes the message with which 3.7 keeps a connection alive', () => {
+  it('decodes the keep-alive message of etcd 3.7', () => {
     expect(decodeMessage(Buffer.from('0808', 'hex'))).toEqual(
       newMessage(MessageType.Heartbeat, 0n),
     );
@@ -72,7 +72,7 @@ describe('the message codec', () => {
   });
 });
 
-/** Allows only a DecodeError. */
+/** Decodes the bytes and ignores a DecodeError. Any other error fails the test. */
 function tryDecode(bytes: Buffer): void {
   try {
     decodeMessage(bytes);

@@ -85,7 +85,7 @@ describe('connections to peers', () => {
     await exchange(a, b);
   });
 
-  it('refuse a server with another CA, or with a name that is not allowed', async () => {
+  it('refuse a server whose certificate is from another CA or has a name that is not allowed', async () => {
     const directory = await tempDir();
     const authority = new TestAuthority(directory);
     const other = new TestAuthority(directory, 'other');
@@ -117,7 +117,7 @@ describe('connections to peers', () => {
     await exchange(a, b);
   });
 
-  it('are not verified if members generated their certificates', async () => {
+  it('are not verified if the members generated their own certificates', async () => {
     const [one, two] = [await tempDir(), await tempDir()];
     const a = await startSecure(1n, one, { isAutomatic: true });
     const b = await startSecure(2n, two, { isAutomatic: true });
@@ -125,7 +125,7 @@ describe('connections to peers', () => {
     await exchange(a, b);
   });
 
-  it('also use unix sockets', async () => {
+  it('can use unix sockets', async () => {
     const directory = await tempDir();
     const members: PeerMember[] = [];
     for (const id of [1n, 2n]) {

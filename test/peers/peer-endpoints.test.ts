@@ -105,7 +105,7 @@ describe('the HTTP endpoints for peers', () => {
     expect([status, headers.allow, body]).toEqual([405, allowed, 'Method Not Allowed\n']);
   });
 
-  it('refuse GET for leases, without the header Allow', async () => {
+  it('refuse GET for leases, without an Allow header', async () => {
     await start();
     for (const path of ['/leases', '/leases/internal']) {
       const { status, headers, body } = await ask('GET', path);
@@ -121,7 +121,7 @@ describe('the HTTP endpoints for peers', () => {
     });
   });
 
-  it('promote a learner, or return why they cannot', async () => {
+  it('promote a learner, or return the reason for refusing', async () => {
     const asked: unknown[] = [];
     await start({
       promote: async (id, authorization) => {
@@ -233,7 +233,7 @@ describe('the HTTP endpoints for peers', () => {
     },
   );
 
-  it('distinguish a renewal that times out from one for an unknown lease', async () => {
+  it('distinguish between a renewal that times out and a renewal of an unknown lease', async () => {
     let refusal = etcdError('TimeoutWaitAppliedIndex');
     await start({
       waitApplied: async (millis) => {
@@ -260,7 +260,7 @@ describe('the HTTP endpoints for peers', () => {
     });
   });
 
-  it('cancel a renewal when the client has left', async () => {
+  it('cancel a renewal when the client has disconnected', async () => {
     let entered = () => {};
     const called = new Promise<void>((resolve) => {
       entered = resolve;

@@ -11,7 +11,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** A peer that accepts posted messages, and whose connection breaks at the second one. */
+/** Starts a peer that accepts posted messages. Its connection breaks at the second message. */
 async function breakingPeer(): Promise<{ readonly url: string; readonly taken: MessageType[] }> {
   const taken: MessageType[] = [];
   const server = await serveHttp((request, response) => {

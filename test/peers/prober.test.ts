@@ -11,7 +11,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** Starts a member with a manual clock, which probes a peer that responds with `answer`. */
+/** Starts a member with a manual clock. The member probes a peer that responds with `answer`. */
 async function startProbing(
   answer: (clock: ManualClock) => string | undefined,
 ): Promise<{ member: PeerMember; clock: ManualClock; probes: () => number }> {

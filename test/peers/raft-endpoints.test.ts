@@ -81,7 +81,7 @@ describe('the stream endpoint', () => {
     });
   });
 
-  it('uses the latest request for the stream, and closes the previous request', async () => {
+  it('streams to the latest request and closes the previous request', async () => {
     member.transport.addPeer(SENDER, [`http://${await refusingEndpoint()}`]);
     const first = ask('/raft/stream/message/ab').catch((error: Error) => error.message);
     await until('the stream is open', () => member.transport.activeSince(SENDER) !== undefined);
@@ -163,7 +163,7 @@ describe('other paths', () => {
     }
   });
 
-  it('below /raft return 404; all others are left to other handlers', async () => {
+  it('return 404 if they are below /raft, and are otherwise left to other handlers', async () => {
     expect(await ask('/raft/other')).toMatchObject({ status: 404, body: '404 page not found\n' });
     expect(await ask('/rafts')).toMatchObject({ status: 404, body: '' });
   });

@@ -85,7 +85,7 @@ class Follower {
     { index, entries }: Message,
     reply: (type: MessageType, fields: Partial<Message>) => void,
   ): void {
-    // The entries of the bootstrap are in every log from the start.
+    // The bootstrap entries are in every log from the start.
     const last = Math.max(2, this.entries.at(-1)?.index ?? 0);
     if (index > last) {
       reply(MessageType.AppResp, { index, reject: true, rejectHint: last });
@@ -162,7 +162,7 @@ function typesOf({ messages }: RecordingReceiver): Set<MessageType> {
 }
 
 describe.skipIf(!hasRealEtcd)('with a real etcd as the other member, the transport', () => {
-  it('receives its vote requests, makes it leader, and gets its log on the msgapp stream', async () => {
+  it('receives vote requests, elects etcd, and receives its log on the msgapp stream', async () => {
     let follower: Follower | undefined;
     const { ours, real, realId } = await startPair((member) => {
       follower = new Follower(member);

@@ -41,7 +41,7 @@ const message = messageOf(MessageType.Snap, 1n, 2n, {
   },
 });
 
-/** A database in blocks of 1 MiB, which records how it was read. */
+/** A database that consists of 1 MiB blocks and records how it was read. */
 class FakeDatabase implements SnapshotDatabase {
   readonly bytes: number;
   readonly #blocks: number;
@@ -94,7 +94,7 @@ describe('a snapshot', () => {
     const expected = createHash('sha256');
     for (let block = 0; block < 50; block++) expected.update(Buffer.alloc(MEBIBYTE, block));
     expect(hash.digest('hex')).toBe(expected.digest('hex'));
-    // Data in the kernel’s buffers of both sockets, and a few blocks.
+    // The limit allows for the kernel buffers of both sockets, plus a few blocks.
     expect(mostAhead).toBeLessThan(20 * MEBIBYTE);
     expect(b.receiver.messages).toEqual([message]);
     expect(database.closed).toBe(1);
@@ -105,7 +105,7 @@ describe('a snapshot', () => {
   it.each([
     ['longer', 2 * MEBIBYTE],
     ['shorter', 4 * MEBIBYTE],
-  ])('whose database is %s than announced is not accepted', async (_, announced) => {
+  ])('is refused if its database is %s than announced', async (_, announced) => {
     const [a, b] = await startPair();
     const database = new FakeDatabase(3, announced);
     let failure: unknown;
@@ -125,7 +125,7 @@ describe('a snapshot', () => {
     expect(database.closed).toBe(1);
   });
 
-  it('whose database cannot be stored, or is not read, is not accepted', async () => {
+  it('is refused if its database cannot be stored or is not read', async () => {
     const [a, b] = await startPair();
     b.receiver.saveSnapshotDatabase = () => Promise.reject(new Error('disk full'));
     const database = new FakeDatabase(10);
@@ -139,7 +139,7 @@ describe('a snapshot', () => {
     expect(database.closed).toBe(1);
   });
 
-  it('for an unknown member fails', async () => {
+  it('fails if it is sent to an unknown member', async () => {
     const [a] = await startPair();
     const database = new FakeDatabase(1);
     a.transport.sendSnapshot({ ...message, to: 9n }, database);
@@ -166,7 +166,7 @@ describe('a snapshot', () => {
 });
 
 describe('a sender that stops sending', () => {
-  /** Posts the beginning of a body and no more. Resolves when the connection is closed. */
+  /** Posts only the beginning of a body. Resolves when the connection is closed. */
   function postPart(port: number, path: string, part: Buffer): Promise<void> {
     const socket = connect(port, '127.0.0.1');
     const headers = { ...introduction(1n, 0xc1n), Host: 'x', 'Content-Length': 1_000_000 };

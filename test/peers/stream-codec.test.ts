@@ -42,7 +42,7 @@ function decodeAll(decoder: StreamDecoder, chunks: readonly Buffer[]): Message[]
   return received;
 }
 
-/** Splits bytes at the given places, taken modulo the length. */
+/** Splits bytes at the given offsets, taken modulo the length. */
 function cut(bytes: Buffer, places: readonly number[]): Buffer[] {
   const ends = [...new Set(places.map((place) => place % (bytes.length + 1)))].sort(
     (a, b) => a - b,
@@ -85,7 +85,7 @@ describe('stream frames', () => {
     );
   });
 
-  it('carry heartbeats that keep the connection alive between the messages', () => {
+  it('carry keep-alive heartbeats between the messages', () => {
     for (const kind of STREAM_KINDS) {
       const append = { ...newMessage(MessageType.App, 2n), from: 1n, term: 1 };
       const bytes = encodeAll(kind, ['heartbeat', append, 'heartbeat']);
@@ -147,7 +147,7 @@ describe('stream frames', () => {
     );
   });
 
-  it('longer than the limit are refused before they have arrived', () => {
+  it('that exceed the size limit are refused before they have arrived completely', () => {
     const length = Buffer.from('0000000020000001', 'hex');
     expect(() => decodeAll(new MessageStreamDecoder(), [length])).toThrow(
       new FrameError('rafthttp: error limit exceeded'),

@@ -80,7 +80,7 @@ describe('a member that requests a stream', () => {
     await until('the removal is reported', () => member.receiver.removals > 0);
   });
 
-  it('reports its removal when one of its messages is refused for this reason', async () => {
+  it('reports its removal when a peer refuses one of its messages because it was removed', async () => {
     const url = await startFakePeer((request, response) => {
       if (isStream(request)) refuse(404, '')(request, response);
       else
@@ -107,7 +107,7 @@ describe('a member that requests a stream', () => {
     [404, 'error sender not found\n'],
     [412, 'to field mismatch\n'],
     [500, 'oops\n'],
-  ])('tries again after a %i, at most every 100 ms', async (status, body) => {
+  ])('retries after status %i, at most every 100 ms', async (status, body) => {
     let dials = 0;
     const url = await startFakePeer((request, response) => {
       if (request.url?.includes('msgapp') === true) dials++;
@@ -193,7 +193,7 @@ describe('a member that requests a stream', () => {
     expect(errors).toContain('failed to parse type 127 in msgappv2 stream');
   });
 
-  it('refuses messages for another member, or from a removed one', async () => {
+  it('refuses messages for another member, and messages from a removed member', async () => {
     const url = await startFakePeer((request, response) => {
       if (request.url?.includes('/message/') !== true) return;
       response.writeHead(200, { 'X-Server-Version': '3.7.1' });

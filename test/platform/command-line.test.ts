@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { withoutPasswords } from '../../src/platform/command-line.js';
 
-it('the command line in /debug/vars hides passwords, in each form of a flag', () => {
+it('the command line in /debug/vars hides passwords, whichever flag syntax is used', () => {
   const argv = ['etcd', '--discovery-password=a b', '-discovery-password', 'c', '--name', 'n'];
   expect(withoutPasswords(argv)).toEqual([
     'etcd',

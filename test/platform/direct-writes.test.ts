@@ -7,7 +7,7 @@ import { tempDir } from '../support/temp-dir.js';
 
 /** The replaced writeSync writes at most this many bytes. */
 const APPETITE = 7;
-/** More than the number of writes after which a fast disk is recognized. */
+/** More writes than are needed to recognize a fast disk. */
 const TRUST_WRITES = 20;
 const BLOCKING = { mayBlock: true };
 
@@ -64,7 +64,7 @@ describe.skipIf(process.platform !== 'linux')('durable writes with mayBlock', ()
     await file.close();
   });
 
-  it('reject with the error of the system', async () => {
+  it('reject with the system error', async () => {
     const file = await nodeFs.open('/dev/full', { write: true, durableWrites: true });
     for (let count = 0; count < TRUST_WRITES; count++) await file.write([], 0);
     await expect(file.write([Buffer.from('x')], 0, BLOCKING)).rejects.toMatchObject({

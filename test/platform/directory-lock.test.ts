@@ -62,7 +62,7 @@ describe('acquireDirectoryLock', () => {
     await expect(acquireDirectoryLock(directory)).rejects.toBeInstanceOf(DirectoryLockedError);
   });
 
-  it('lets exactly one of several processes take over the lock of a killed one', async () => {
+  it('lets exactly one of several processes take over the lock of a killed process', async () => {
     const directory = await tempDir();
     await kill((await taker(directory)).child);
     const takers = await Promise.all(Array.from({ length: 4 }, () => taker(directory)));

@@ -34,7 +34,7 @@ describe('SRV records', () => {
   const record = (name: string, priority: number) => ({ name, port: 2379, priority });
   const search = { domains: ['a.example', 'b.example'], dots: 1 };
 
-  it('are those of the first name that has any, sorted by priority', async () => {
+  it('come from the first name that has records, and are sorted by priority', async () => {
     const asked: string[] = [];
     const records = await resolveServices(
       '_etcd-client._tcp.cluster',

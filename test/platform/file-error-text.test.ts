@@ -32,7 +32,7 @@ describe('failureText', () => {
     expect(failureText(refused)).toBe(refused.message);
   });
 
-  it('can name the path, because errors of an open file include it', async () => {
+  it('can name the path, because errors from an open file include its path', async () => {
     const path = join(await tempDir(), 'f');
     const file = await nodeFs.open(path, { write: true, create: true });
     await expect(file.read(0, 1)).rejects.toMatchObject({ code: 'EBADF', path });

@@ -32,7 +32,7 @@ describe.each([
   ['nodeFs', real],
   ['MemoryFs', memory],
 ])('%s', (_name, make) => {
-  it('writes several buffers, fills gaps with zeros, and shortens reads only at the end', async () => {
+  it('writes several buffers, fills gaps with zeros, and returns short reads only at the end of the file', async () => {
     const { fs, root } = await make();
     const file = await fs.open(join(root, 'f'), { read: true, write: true, exclusive: true });
     const parts = Array.from({ length: 3000 }, (_, at) => Buffer.from([at & 0xff]));
@@ -80,7 +80,7 @@ describe.each([
     expect(await fs.readDirectory(root)).toEqual([]);
   });
 
-  it('reports the error codes of the system', async () => {
+  it('reports system error codes', async () => {
     const { fs, root } = await make();
     const path = join(root, 'f');
     await expect(fs.open(path, { read: true })).rejects.toMatchObject({ code: 'ENOENT' });

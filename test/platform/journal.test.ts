@@ -15,7 +15,7 @@ const CONFIG: LogConfig = {
   rotation: undefined,
 };
 
-/** A socket like that of systemd's journal. */
+/** Opens a socket that stands in for the systemd journal. */
 async function startJournal() {
   const path = join(await tempDir(), 'stdout');
   const connections: Socket[] = [];

@@ -3,7 +3,7 @@ import { ManualClock } from '../../src/platform/manual-clock.js';
 import { seededRandom } from '../../src/platform/seeded-random.js';
 
 describe('ManualClock', () => {
-  it('fires timers in order of their time, then of their creation, each at its own time', () => {
+  it('fires each timer at its due time, and timers with the same due time in creation order', () => {
     const clock = new ManualClock(1000);
     const fired: string[] = [];
     const note = (name: string) => () => void fired.push(`${name}@${clock.monotonicMillis()}`);

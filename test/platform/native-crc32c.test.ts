@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { crc32cRange, useNativeCrc32c } from '../../src/base/crc32c.js';
 import { loadNativeCrc32c } from '../../src/platform/native-crc32c.js';
 
-it('the native CRC-32C gives the same results as the one in JavaScript', () => {
+it('the native CRC-32C gives the same results as the JavaScript implementation', () => {
   const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => (at * at) % 251);
   const sums = () =>
     [0, 1, 0xffff_ffff, -5].flatMap((seed) =>

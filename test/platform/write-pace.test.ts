@@ -15,7 +15,7 @@ describe('WritePace', () => {
     expect(paceAfter(...times(10, 0.1)).isFast).toBe(true);
   });
 
-  it('never considers a disk fast whose writes take milliseconds', () => {
+  it('never considers a disk fast if its writes take milliseconds', () => {
     expect(paceAfter(...times(1000, 2)).isFast).toBe(false);
   });
 

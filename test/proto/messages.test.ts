@@ -94,7 +94,7 @@ describe('proto3 messages', () => {
   });
 
   it('reject a submessage that is longer than its parent', () => {
-    // A ResponseOp of 3 bytes contains a put response that claims to have 4.
+    // A 3-byte ResponseOp contains a put response that claims to be 4 bytes long.
     expect(() => rpc.TxnResponse.decode(bytes('1a03' + '120412' + '0000'))).toThrow(DecodeError);
   });
 

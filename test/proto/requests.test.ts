@@ -33,7 +33,7 @@ describe('requests are decoded to what was encoded', () => {
   itDecodes('transaction', arbitrary.txnRequest, rpc.TxnRequest);
   itDecodes('watch', arbitrary.watchRequest, rpc.WatchRequest);
 
-  it('as views of the input', () => {
+  it('with byte fields that are views of the input', () => {
     const put = rpc.PutRequest.create({ key: Buffer.from('key'), value: Buffer.from('value') });
     const encoded = rpc.PutRequest.encode(put).finish();
     expect(rpc.PutRequest.decode(encoded).value.buffer).toBe(encoded.buffer);

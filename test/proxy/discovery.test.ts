@@ -13,7 +13,7 @@ afterEach(() => {
   servers.clear();
 });
 
-/** Runs the discovery with records for the service with TLS and for the one without. */
+/** Runs discovery with the given SRV records for the TLS service and the plaintext service. */
 async function discover(
   records: { readonly tls?: readonly DialTarget[]; readonly plain?: readonly DialTarget[] },
   options: Partial<DiscoveryOptions> = {},
@@ -36,7 +36,7 @@ async function discover(
   return found.map(({ url }) => url);
 }
 
-it('discovery keeps the servers with TLS that accept a connection', async () => {
+it('discovery keeps the TLS servers that accept a connection', async () => {
   const server = createServer((socket) => socket.destroy());
   servers.add(server);
   const up = { host: '127.0.0.1', port: await listenOnLoopback(server) };

@@ -38,7 +38,7 @@ async function start(...flags: readonly string[]): Promise<TestProxy> {
 
 /**
  * Collects what a watcher receives: `key=value`, or `-key` for a deletion, followed by the previous
- * value in parentheses if the event contains it; at the end `ended: ` and the reason.
+ * value in parentheses if the event has one. When the watch ends, adds `ended: ` and the reason.
  */
 function collect(watcher: Watcher): string[] {
   const seen: string[] = [];
@@ -233,7 +233,7 @@ describe('the list of members', () => {
     expect(kvs[0]?.lease).not.toBe(0n);
   });
 
-  it('is that of the cluster if the proxy advertises no URL', async () => {
+  it('contains the cluster members if the proxy advertises no URL', async () => {
     const { client } = await start('--advertise-client-url=');
     expect(await client.cluster.memberList()).toEqual(await direct.cluster.memberList());
   });
@@ -348,7 +348,7 @@ it('logs requests and responses with --experimental-enable-grpc-logging', async 
   expect(log).not.toContain('hidden');
 });
 
-it('returns no revision older than the one seen at startup with --experimental-serializable-ordering', async () => {
+it('with --experimental-serializable-ordering, returns no revision older than the one seen at startup', async () => {
   const revisions = [7, 5, 6, 8];
   // The fake server answers like a cluster in which one member is behind.
   const cluster = await startFakeServer((stream) => {

@@ -29,7 +29,7 @@ async function value({ client }: { readonly client: Client }): Promise<string | 
   return (await client.kv.range(KEY)).kvs[0]?.value.toString();
 }
 
-/** Number of calls of KV methods that the cluster has served. */
+/** Returns the number of KV calls that the cluster has served. */
 async function clusterCalls(): Promise<number> {
   const text = await (await fetch(`${etcd.url}/metrics`)).text();
   const lines = text.split('\n').filter((line) => /^grpc_server_started_total.*\.KV"/.test(line));

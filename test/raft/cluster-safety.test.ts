@@ -114,7 +114,7 @@ function heal(run: Run): void {
 
 describe('a cluster with random faults', () => {
   const seeds = Array.from({ length: 100 }, (_, seed) => seed + 1);
-  it.each(seeds)('never disagrees, and recovers: seed %i', (seed) => {
+  it.each(seeds)('stays consistent and recovers: seed %i', (seed) => {
     const random = seededRandom(seed);
     const cluster = new Cluster(MEMBERS, 3, {
       random,

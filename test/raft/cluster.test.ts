@@ -25,7 +25,10 @@ function tick(member: Member, count: number): void {
   for (let ticks = 0; ticks < count; ticks++) member.node.tick();
 }
 
-/** Saves the appends of `member` and returns all messages that it sends before and after that. */
+/**
+ * Saves the pending appends of `member`. Returns all messages that the member sends before and
+ * after saving.
+ */
 function outgoing(member: Member): Message[] {
   const messages: Message[] = [];
   while (member.node.hasReady() || member.disk.length > 0) {
@@ -47,7 +50,7 @@ describe('replication', () => {
     for (const member of cluster.members) expect(member.applied).toEqual(['', 'a', 'b']);
   });
 
-  it('does not wait for the disk of the leader, which applies only entries that it has saved', () => {
+  it('commits without waiting for the leader’s disk, but the leader applies only entries that it has saved', () => {
     const cluster = elected();
     const leader = cluster.member(1n);
     leader.node.proposeBatch([Buffer.from('a'), Buffer.from('b')]);
@@ -64,7 +67,7 @@ describe('replication', () => {
       cluster.member(id).receive(append);
       for (const answer of outgoing(cluster.member(id))) leader.receive(answer);
     }
-    // The followers are a quorum without the leader's disk.
+    // The followers form a quorum without the leader's disk.
     expect(leader.node.status().commit).toBe(4);
     expect(leader.takeReady().filter(({ type }) => type === MessageType.App)).toHaveLength(2);
     // But the leader applies only what its own disk contains.
@@ -149,7 +152,7 @@ describe('snapshots', () => {
     expect(progress()).toBe(`StateProbe match=2 next=${ok ? 4 : 3} paused`);
   });
 
-  it('only advance the commit index of a member that has the entries', () => {
+  it('only advance the commit index if the member already has the entries', () => {
     const cluster = elected();
     cluster.member(1n).propose('a');
     cluster.settle(({ type, commit, to }) => to === 2n && type === MessageType.App && commit === 3);
@@ -183,7 +186,7 @@ describe('reads', () => {
     expect(leader.readStates).toEqual([]);
   });
 
-  it('are confirmed in order, and one round confirms all waiting ones', () => {
+  it('are confirmed in order, and one round confirms all waiting reads', () => {
     const cluster = elected();
     const leader = cluster.member(1n);
     const contexts = ['11111111', '22222222', '33333333'].map((text) => Buffer.from(text));
@@ -215,7 +218,7 @@ describe('reads', () => {
     expect(next.readStates).toEqual([{ index: 3, context: CONTEXT }]);
   });
 
-  it('are dropped beyond the limit', () => {
+  it('are dropped if too many are pending', () => {
     const cluster = elected();
     const { node } = cluster.member(1n);
     for (let count = 0; count < MAX_PENDING_READS + 5; count++) node.readIndex(CONTEXT);
@@ -317,7 +320,7 @@ describe('leadership', () => {
     ]);
   });
 
-  it('is not requested while a configuration change is not applied', () => {
+  it('is not requested until a pending configuration change is applied', () => {
     const cluster = elected();
     const change = { type: ConfChangeType.AddLearnerNode, nodeId: 3n, id: 1n, context: CONTEXT };
     const { node } = cluster.member(1n);
@@ -345,7 +348,7 @@ describe('messages', () => {
     expect(node.status().lastIndex).toBe(2);
   });
 
-  it('of local types and responses from unknown members are rejected', () => {
+  it('are rejected if they have a local type or are responses from unknown members', () => {
     const { node } = elected().member(1n);
     const refused = (type: MessageType, sender: bigint): unknown => {
       try {
@@ -419,7 +422,7 @@ describe('RawNode', () => {
     expect(() => blank.bootstrap([])).toThrow('must provide at least one peer');
   });
 
-  it('rejects `advance` with asynchronous storage writes, and requires it without them', () => {
+  it('rejects `advance` with asynchronous storage writes, and requires it with synchronous writes', () => {
     const { node } = elected().member(1n);
     expect(() => node.advance()).toThrow(
       'Advance must not be called when using AsyncStorageWrites',

@@ -166,7 +166,7 @@ describe('the encoding of a change', () => {
     expect(decode('0803', EntryType.ConfChangeV2)).toThrow('unexpected conf change transition 3');
   });
 
-  it('as text contains the context in quotes', () => {
+  it('shows the context in quotes when formatted as text', () => {
     const text = confChangeText({
       transition: ConfChangeTransition.JointImplicit,
       changes: [{ type: ConfChangeType.AddLearnerNode, nodeId: 3n }],

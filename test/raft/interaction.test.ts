@@ -8,7 +8,7 @@ import { asOutput, parseCases } from './support/datadriven.js';
 
 const folder = sharedPath('raft-testdata', 'interaction');
 
-/** Scenarios whose output equals the recorded one, byte for byte. */
+/** Scenarios whose output equals the recorded output, byte for byte. */
 const passing = [
   'async_storage_writes.txt',
   'async_storage_writes_append_aba_race.txt',

@@ -44,7 +44,7 @@ describe('the log', () => {
     expect(() => log.slice(3, 5, NO_LIMIT)).toThrow(RaftInvariantError);
   });
 
-  it('limits the size of a slice, also across the end of storage, but returns at least one entry', () => {
+  it('limits the size of a slice, even if it extends into the unstable entries, but returns at least one entry', () => {
     const storage = new MemoryStorage();
     const all = Array.from({ length: 6 }, (_, position) => entry(position + 1, 1, 10));
     storage.append(all.slice(0, 3));
@@ -179,7 +179,7 @@ describe('the log', () => {
 });
 
 describe('entry sizes', () => {
-  it('are computed as if the encoding also wrote fields that are zero', () => {
+  it('are computed as if zero-valued fields were encoded, too', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeNat(), fc.nat(300), (term, index, length) => {
         const made = entry(index, term, length);

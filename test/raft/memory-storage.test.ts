@@ -21,7 +21,7 @@ describe('memory storage', () => {
     expect(storage.initialState()).toEqual({ hardState: undefined, confState: EMPTY_CONF_STATE });
   });
 
-  it('returns terms from the last compacted entry to the end', () => {
+  it('returns the terms of the last compacted entry and of all later entries', () => {
     const storage = cut();
     expect([2, 3, 4, 6, 7].map((index) => storage.term(index))).toEqual([
       undefined,

@@ -173,7 +173,7 @@ describe('a single voter', () => {
     member.node.propose(Buffer.from('durable'));
     const { append } = member.takeReady();
     if (append === undefined) throw new Error('no append');
-    // The write succeeds, but it is not reported to Raft.
+    // The write succeeds, but Raft is not told about it.
     member.storage.append(append.entries);
     member.crash();
     member.settle();

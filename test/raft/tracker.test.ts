@@ -97,7 +97,7 @@ describe('progress', () => {
     expect([progress.next, progress.pendingSnapshot]).toEqual([11, 0]);
   });
 
-  it('advances only with acknowledgements', () => {
+  it('advances only on acknowledgements', () => {
     const progress = make(3, 5);
     progress.appendsPaused = true;
     expect(progress.maybeUpdate(3)).toBe(false);

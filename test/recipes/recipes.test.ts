@@ -14,7 +14,7 @@ const NAME = Buffer.from('name');
 const OTHER = KeyValue.create({ key: Buffer.from('name/1'), createRevision: 3, modRevision: 3 });
 const HEADER = ResponseHeader.create({ revision: 9 });
 
-/** A store in which the key of another client comes first. It records the deletions. */
+/** A store in which another client's key comes first. The store records all deletions. */
 class OccupiedStore implements RecipeStore {
   readonly deleted: string[] = [];
   txns = 0;
@@ -48,7 +48,7 @@ class OccupiedStore implements RecipeStore {
 
 async function* none(): AsyncGenerator<WatchedEvents> {}
 
-// biome-ignore lint/correctness/useYield: a watch that fails before it brings anything
+// biome-ignore lint/correctness/useYield: a watch that fails before it yields anything
 async function* failing(): AsyncGenerator<WatchedEvents> {
   throw new Error('compacted');
 }
@@ -68,7 +68,7 @@ describe('a lock whose wait fails', () => {
     await expect(new LeaseLock(store, 0xabn, NAME).acquire()).rejects.toThrow('compacted');
   });
 
-  it('distinguishes a watch that ended from a cancelled wait', async () => {
+  it('distinguishes between an ended watch and a cancelled wait', async () => {
     const store = new OccupiedStore();
     await expect(new LeaseLock(store, 1n, NAME).acquire()).rejects.toThrow(
       'lost watcher waiting for delete',
@@ -100,7 +100,7 @@ describe('an election', () => {
     expect(store.txns).toBe(0);
   });
 
-  it('writes the key of a negative lease id like etcd', () => {
+  it('formats the key for a negative lease id as etcd does', () => {
     expect(new LeaseElection(new OccupiedStore(), -255n, NAME).key.toString()).toBe('name/-ff');
   });
 

@@ -48,9 +48,9 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'platform', 'proto', 'grpc', 'recipes'],
   // The server may import `backup`, so `backup` must not import the server.
   backup: ['base', 'platform', 'proto', 'metrics', 'storage', 'offline', 'client', 'sources'],
-  // Keys and their history, from clusters and files alike.
+  // Reads keys and their history from clusters and from files.
   sources: ['base', 'platform', 'proto', 'storage', 'offline', 'client', 'member'],
-  // Checks of a server through the client.
+  // Checks a server through the client.
   conformance: ['base', 'platform', 'proto', 'client'],
   // Maintenance of running clusters.
   maintain: ['base', 'platform', 'proto', 'client'],
@@ -86,7 +86,7 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'server',
     'proxy',
   ],
-  // Examines clusters and data directories, and writes the commands that mend them.
+  // Examines clusters and data directories, and writes the commands that repair them.
   doctor: [
     'base',
     'platform',
@@ -99,7 +99,7 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'member',
     'cli',
   ],
-  // The full-screen program of the command line.
+  // The full-screen terminal interface.
   top: ['base', 'platform', 'proto', 'client', 'offline', 'sources', 'cli', 'doctor'],
   commands: [
     'base',
@@ -234,7 +234,7 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('load the server only when a command needs it', () => {
+  it('load the server code only when a command needs it', () => {
     const eager = files
       .filter(({ path }) => /^src\/(commands|cli)\//.test(path))
       .flatMap(({ path, imports }) =>
@@ -247,7 +247,7 @@ describe('the source files', () => {
     expect(eager).toEqual([]);
   });
 
-  it('load the code for certificates only when a client command speaks TLS', () => {
+  it('load the certificate code only when a client command uses TLS', () => {
     for (const command of ['put', 'get', 'del', 'txn', 'watch']) {
       const loaded = loadedFiles(files, `src/commands/${command}.ts`);
       expect(loaded).toContain('src/client/client.ts');
@@ -266,7 +266,7 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('have no import cycles, not even of types', () => {
+  it('have no import cycles, not even through type imports', () => {
     expect(importCycles(fileImports(files))).toEqual([]);
   });
 

@@ -5,7 +5,7 @@ import { globSync } from 'tinyglobby';
 
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), '../..');
 
-/** One import of a source file. The target is a path from the root, or the name of a package. */
+/** One import in a source file. The target is a path from the root, or the name of a package. */
 export interface Import {
   readonly target: string;
   readonly isPackage: boolean;

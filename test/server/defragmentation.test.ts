@@ -51,7 +51,7 @@ it('reports NOT_SERVING with the feature gate StopGRPCServiceOnDefrag', async ()
   ]);
 });
 
-it('defragments a database at the start if that frees enough space', async () => {
+it('defragments a database at startup if that frees enough space', async () => {
   const storage = { directory: await tempDir() };
   const first = await startEtcd({ storage });
   const client = connect(first);

@@ -34,7 +34,7 @@ function setUp({ trustsCertificates = false } = {}) {
     timeoutMillis: 7000,
     trustsCertificates,
   });
-  /** Advances the clock and runs what was waiting for it. */
+  /** Advances the clock and runs the work that has become due. */
   const pass = async (millis: number) => {
     for (let passed = 0; passed < millis; passed += 20) {
       clock.advance(20);
@@ -90,7 +90,7 @@ describe('Callers', () => {
     expect(await found).toEqual({ username: 'root', authRevision: 4 });
   });
 
-  it('limit the waiting time and the number of waiting calls, and stop for a cancelled call', async () => {
+  it('limit the waiting time and the number of waiting calls, and stop waiting when a call is cancelled', async () => {
     const { callers, pass } = setUp();
     const bogus = { token: 'abc.99999999999999999999' };
     const late = expect(callers.of(context(bogus))).rejects.toThrow(INVALID);

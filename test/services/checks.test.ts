@@ -22,8 +22,8 @@ describe('the client’s API version', () => {
   afterAll(() => server?.stop());
 
   /**
-   * Lists the members with the header `client-api-version`, whose characters are sent as one byte
-   * each. Returns the status.
+   * Calls MemberList with a `client-api-version` header. Each character of `version` is sent as one
+   * byte. Returns the status.
    */
   function ask(version: string): Promise<Status> {
     const session = connect(server.url);

@@ -67,7 +67,7 @@ describe('the cluster service of a single member', () => {
 
   it('refuses to remove and to promote itself', async () => {
     expect(await failureOf(grpc.unary(cluster.memberRemove, { ID: own }))).toEqual({
-      // As in etcd, the code is Unknown, unlike elsewhere for this error.
+      // As in etcd, the code is Unknown here, although this error has a different code elsewhere.
       code: 2,
       message: 'etcdserver: re-configuration failed due to not enough started members',
     });

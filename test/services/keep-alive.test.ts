@@ -5,7 +5,7 @@ import { LeaseKeepAliveRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../src/proto/services.js';
 import { leaseService } from '../../src/services/lease-service.js';
 
-/** Opens a stream of renewals that all succeed, at once or after waiting. */
+/** Opens a stream of renewals that all succeed, either immediately or after a wait. */
 function openStream(needsWaiting: boolean): {
   send: (bytes: Uint8Array) => void;
   answers: Uint8Array[];

@@ -68,7 +68,7 @@ function setUp() {
 }
 
 describe('streams that require a leader', () => {
-  it('end at the third consecutive check without one', () => {
+  it('end at the third consecutive check that finds no leader', () => {
     const { clock, member, open } = setUp();
     const demanding = open('true');
     const others = [open(undefined), open('True'), open('')];

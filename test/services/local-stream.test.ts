@@ -16,7 +16,7 @@ async function readAll(stream: LocalStream): Promise<number[]> {
   return seen;
 }
 
-describe('a stream inside the process', () => {
+describe('an in-process stream', () => {
   it('asks its service to pause, and to continue when everything was read', async () => {
     const stream = open();
     let sent = 0;

@@ -62,7 +62,7 @@ async function bucketsOf(image: Buffer): Promise<Record<string, number>> {
 }
 
 describe('the snapshot stream', () => {
-  it('contains the state at its start, whatever is written meanwhile, and its checksum', async () => {
+  it('contains the state at its start and a checksum, whatever is written meanwhile', async () => {
     const backend = filledBackend();
     const { snapshots, open } = counted(backend);
     const stream = newStream();
@@ -120,7 +120,7 @@ describe('the snapshot stream', () => {
     let millis = 0;
     let deferred = 0;
     const clock = {
-      // The clock advances at each reading, so that every check ends a turn.
+      // The clock advances each time it is read, so that every check ends a turn.
       monotonicMillis: () => (millis += 10),
       defer: (callback: () => void) => {
         deferred++;

@@ -15,7 +15,10 @@ import type { Profile } from './profile.js';
 /** A bug that is planted in the code and that the simulator must find. */
 export interface SeededBug {
   readonly name: string;
-  /** The search starts at this seed, which found the bug before; default: 1. It only saves time. */
+  /**
+   * The seed at which the search starts; default: 1. Setting it to a seed that is known to find the
+   * bug only saves time.
+   */
   readonly firstSeed?: number;
   /** Profile settings that are necessary for the bug to have an effect. */
   readonly profile?: Partial<Profile>;

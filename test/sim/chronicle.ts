@@ -8,7 +8,7 @@ import { Violation } from './violation.js';
 export interface ChronicleEntry {
   readonly revision: number;
   readonly events: readonly ModelEvent[];
-  /** When the first member applied it, in virtual milliseconds. */
+  /** When the first member applied the revision, in virtual milliseconds. */
   readonly time: number;
 }
 
@@ -19,7 +19,7 @@ interface Noted extends ChronicleEntry {
 
 /**
  * The changes that members made to their keys, by revision. The first member that applies a
- * revision defines it; all others must make the same changes.
+ * revision defines its changes; all other members must make the same changes.
  */
 export class Chronicle {
   /** The first entry is revision 2, since an empty store is at revision 1. */
@@ -39,7 +39,7 @@ export class Chronicle {
 
   /**
    * Records a change.
-   * @throws Violation if another member made a different change, or if the revision before it is
+   * @throws Violation if another member made a different change, or if the previous revision is
    *   missing
    */
   note(who: string, change: MvccChange, time: number): void {

@@ -21,7 +21,7 @@ export interface ClientOptions {
   readonly records: OperationRecord[];
 }
 
-/** A client that sends one operation after another, each to some member. */
+/** A client that sends one operation after another, each to a member of its choice. */
 export class SimulatedClient {
   readonly #options: ClientOptions;
   /** The values that the client believes the keys have. */
@@ -172,8 +172,8 @@ export class SimulatedClient {
       const ttlSeconds = random.integer(2) === 0 ? LONG_TTL_SECONDS : 1 + random.integer(3);
       return { kind: 'grant', lease: BigInt(1 + random.integer(2 ** 40)), ttlSeconds };
     }
-    // Keep leases in this list for a while after their end, so that some puts use a lease that no
-    // longer exists.
+    // Keep leases in this list for a while after they have ended, so that some puts use a lease
+    // that no longer exists.
     if (this.#leases.length > 4) this.#leases.shift();
     if (roll < 7) return this.#put(`lease/${random.integer(4)}`, lease);
     return roll < 8 ? { kind: 'revoke', lease } : { kind: 'keepAlive', lease };

@@ -52,7 +52,7 @@ export function sendOperation(
       scheduler.schedule(network.delay(), NO_PROCESS, () => resolve(outcome));
     };
     scheduler.schedule(network.delay(), life.process, () => {
-      // A server that is stopping accepts no new calls, but its process runs until the open ones
+      // A server that is stopping accepts no new calls, but its process runs until the open calls
       // end.
       if (life.isStopping) {
         respond({ kind: 'refused', reason: 'connection refused' });
@@ -96,7 +96,8 @@ function outcomeOf(error: unknown): Outcome {
   if (REFUSALS.some((reason) => isEtcdError(error, reason))) {
     return { kind: 'refused', reason: String(error) };
   }
-  // The member may have dropped the proposal, although another member has received and applied it.
+  // The outcome is unknown: even if this member dropped the proposal, another member may have
+  // received and applied it.
   const isExpected =
     error instanceof RaftError || (error instanceof RpcError && UNAVAILABLE.has(error.code));
   if (!isExpected) throw new Error('a client received an unexpected error', { cause: error });

@@ -163,8 +163,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * Applies the effects of a crash. Mode `keep` means that only the process ended; the others also
-   * simulate a power loss.
+   * Applies the effects of a crash. Mode `keep` means that only the process ended; the other modes
+   * also simulate a power loss.
    */
   crash(mode: CrashMode): void {
     this.#fs = this.#fs.crash(this.#random, mode);

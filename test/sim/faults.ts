@@ -18,7 +18,8 @@ const STALL_MILLIS = 1500;
 const FREE_BYTES = 20_000;
 
 /**
- * Message types for which a crash just after sending or receiving is most likely to reveal bugs.
+ * A crash is most likely to reveal bugs just after a member sends or receives one of these message
+ * types.
  */
 const TRAPS = [
   MessageType.Vote,
@@ -32,8 +33,8 @@ const TRAPS = [
 ] as const;
 
 /**
- * Maximum times between a message of {@link TRAPS} and the crash, in ms. One of them is chosen at
- * random.
+ * Upper bounds for the delay between a message in {@link TRAPS} and the crash, in ms. One bound is
+ * chosen at random.
  */
 const TRAP_MILLIS = [0, 20, 1000] as const;
 
@@ -53,7 +54,7 @@ export interface FaultsOptions {
   readonly trace: (text: string) => void;
 }
 
-/** Causes faults at random times, several of which may overlap, and ends them again. */
+/** Injects faults at random times and ends them later. Several faults may overlap. */
 export class Faults {
   readonly #options: FaultsOptions;
   #isOver = false;
@@ -81,8 +82,7 @@ export class Faults {
     this.#trap = undefined;
     const member = members().find((other) => other.id === id);
     if (member === undefined) return;
-    // The member still finishes this turn of the event loop, and perhaps some of the following
-    // ones.
+    // The member still finishes this turn of the event loop, and perhaps a few more turns.
     const delay = random.float() * this.#pick(TRAP_MILLIS);
     scheduler.schedule(delay, NO_PROCESS, () => this.#crash(member, this.#crashMode()));
   }

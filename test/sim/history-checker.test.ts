@@ -102,7 +102,7 @@ describe('a history that matches the changes of the members', () => {
     expect(ruleOf(server)).toBeUndefined();
   });
 
-  it('may contain the end of granted leases', () => {
+  it('may contain the expiry of granted leases', () => {
     const server = history((to) => {
       to.call({ kind: 'grant', lease: 7n, ttlSeconds: 1 }, 0, 1);
       to.call(put('a', '1', 7n), 2, 3);
@@ -227,7 +227,7 @@ describe('a history is rejected', () => {
 });
 
 /**
- * The same server as a model for the exhaustive checker. The state is the list of changes so far.
+ * A model of {@link Server} for the exhaustive checker. The state is the list of changes so far.
  */
 const keyspace: SequentialModel<readonly (readonly ModelChange[])[], OperationRecord> = {
   initial: [],
@@ -347,7 +347,7 @@ describe('the checker of random histories', () => {
     expect(verdicts.accepted).toBeGreaterThan(100);
   });
 
-  it('accepts no history without a valid order, even if operations were not answered', () => {
+  it('rejects every history that has no valid order, even if some operations were not answered', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const random = seededRandom(seed);

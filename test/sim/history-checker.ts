@@ -4,7 +4,7 @@ import { effectOn, type OperationRecord, showRecord } from './operations.js';
 import { Violation } from './violation.js';
 
 export interface HistoryCheckOptions {
-  /** The changes of the members from revision 2 on, without gaps. */
+  /** The changes that the members made from revision 2 on, without gaps. */
   readonly chronicle: readonly ChronicleEntry[];
   readonly records: readonly OperationRecord[];
 }
@@ -12,7 +12,10 @@ export interface HistoryCheckOptions {
 /** An operation with its position in the total order. */
 interface Placed {
   readonly record: OperationRecord;
-  /** 2r for the operation that created revision r, 2r + 1 for one that read the state after it. */
+  /**
+   * 2r for the operation that created revision r, and 2r + 1 for an operation that read that
+   * revision.
+   */
   readonly position: number;
 }
 
@@ -24,8 +27,8 @@ interface Placed {
  * first. An operation without a response may have been applied once, at any time after it was sent,
  * or not at all.
  *
- * Serializable reads may return an old state, but it must be part of this order and must not be
- * from the future.
+ * Serializable reads may return an old state, but that state must be part of this order and must
+ * not be from the future.
  * @returns the keys after the last change
  * @throws Violation
  */
@@ -153,7 +156,9 @@ class HistoryCheck {
     this.#placed.push({ record, position: 2 * revision });
   }
 
-  /** Returns the lease whose keys are exactly the deleted ones; undefined if there is none. */
+  /**
+   * Returns the lease whose keys are exactly the deleted keys, or undefined if no lease matches.
+   */
   #endedLease(events: readonly ModelEvent[]): bigint | undefined {
     const lease = this.#model.live.get(events[0]?.key ?? '')?.lease ?? 0n;
     if (lease === 0n) return undefined;
@@ -197,8 +202,8 @@ class HistoryCheck {
   #quietByRevision: Map<number, OperationRecord[]> | undefined;
 
   /**
-   * Returns the answered deletions and transactions, by revision. Those without an effect are
-   * checked like reads.
+   * Groups the answered deletions and transactions by revision. If such an operation had no effect,
+   * it is checked like a read.
    */
   #quiet(): Map<number, OperationRecord[]> {
     if (this.#quietByRevision !== undefined) return this.#quietByRevision;

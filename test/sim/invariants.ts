@@ -59,7 +59,7 @@ const TERM_LIMIT = 2 ** 20;
 /**
  * Checks the guarantees of Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus
  * Algorithm", figure 3) and of the state machine after every step of every member. The cost of a
- * check depends only on what has changed since the last one.
+ * check depends only on what has changed since the previous check.
  */
 export class Invariants {
   readonly #scheduler: Scheduler;
@@ -127,8 +127,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a member that starts still has everything that it voted for or acknowledged
-   * earlier.
+   * Checks that a restarted member still has its earlier votes and all entries that it
+   * acknowledged.
    */
   #checkStart({ name, id, node }: Observed): void {
     const { term, vote, log } = node.raft.core;
@@ -322,8 +322,8 @@ ${log.term(committed)} in its term ${term}`,
     }
     if (currentRevision > seen.revision) {
       for (const change of store.changesFrom(seen.revision + 1)) {
-        // A compacted revision may lack some rows, so skip it if it is already recorded. It is
-        // complete only if it was created in this step.
+        // A compacted revision may lack some rows, so skip it if it is already recorded. A
+        // compacted revision is complete only if it was created in this step.
         const isCompacted = change.revision <= store.compactRevision;
         if (isCompacted && this.#chronicle.at(change.revision) !== undefined) continue;
         this.#chronicle.note(name, change, this.#scheduler.now);
@@ -348,7 +348,7 @@ ${log.term(committed)} in its term ${term}`,
   }
 
   /**
-   * Checks that a starting member's changes after the compacted revision match the recorded
+   * When a member starts, checks that its changes after the compacted revision match the recorded
    * changes.
    */
   #checkOldRevisions({ name, member }: Observed): void {

@@ -8,9 +8,9 @@ export interface LeaseCheckOptions {
   readonly records: readonly OperationRecord[];
   /** The leases that exist at the end of the run. */
   readonly remaining: ReadonlySet<bigint>;
-  /** The end of the run, virtual ms. */
+  /** The time at which the run ended, in virtual ms. */
   readonly now: number;
-  /** Time by which a lease may end too early after a change of leader, in ms. */
+  /** After a leader change, a lease may end up to this many ms too early. */
   readonly marginMillis: number;
   /** Maximum deviation of the members' clocks from real time, as a fraction. */
   readonly clockDrift: number;
@@ -21,8 +21,8 @@ interface LeasePromise {
   readonly grant: OperationRecord;
   readonly ttlMillis: number;
   /**
-   * Times at which the grant and the acknowledged renewals were requested, virtual ms. The lease
-   * must last for its TTL after each.
+   * Times at which the grant and the acknowledged renewals were requested, in virtual ms. The lease
+   * must last for its TTL after each of these times.
    */
   readonly renewals: number[];
   /** When its revocation was first requested. */
@@ -36,8 +36,8 @@ interface LeasePromise {
 
 /**
  * Checks that leases lasted as long as promised: until a client revoked them, or for their TTL
- * after the last acknowledged renewal, provided that every renewal came in time. Also checks that
- * revoked leases no longer exist.
+ * after the last acknowledged renewal, provided that every renewal arrived in time. Also checks
+ * that revoked leases no longer exist.
  * @throws Violation
  */
 export function checkLeases(options: LeaseCheckOptions): void {
@@ -90,7 +90,7 @@ function promisesOf(records: readonly OperationRecord[]): Map<bigint, LeasePromi
   return promises;
 }
 
-/** Finds the times at which all keys of a lease were deleted together, by lease. */
+/** Maps each lease to the time at which all its keys were deleted together. */
 function endsOf(chronicle: readonly ChronicleEntry[]): Map<bigint, number> {
   const model = new KeyspaceModel();
   const ends = new Map<bigint, number>();

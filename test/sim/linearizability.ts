@@ -9,7 +9,9 @@ export interface SequentialModel<State, Call> {
    * impossible.
    */
   readonly step: (state: State, call: Call) => State | undefined;
-  /** Returns a text that is the same for equal states and different for others. */
+  /**
+   * Formats a state. Equal states must give equal strings, and different states different strings.
+   */
   readonly show: (state: State) => string;
 }
 
@@ -21,10 +23,10 @@ export interface Call<Content> {
 }
 
 /**
- * Whether overlapping calls can be put into one order that is allowed by the model and by time.
- * Tries all orders (the algorithm of Wing and Gong, with Lowe's cache of tried states). The time is
- * exponential in the worst case, so use it for short histories. Calls without an end may be left
- * out of the order.
+ * Whether overlapping calls can be put into one order that is consistent with the model and with
+ * real time. Tries all orders (the algorithm of Wing and Gong, with Lowe's cache of tried states).
+ * The running time is exponential in the worst case, so use it for short histories. Calls without
+ * an end may be left out of the order.
  */
 export function isLinearizable<State, Content>(
   calls: readonly Call<Content>[],

@@ -81,11 +81,14 @@ export class SimulatedMember {
   #life: Life | undefined;
   #process: SimulatedProcess | undefined;
   #isSpoilt = false;
-  /** Whether the end of its log may have been corrupted by a crash. */
+  /** Whether a crash may have corrupted the end of the member's log. */
   #isGarbled = false;
-  /** Whether its disk may fail. If so, errors of the member are expected. */
+  /** Whether the member's disk may fail. If so, errors from the member are expected. */
   #mayFail = false;
-  /** Whether it has ever started. Until then, a member that joins a cluster may fail to start. */
+  /**
+   * Whether the member has ever started. A member that joins a cluster is allowed to fail until its
+   * first successful start.
+   */
   #hasJoined = false;
   #isRemoved = false;
   #lives = 0;
@@ -112,12 +115,12 @@ export class SimulatedMember {
     return this.#process;
   }
 
-  /** Whether it has started and published its attributes. */
+  /** Whether the member has started and published its attributes. */
   get isReady(): boolean {
     return this.#life?.isServing === true;
   }
 
-  /** Whether it is ready and not a learner. Learners refuse most requests of clients. */
+  /** Whether the member is ready and not a learner. Learners refuse most client requests. */
   get isServing(): boolean {
     return this.isReady && this.local?.isLearner === false;
   }
@@ -126,17 +129,17 @@ export class SimulatedMember {
     return this.#life?.opened.member;
   }
 
-  /** Whether its log is corrupted, so that it can never start again. */
+  /** Whether the member's log is corrupted, so that the member can never start again. */
   get isSpoilt(): boolean {
     return this.#isSpoilt;
   }
 
-  /** Whether a crash may have corrupted its log, and the member has not read the log since. */
+  /** Whether a crash may have corrupted the log, and the member has not read the log since. */
   get isGarbled(): boolean {
     return this.#isGarbled;
   }
 
-  /** Whether it ended because it was removed from the cluster. */
+  /** Whether the member exited because it was removed from the cluster. */
   get isRemoved(): boolean {
     return this.#isRemoved;
   }
@@ -334,7 +337,7 @@ export class SimulatedMember {
 
   /**
    * Returns the crash mode after a failure of the member. A disk that has failed may have lost all
-   * data that were not synced.
+   * unsynced data.
    */
   #modeAfterFailure(): CrashMode {
     const modes = this.#mayFail ? (['keep', 'lose', 'tear'] as const) : (['keep'] as const);

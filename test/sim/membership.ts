@@ -8,7 +8,8 @@ import { NO_PROCESS } from './scheduler.js';
 
 /**
  * The operator keeps at least this number of voters, so that the cluster survives the failure of
- * one voter. A voter whose log may be corrupted is removed even if there are only this many.
+ * one voter. A voter whose log may be corrupted is removed even if that leaves one voter fewer than
+ * this minimum.
  */
 const LEAST_VOTERS = 3;
 const MOST_MEMBERS = 6;
@@ -18,7 +19,7 @@ const TIMEOUT_MILLIS = 4000;
 export interface MembershipOptions {
   readonly context: SimulationContext;
   readonly random: Random;
-  /** All members that ever existed; new ones are added here. */
+  /** All members that ever existed; new members are added to this list. */
   readonly members: SimulatedMember[];
 }
 

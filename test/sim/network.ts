@@ -19,7 +19,8 @@ export interface NetworkConditions {
   /** Probability that a message arrives twice. */
   duplicateRate: number;
   /**
-   * Probability that a message takes up to {@link stragglerMillis}, so that later ones overtake it.
+   * Probability that a message takes up to {@link stragglerMillis}, so that later messages overtake
+   * it.
    */
   stragglerRate: number;
   stragglerMillis: number;
@@ -220,7 +221,9 @@ class SimulatedTransport implements PeerTransport {
     );
   }
 
-  /** Returns whether the receiver has confirmed in time that it stored the database. */
+  /**
+   * Sends a snapshot. Returns whether the receiver confirmed in time that it stored the database.
+   */
   async #transfer(message: Message, database: SnapshotDatabase): Promise<boolean> {
     const network = this.#network;
     const target = network.reachable(this.#id, message.to);

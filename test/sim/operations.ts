@@ -32,7 +32,7 @@ export interface Txn {
 export interface Range {
   readonly kind: 'range';
   readonly key: string;
-  /** The end of the range, or an empty string for only the key itself. */
+  /** The end of the range, or an empty string for a single key. */
   readonly end: string;
   readonly isSerializable: boolean;
   /** The revision to read, or 0 for the current one. */
@@ -53,7 +53,7 @@ export type Operation =
 export interface Answer {
   /** The revision in the response header. */
   readonly revision: number;
-  /** The rest of the response as a text, for comparison. */
+  /** The rest of the response as a string, for comparison. */
   readonly content: string;
 }
 

@@ -19,7 +19,7 @@ export class SimulatedProcess implements Owner, Clock {
   #pausedUntil = 0;
 
   /**
-   * @param rate milliseconds of this clock in one virtual millisecond
+   * @param rate how many milliseconds this clock advances per virtual millisecond
    * @param wallSkew how far the wall clock is ahead, in ms
    * @param turnMillis duration of one turn of the event loop
    */

@@ -29,7 +29,7 @@ export interface Profile {
   readonly members: number;
   readonly clients: number;
   readonly watchers: number;
-  /** Duration of the load and the faults, virtual ms. */
+  /** How long the load and the faults last, in virtual ms. */
   readonly durationMillis: number;
   /** Maximum pause between two operations of a client, in ms. */
   readonly thinkMillis: number;
@@ -38,14 +38,17 @@ export interface Profile {
    * Number of keys that a large operation writes or deletes, or 0 if there are no large operations.
    */
   readonly keysAtOnce: number;
-  /** Duration of a tick of Raft, in ms. */
+  /** Duration of a Raft tick, in ms. */
   readonly heartbeatMillis: number;
   readonly electionTicks: number;
   readonly preVote: boolean;
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
   readonly walSegmentBytes: number;
-  /** The kinds of faults that occur; may be empty. Repeated ones occur more often. */
+  /**
+   * The kinds of faults that occur; may be empty. A kind that is listed several times occurs more
+   * often.
+   */
   readonly faults: readonly Fault[];
   /** Maximum time between two faults, in ms. */
   readonly faultMillis: number;
@@ -54,8 +57,8 @@ export interface Profile {
   readonly usesLeases: boolean;
   readonly usesCompaction: boolean;
   /**
-   * Interval at which the leader writes the remaining TTL of leases to the Raft log, in ms;
-   * undefined: never.
+   * Interval at which the leader writes the remaining TTL of leases to the Raft log, in ms. If
+   * undefined, the leader never writes it.
    */
   readonly leaseCheckpointMillis: number | undefined;
   readonly persistsLeaseCheckpoints: boolean;
@@ -81,7 +84,7 @@ function some<Item>(random: Random, items: readonly Item[]): Item[] {
 export function profileOf(seed: number, random: Random): Profile {
   const members = pick(random, [1, 3, 3, 3, 3, 3, 5]);
   // In a busy simulation, a member is more likely to receive a snapshot while it is saving its own.
-  // Only a few simulations are made busy, because a busy one takes as long as ten others.
+  // Only a few simulations are made busy, because each takes as long as ten ordinary simulations.
   const isBusy = chance(random, 6);
   const isSmall = isBusy || chance(random, 50);
   return {

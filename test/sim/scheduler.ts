@@ -36,7 +36,10 @@ export class Scheduler {
   #order = 0;
   #steps = 0;
   #failure: { readonly error: unknown } | undefined;
-  /** Called with the owner of each event, after the event and all promises that it settled. */
+  /**
+   * Called with the owner of each event, after the event has run and the resulting promises have
+   * settled.
+   */
   afterStep: (owner: Owner) => void = () => {};
 
   /** Virtual milliseconds since the start. */
@@ -79,8 +82,8 @@ export class Scheduler {
 
   /**
    * Runs events until the promise is settled, and returns its result.
-   * @throws the error of the promise, of an event or of {@link afterStep}, the error that was
-   *   passed to {@link fail}, or an Error if no events are left
+   * @throws if the promise rejects, an event or {@link afterStep} throws, {@link fail} is called,
+   *   or no events are left
    */
   async run<Result>(work: Promise<Result>): Promise<Result> {
     let isSettled = false;

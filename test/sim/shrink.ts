@@ -26,7 +26,7 @@ function simplerThan(profile: Profile): Partial<Profile>[] {
   ];
 }
 
-/** Tries each simplification and keeps those with which the run still breaks the same rule. */
+/** Tries each simplification and keeps it if the run still breaks the same rule. */
 export async function shrink(seed: number, found: SimulationError): Promise<Shrunk> {
   let best: Shrunk = { profile: {}, error: found };
   for (const simplification of simplerThan(found.profile)) {

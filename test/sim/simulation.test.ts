@@ -8,12 +8,12 @@ import { runSeed, SimulationError } from './simulation.js';
 const SEEDS = Number(process.env.ETCDKIT_SIM_SEEDS ?? 50);
 const FIRST = Number(process.env.ETCDKIT_SIM_FIRST_SEED ?? 1);
 /**
- * A single seed to run again, and changes to its profile. If it fails, the error includes the
+ * A single seed to run again, and changes to its profile. If the run fails, the error includes the
  * members' logs.
  */
 const SEED = process.env.ETCDKIT_SIM_SEED;
 const PROFILE = JSON.parse(process.env.ETCDKIT_SIM_PROFILE ?? '{}') as Partial<Profile>;
-/** Number of seeds to run before other work of the process can run. */
+/** Number of seeds to run before yielding to other work in the process. */
 const SEEDS_AT_ONCE = 10;
 /** Maximum average duration of a seed on a busy machine, in ms. */
 const SEED_MILLIS = 3000;

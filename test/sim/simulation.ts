@@ -25,7 +25,7 @@ import { Violation } from './violation.js';
 import { checkWatch } from './watch-checker.js';
 import { WatchingClient } from './watching-client.js';
 
-/** Time in which the members must recover after the last fault, virtual ms. */
+/** Time in which the members must recover after the last fault, in virtual ms. */
 const HEALING_MILLIS = 30_000;
 const LOOK_MILLIS = 50;
 
@@ -197,8 +197,8 @@ class Simulation {
       await this.#waitUntil('all watchers have received all events', deadline, () =>
         this.#watchers.every((watch) => this.#checkWatch(watch)),
       );
-      // Also repeat if a member has ended since, for example because a delayed sync has failed only
-      // now.
+      // Also repeat if a member has exited in the meantime, for example because a delayed sync has
+      // just failed.
     } while (names !== this.#names() || !this.#allServe() || !this.#allAppliedTheSame());
   }
 
@@ -388,7 +388,7 @@ class Simulation {
   }
 }
 
-/** Checks the hash of a member against the one that the model computes. */
+/** Checks the hash of a member against the hash that the model computes. */
 function requireHash(
   model: KeyspaceModel,
   name: string,

@@ -52,7 +52,7 @@ describe('a watch stream', () => {
     expect(check(all, 3)).toBe('watch streams');
   });
 
-  it('may report progress at a revision after all events up to it', () => {
+  it('may report progress at a revision once it has sent all events up to that revision', () => {
     const note: WatchNote = { kind: 'progress', revision: 5 };
     expect(check([...all.slice(0, 3), note, ...all.slice(3)])).toBe(true);
     expect(check([...all.slice(0, 2), note, ...all.slice(2)])).toBe('watch streams');

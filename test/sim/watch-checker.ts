@@ -13,7 +13,7 @@ export type WatchNote =
 export interface WatchHistory {
   readonly name: string;
   readonly key: string;
-  /** The end of the range, or an empty string for only the key itself. */
+  /** The end of the range, or an empty string for a single key. */
   readonly end: string;
   /**
    * The first revision whose events the client must receive; undefined if no watch was ever

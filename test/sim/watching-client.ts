@@ -40,7 +40,7 @@ export class WatchingClient implements WatchHistory {
   readonly notes: WatchNote[] = [];
   startRevision: number | undefined;
   readonly #options: WatchingClientOptions;
-  /** The first revision whose events it has not received yet. */
+  /** The first revision whose events the client has not received yet. */
   #next: number | undefined;
   #isStopped = false;
 

@@ -5,7 +5,7 @@ import { keyPages, prefixRange } from '../../src/sources/source.js';
 import { reportsProgressInOrder } from '../../src/sources/watch-end.js';
 import { startEtcd } from '../../src/testing.js';
 
-it('reads pages, revisions and all changes that a compaction has left', async () => {
+it('reads pages, revisions and all changes that remain after a compaction', async () => {
   const etcd = await startEtcd();
   const client = new Client({ endpoints: [etcd.endpoint] });
   try {
@@ -47,7 +47,7 @@ it('reads pages, revisions and all changes that a compaction has left', async ()
   }
 });
 
-it('knows the releases that report the progress of a watch too early', () => {
+it('recognizes the releases that report watch progress too early', () => {
   const inOrder = ['3.4.25', '3.5.8', '3.5.21', '3.6.0', '3.7.1', '4.0.0', '3.5.9-rc.1'];
   const early = ['3.3.27', '3.4.23', '3.5.7'];
   expect([...inOrder, ...early].filter(reportsProgressInOrder)).toEqual(inOrder);

@@ -43,10 +43,10 @@ async function resultsOf(
 }
 
 const OPTIONS = { numRuns: HISTORIES, seed: SEED };
-/** A history takes a few milliseconds on a machine with nothing else to do. */
+/** A history takes a few milliseconds on an idle machine. */
 vi.setConfig({ testTimeout: 30_000 + 60 * HISTORIES });
 
-it('history shows every change that no compaction has removed, and the value before it', async () => {
+it('history shows every change that no compaction has removed, with its previous value', async () => {
   await fc.assert(
     fc.asyncProperty(anyHistory, anyPrefix, async (steps, prefix) => {
       const world = await World.play(steps);
@@ -120,7 +120,7 @@ it('diff finds the keys that differ between two revisions and between two cluste
   );
 });
 
-it('undelete restores deleted keys, and changed keys on request, unless others write them meanwhile', async () => {
+it('undelete restores deleted keys, and changed keys on request, unless other clients write them meanwhile', async () => {
   await fc.assert(
     fc.asyncProperty(
       anyHistory,
@@ -134,7 +134,7 @@ it('undelete restores deleted keys, and changed keys on request, unless others w
         const past = { source, revision: readable(world, pick) };
         const now = { source, revision: world.revision };
         const [was, seen] = [past, now].map(({ revision }) => stateAt(world, revision, prefix));
-        // Others write after the command has read the keys.
+        // Other clients write after the command has read the keys.
         for (const step of meanwhile) if ('changes' in step) world.apply(step.changes);
         const expected = contentsOf(world.model.live);
         for (const [key, keyValue] of was ?? []) {
@@ -157,7 +157,7 @@ it('undelete restores deleted keys, and changed keys on request, unless others w
   );
 });
 
-it('import writes only keys that nobody has changed since the file was made, also when it is repeated', async () => {
+it('import writes only keys that nobody has changed since the file was created, even when the import is repeated', async () => {
   await fc.assert(
     fc.asyncProperty(anyHistory, anyHistory, fc.nat(), async (steps, meanwhile, pick) => {
       const world = await World.play(steps);

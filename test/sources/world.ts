@@ -58,7 +58,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 );
 export const anyHistory = fc.array(anyStep, { maxLength: 30 });
 
-/** The store of a member beside a simple model of it, without Raft and network. */
+/** A member's store and a simple model of that store, without Raft or a network. */
 export class World {
   readonly model = new KeyspaceModel();
   /** The live keys after each revision. */
@@ -111,7 +111,7 @@ export class World {
     this.model.compact(revision);
   }
 
-  /** Opens the database file that the store would have. */
+  /** Opens a database file with the current contents of the store. */
   async source(): Promise<DatabaseSource> {
     const snapshot = await this.#opened.backend.snapshot();
     const image = backendImageSource(snapshot);
@@ -124,7 +124,7 @@ export class World {
     return DatabaseSource.open({ fs, path: '/db', temporary: '/temporary' });
   }
 
-  /** The calls of a client, answered by the store at once. */
+  /** The KV methods of a client, served directly by the store. */
   get kv(): Pick<Client['kv'], 'range' | 'txn' | 'put' | 'deleteRange'> {
     const { store } = this.#opened;
     const header = (revision: number) => ResponseHeader.create({ revision });

@@ -24,7 +24,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** A disk that reads the data to write a little later, as the thread pool does. */
+/** A disk that reads the buffer of each write only after a short delay, as the thread pool does. */
 function lateDisk(fs: MemoryFs): Fs {
   const open: Fs['open'] = async (path, options) => {
     const file = await fs.open(path, options);
@@ -68,7 +68,10 @@ function someRows(seed: number): Row[] {
 const ROWS = someRows(3).sort(([a], [b]) => Buffer.compare(a, b));
 const UNIQUE_ROWS = ROWS.filter(([key], at) => at === 0 || !ROWS[at - 1]?.[0].equals(key));
 
-/** Returns length and hash, because the test runner takes a minute to compare megabytes. */
+/**
+ * Returns the length and a hash. Tests compare these, because the test runner takes a minute to
+ * compare megabytes.
+ */
 function digest(bytes: Buffer): string {
   return `${bytes.length} ${createHash('sha256').update(bytes).digest('hex')}`;
 }
@@ -82,7 +85,8 @@ async function logFiles(disk: (fs: MemoryFs) => Fs): Promise<string> {
   const writer = await createWriter(disk(memory));
   const entries = someEntries(1);
   const saves: Promise<void>[] = [];
-  // Starts all writes at once. Later ones must not change the buffers of those in progress.
+  // Starts all writes at once. Later writes must not change the buffers of writes that are still in
+  // progress.
   for (let at = 0; at < entries.length; at += 3) {
     saves.push(writer.save(state(1, at), entries.slice(at, at + 3)));
     if (at % 15 === 0) {
@@ -135,7 +139,7 @@ describe.each([
     expect(await write((fs) => fs)).toBe(clean);
   });
 
-  it('has the same bytes if the disk reads the data late', async () => {
+  it('has the same bytes if the disk reads the buffers after a delay', async () => {
     const expected = await write((fs) => fs);
     expect(await write(lateDisk)).toBe(expected);
   });

@@ -5,7 +5,10 @@ import { FileWindows } from '../../src/storage/file-windows.js';
 
 const WINDOW_BYTES = 16;
 
-/** A file in memory that records where it is read. Reads finish only when told to. */
+/**
+ * An in-memory file that records the position of each read. Reads finish only when the test calls
+ * `arrive`.
+ */
 class SlowFile {
   readonly content: Buffer;
   readonly positions: number[] = [];
@@ -45,7 +48,7 @@ async function readNow(file: SlowFile, windows: FileWindows, offset: number): Pr
 }
 
 describe('FileWindows', () => {
-  it('reads one window ahead after two neighbouring ones, up to the end of the file', async () => {
+  it('reads one window ahead after two adjacent windows were read, up to the end of the file', async () => {
     const file = new SlowFile(3 * WINDOW_BYTES + 6);
     const windows = windowsOf(file, true);
     expect(await readNow(file, windows, 0)).toEqual(file.content.subarray(0, 4));
@@ -66,7 +69,7 @@ describe('FileWindows', () => {
     expect(file.positions).toEqual([0, 16]);
   });
 
-  it('reports an error of reading ahead only when that window is needed', async () => {
+  it('reports a read-ahead error only when that window is needed', async () => {
     const file = new SlowFile(64);
     file.failsAt = 32;
     const windows = windowsOf(file, true);
@@ -78,7 +81,7 @@ describe('FileWindows', () => {
     await expect(windows.read(32, 4)).rejects.toThrow('EIO');
   });
 
-  it('returns windows in memory without waiting', async () => {
+  it('returns cached windows without waiting', async () => {
     const file = new SlowFile(40);
     const windows = windowsOf(file, true);
     expect(windows.peek(0, 4)).toBeUndefined();
@@ -101,7 +104,7 @@ describe('FileWindows', () => {
         await windows.read(number * WINDOW_BYTES, 4);
       }
     };
-    // The second read makes it read window 2 in advance.
+    // The second read triggers a read-ahead of window 2.
     for (const number of [0, 1]) await windows.read(number * WINDOW_BYTES, 4);
     for (const first of [100, 200, 300]) {
       await readScattered(first);

@@ -7,7 +7,10 @@ import { REAL_ENVIRONMENT, REAL_ETCDCTL } from './real-programs.js';
 
 /** Time that a writer waits for a response before it continues with the next key, ms. */
 const WRITE_MILLIS = 1000;
-/** Pause between two writes with etcdctl, ms. Its processes would otherwise keep a core busy. */
+/**
+ * Pause between two writes with etcdctl, ms. Without a pause, the etcdctl processes would keep a
+ * core busy.
+ */
 const ETCDCTL_PAUSE_MILLIS = 200;
 /** Pause of a writer after a failure, ms. */
 const PAUSE_MILLIS = 10;
@@ -69,7 +72,7 @@ export class AcknowledgedLoad {
   readonly #prefix: string;
   readonly #acknowledged = new Map<string, number>();
   readonly #unanswered = new Set<string>();
-  /** The errors that the writers received, by message. */
+  /** The errors that the writers received, keyed by error message. */
   readonly failures = new Map<string, unknown>();
   readonly #running: Promise<void>[] = [];
   #isStopped = false;
@@ -82,7 +85,7 @@ export class AcknowledgedLoad {
     return this.#acknowledged.size;
   }
 
-  /** Key and revision of each acknowledged write. */
+  /** Maps the key of each acknowledged write to its revision. */
   get acknowledged(): ReadonlyMap<string, number> {
     return this.#acknowledged;
   }

@@ -24,7 +24,7 @@ export default async function setup(project: TestProject): Promise<void> {
   project.provide('buildFailure', await globalThis.buildOfTestRun);
 }
 
-/** Returns the reason if the build fails, or an empty text. */
+/** Runs the build. Returns the reason if it fails, and an empty string otherwise. */
 function build(): Promise<string> {
   const script = fileURLToPath(new URL('../../scripts/build.js', import.meta.url));
   return promisify(execFile)(process.execPath, [script, '--no-types']).then(

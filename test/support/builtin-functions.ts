@@ -9,8 +9,9 @@ const MODULES = { fs, timersPromises };
 type Functions<Module> = { readonly [name in keyof Module]?: (...args: never[]) => unknown };
 
 /**
- * Replaces functions of a module of Node.js, for all modules that import it, until the running test
- * ends. `vi.mock` would only affect modules that no earlier test of the process has loaded.
+ * Replaces functions of a built-in Node.js module until the running test ends. The replacement
+ * affects every module that imports them. `vi.mock` would only affect modules that no earlier test
+ * of the process has loaded.
  */
 export function replaceBuiltin<Name extends keyof typeof MODULES>(
   name: Name,

@@ -9,7 +9,7 @@ import { GaveUp, until } from './until.js';
 const REAL_PROGRAM: readonly string[] = isRealBefore(5) ? [REAL_ETCD, '--logger=zap'] : [REAL_ETCD];
 /** Timeout of a request that a test sends to one member, ms. */
 export const QUESTION_MILLIS = 2000;
-/** Number of log lines of each member that an error shows. */
+/** Number of log lines per member that an error message includes. */
 const SHOWN_LINES = 40;
 
 export type MemberKind = 'ours' | 'real';
@@ -88,7 +88,7 @@ export class ClusterMember {
     this.#child = child;
   }
 
-  /** Ends the process if it is running. Its data are kept. */
+  /** Ends the process if it is running. The data directory is kept. */
   async end(signal: NodeJS.Signals = 'SIGKILL'): Promise<number | NodeJS.Signals> {
     if (this.isRunning) this.#child?.kill(signal);
     return this.#exit;
@@ -103,7 +103,7 @@ export class ClusterMember {
     return status;
   }
 
-  /** Waits until it serves linearizable reads. */
+  /** Waits until the member serves linearizable reads. */
   untilServing(): Promise<void> {
     return this.until('serves', async () => {
       const { client } = this;

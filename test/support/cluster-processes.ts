@@ -14,13 +14,13 @@ export { ClusterMember, type MemberKind } from './cluster-member.js';
 export interface ClusterPlan {
   /** One letter for each member: `o` for etcdkit, `r` for a real etcd. */
   readonly kinds: string;
-  /** Flags of all members. */
+  /** Flags that are passed to every member. */
   readonly flags?: readonly string[];
   /** Whether the members reach each other through proxies, so that links can be cut. */
   readonly hasNetwork?: boolean;
   /** Default: http. */
   readonly peerScheme?: 'http' | 'https';
-  /** Further flags of individual members. */
+  /** Returns additional flags for an individual member. */
   readonly flagsOf?: (name: string) => readonly string[];
   /** Environment variables of the members. */
   readonly environment?: Readonly<Record<string, string>>;
@@ -96,7 +96,7 @@ export class ClusterProcesses {
     return this.members.map(({ endpoint }) => endpoint);
   }
 
-  /** Creates a client for the given members. It is closed when the cluster is stopped. */
+  /** Creates a client for the given members. The client is closed when the cluster is stopped. */
   client(members: readonly ClusterMember[] = this.members): Client {
     const client = new Client({ endpoints: members.map(({ endpoint }) => endpoint) });
     this.#clients.push(client);
@@ -194,8 +194,8 @@ export class ClusterProcesses {
   }
 
   /**
-   * Waits until one of the given members, but not `except`, is the leader. The others may not know
-   * it yet.
+   * Waits until one of the given members other than `except` is the leader. The other members may
+   * not know the new leader yet.
    */
   async untilLed(among: readonly ClusterMember[], except: ClusterMember): Promise<ClusterMember> {
     let leader: ClusterMember | undefined;

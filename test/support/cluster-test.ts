@@ -3,7 +3,7 @@ import { AcknowledgedLoad, clientWriter } from './acknowledged-load.js';
 import { type ClusterPlan, ClusterProcesses } from './cluster-processes.js';
 import { tempDir } from './temp-dir.js';
 
-/** Starts a cluster that is stopped, and whose data are removed, when the running test ends. */
+/** Starts a cluster. When the running test ends, the cluster is stopped and its data is removed. */
 export async function testCluster(plan: ClusterPlan): Promise<ClusterProcesses> {
   const directory = await tempDir();
   const cluster = await ClusterProcesses.start(directory, plan);
@@ -11,7 +11,10 @@ export async function testCluster(plan: ClusterPlan): Promise<ClusterProcesses> 
   return cluster;
 }
 
-/** Writes through each member with etcdkit's client, at most until the running test ends. */
+/**
+ * Writes through each member with etcdkit's client, until the load is stopped or the running test
+ * ends.
+ */
 export function testLoad(cluster: ClusterProcesses, writersPerMember = 2): AcknowledgedLoad {
   const load = new AcknowledgedLoad('load/');
   onTestFinished(() => load.stop());
@@ -34,7 +37,7 @@ export async function finishLoad(
   return `${acknowledgedCount} writes acknowledged, ${unansweredCount} not; revision ${revision}, hash ${hash} on ${cluster.running.length} members`;
 }
 
-/** Waits until the given number of further writes was acknowledged. */
+/** Waits until the given number of additional writes have been acknowledged. */
 export async function untilWritten(
   cluster: ClusterProcesses,
   load: AcknowledgedLoad,

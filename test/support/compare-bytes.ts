@@ -5,8 +5,8 @@ declare global {
 }
 
 /**
- * Makes `toEqual` and similar assertions compare equal buffers at once. Vitest compares them byte by
- * byte, which takes seconds for a megabyte.
+ * Makes `toEqual` and similar assertions recognize equal buffers quickly. By default Vitest
+ * compares buffers byte by byte, which takes seconds for a megabyte.
  */
 function compareBytes(a: unknown, b: unknown): true | undefined {
   const areEqual = Buffer.isBuffer(a) && Buffer.isBuffer(b) && a.equals(b);

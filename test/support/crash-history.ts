@@ -33,10 +33,10 @@ interface Acknowledged {
 const ANCHOR = 'anchor';
 
 /**
- * The expected state of an etcd that is killed repeatedly: what was sent, what was acknowledged,
- * and therefore what must exist after a restart. An operation without a response may have been
- * applied. The server's state after the restart shows whether it was applied, and that outcome must
- * not change later.
+ * The expected state of an etcd that is killed repeatedly. Records what was sent and what was
+ * acknowledged, and derives what must exist after a restart. An operation without a response may
+ * have been applied. The server's state after the restart shows whether it was applied, and that
+ * outcome must not change later.
  */
 export class CrashHistory {
   readonly #model = new KeyspaceModel();
@@ -71,7 +71,7 @@ export class CrashHistory {
   }
 
   /**
-   * Lets clients write until their server has ended. Call it after {@link verify}.
+   * Lets clients write until the server has stopped. Call it after {@link verify}.
    * @param onAcknowledged called after each acknowledgement with the number of acknowledgements in
    *   this run
    */

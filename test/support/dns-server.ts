@@ -15,7 +15,10 @@ const TYPE_CODES = { A: 1, SRV: 33 } as const;
 const NAME_ERROR = 3;
 const HEADER_BYTES = 12;
 
-/** Serves DNS records over UDP on the loopback interface. All other names don't exist. */
+/**
+ * Serves DNS records over UDP on the loopback interface. Names without a record are reported as
+ * nonexistent.
+ */
 export async function serveDns(
   records: Readonly<Record<string, readonly DnsRecord[]>>,
 ): Promise<DnsServer> {

@@ -14,7 +14,7 @@ export const FILLED_USER = { name: 'reader', password: 'secret' };
 /** The state of a member as clients see it, in a form that can be compared. */
 export interface EtcdContents {
   readonly revision: number;
-  /** Each key with a hash of its value, revisions, version and lease. */
+  /** Each key with a hash that covers its value, revisions, version and lease. */
   readonly keys: readonly string[];
   /** HashKV at the current revision. */
   readonly hash: number;
@@ -108,7 +108,7 @@ async function usersOf({ auth }: Client): Promise<string[]> {
 
 async function rolesOf({ auth }: Client): Promise<string[]> {
   const { roles } = await auth.roleList();
-  // Later releases report a permission of the role root that is not stored.
+  // Skip the root role, because later releases report a permission for it that is not stored.
   const others = roles.filter((name) => name !== 'root');
   return Promise.all(
     others.map(async (name) => {

@@ -4,7 +4,7 @@ import { binaryPath } from './binary.js';
 /** The exit code and the output of a server process that has ended. */
 export interface EtcdExit {
   readonly code: number | NodeJS.Signals;
-  /** Everything that it wrote to stderr. */
+  /** Everything that the process wrote to stderr. */
   readonly stderr: string;
 }
 
@@ -19,10 +19,10 @@ export interface EtcdProcess {
   /** Client address `127.0.0.1:PORT`; set once {@link EtcdProcess.ready} has resolved. */
   readonly endpoint: string;
   readonly child: ChildProcessWithoutNullStreams;
-  /** Resolves when the server is ready, or when it has ended instead. */
+  /** Resolves when the server is ready, or when it exits before becoming ready. */
   readonly ready: Promise<'serving' | 'ended'>;
   readonly exit: Promise<EtcdExit>;
-  /** Sends a signal if the process is still running, and waits for its end. */
+  /** Sends a signal if the process is still running, and waits for it to exit. */
   kill(signal: NodeJS.Signals): Promise<EtcdExit>;
 }
 
@@ -86,7 +86,7 @@ export function spawnEtcd(
   };
 }
 
-/** Starts a server and waits until it is ready. @throws Error with its log if it ends instead */
+/** Starts a server and waits until it is ready. @throws Error with its log if it exits first */
 export async function startEtcdProcess(
   dataDirectory: string,
   flags: readonly string[] = [],

@@ -12,7 +12,7 @@ import { TEST_CERTIFICATE, TEST_KEY } from './test-certificate.js';
 /** Responds to a call in place of a server. */
 export type FakeHandler = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
-/** An HTTP/2 server whose responses a test defines. */
+/** An HTTP/2 server whose responses are defined by the test. */
 export interface FakeGrpcServer {
   /** `127.0.0.1:<port>`. */
   readonly endpoint: string;

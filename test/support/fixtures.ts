@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 
 /**
- * Directory of recorded data directories, snapshots and responses of real etcds.
- * `test/fixtures/README.md` describes them.
+ * The directory with the data directories, snapshots and responses that were recorded from real
+ * etcd servers. `test/fixtures/README.md` describes them.
  */
 export const FIXTURES: string = join(import.meta.dirname, '../fixtures');
 

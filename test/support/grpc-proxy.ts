@@ -16,8 +16,8 @@ export interface TestProxy extends GrpcProxy {
 }
 
 /**
- * Starts a gRPC proxy on a free loopback port. Unless `flags` name others, its only endpoint is
- * `endpoint` and it advertises its own address.
+ * Starts a gRPC proxy on a free loopback port. By default, the proxy uses `endpoint` as its only
+ * endpoint and advertises its own address; `flags` can override both.
  */
 export async function startTestProxy(
   endpoint: string,

@@ -93,7 +93,7 @@ export function openInMemory(
   });
 }
 
-/** Starts a single member on in-memory disks and waits until it leads. */
+/** Starts a single member on in-memory disks and waits until it is the leader. */
 export async function startMember(
   disks: MemberDisks,
   settings: Partial<OpenMemberOptions['settings']> = {},

@@ -52,7 +52,7 @@ export class InteractiveShell {
     return shell;
   }
 
-  /** Runs a line and returns what the terminal shows until it has ended. */
+  /** Runs a command line and returns the terminal output up to the end of the command. */
   async run(line: string): Promise<string> {
     const end = `line ${++this.#lines} ended`;
     const before = this.#output.length;
@@ -72,7 +72,10 @@ export class InteractiveShell {
     return Buffer.from(/\[([0-9a-f]*)\]/.exec(shown)?.[1] ?? '', 'hex');
   }
 
-  /** Types a line, presses Tab at its end, and deletes it. Returns what the terminal shows. */
+  /**
+   * Types a line, presses Tab at its end, and then deletes the line. Returns what the terminal
+   * shows.
+   */
   pressTab(line: string): Promise<string> {
     return this.run(`${line}${TAB}${START_OF_LINE}${DELETE_TO_END}`);
   }

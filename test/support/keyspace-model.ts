@@ -26,7 +26,7 @@ const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 /**
  * A simple model of etcd's keyspace: the live keys, and the rows that no compaction has removed. It
- * is fast enough for long histories. It knows the hash only while at least one key is live (see
+ * is fast enough for long histories. It can compute the hash only if at least one key is live (see
  * {@link KeyspaceModel.hashAt}).
  */
 export class KeyspaceModel {
@@ -86,8 +86,8 @@ export class KeyspaceModel {
 
   /**
    * Computes the hash that HashKV must return for a revision that is not compacted (etcd:
-   * server/storage/mvcc/hash.go). Other rules apply if no key is live, which this model does not
-   * support.
+   * server/storage/mvcc/hash.go). If no key is live, etcd applies different rules, which this model
+   * does not implement.
    */
   hashAt(revision: number): number {
     const keep = this.#visibleAt(revision);

@@ -15,7 +15,7 @@ export async function listenOnLoopback(server: Server): Promise<number> {
 /** Finds a TCP port of the loopback interface that is free, and that no other test worker uses. */
 export const freePort = stablePort;
 
-/** An address on which nothing listens, unless the test does. */
+/** An address on which nothing listens until the test itself opens a listener there. */
 export interface RefusingAddress {
   readonly host: string;
   readonly port: number;

@@ -101,7 +101,7 @@ export class MemoryCluster {
       return { revision: currentRevision, hash, compactRevision, hashRevision: revision };
     },
   };
-  /** Errors that ended members, by member name. */
+  /** Maps the name of each failed member to the error that stopped it. */
   readonly failures = new Map<string, unknown>();
 
   constructor(

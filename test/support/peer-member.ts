@@ -104,7 +104,7 @@ export interface PeerMemberOptions {
   readonly readTimeoutMillis?: number;
   readonly writeTimeoutMillis?: number;
   readonly dialTimeoutMillis?: number;
-  /** 0: any free port. */
+  /** The port to listen on; 0 selects a free port. */
   readonly port?: number;
   readonly listenerTls?: ListenerTls;
   readonly dialTls?: PeerDialTls;
@@ -191,7 +191,7 @@ export async function connectMembers(...members: readonly PeerMember[]): Promise
   await untilConnected(...members);
 }
 
-/** Resolves when every member has both kinds of streams to every other one. */
+/** Resolves when every member has both kinds of streams to every other member. */
 export async function untilConnected(...members: readonly PeerMember[]): Promise<void> {
   const expected = (members.length - 1) * 2;
   for (const member of members) {

@@ -13,8 +13,8 @@ import { pipeline } from 'node:stream/promises';
 /** How a link fails. */
 export type Failure =
   /**
-   * Nothing arrives, but connections stay open. Data that were sent meanwhile arrive after the link
-   * is restored.
+   * Nothing arrives, but connections stay open. Data sent in the meantime arrives after the link is
+   * restored.
    */
   | 'silent'
   /** Existing connections break, and new ones fail. */
@@ -54,7 +54,7 @@ class Link {
   }
 }
 
-/** Forwards data while the link works, and holds them back otherwise. */
+/** Forwards data as long as the link works, and holds it back otherwise. */
 class Gate extends Transform {
   readonly #link: Link;
 

@@ -9,7 +9,7 @@ const PRINTED = 'ETCDKIT_PREREQUISITES_PRINTED';
 /** Programs that a few tests run. */
 const OPTIONAL_PROGRAMS = ['faketime', 'fish', 'tmux', 'zsh'];
 
-/** Prints, before and after the tests, which of them are skipped on this machine, and why. */
+/** Prints which tests are skipped on this machine and why, both before and after the test run. */
 export default function setup(): () => void {
   // Several test projects run this setup, but the notes should be printed only once.
   if (process.env[PRINTED] !== undefined) return () => {};

@@ -5,16 +5,16 @@ import { binaryPath } from './binary.js';
 export interface ProxyProcess {
   /** `127.0.0.1:PORT`. */
   readonly endpoint: string;
-  /** Everything that it has printed so far. */
+  /** Everything that the proxy has printed so far. */
   log(): string;
   /** Ends the process. @returns the signal or the exit code that ended it */
   stop(): Promise<NodeJS.Signals | number | null>;
 }
 
 /**
- * Starts a proxy of bin/etcd.js and waits until it is ready.
+ * Starts bin/etcd.js as a proxy and waits until it is ready.
  * @param args the command and its flags, without `--listen-addr`
- * @throws Error with its output if it ends instead
+ * @throws Error with the proxy's output if the proxy exits first
  */
 export async function startProxy(
   args: readonly string[],

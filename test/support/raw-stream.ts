@@ -12,7 +12,7 @@ export class RawStream<Request, Response> {
   #wake: () => void = () => {};
   /**
    * Resolves with `grpc-status` when the server ends the stream, or with `lost` if the connection
-   * ends without one.
+   * ends without a status.
    */
   readonly status: Promise<string>;
 
@@ -50,7 +50,7 @@ export class RawStream<Request, Response> {
     this.sendBytes(codec.encode(codec.create(request)).finish());
   }
 
-  /** Sends the bytes of a message as they are, so that it may be malformed. */
+  /** Sends raw message bytes, which lets a test send a malformed message. */
   sendBytes(message: Uint8Array): void {
     this.#stream.write(frameMessage(message));
   }

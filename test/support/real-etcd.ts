@@ -20,11 +20,11 @@ export { hasRealEtcd } from './real-programs.js';
 export interface RealEtcdOptions {
   /** Command line of another program with the same flags as etcd. */
   readonly program?: readonly [string, ...string[]];
-  /** Further flags of etcd. */
+  /** Additional flags for etcd. */
   readonly flags?: readonly string[];
-  /** The data directory of an instance that was stopped, to be used again. */
+  /** Reuses this data directory of a stopped instance. */
   readonly dataDir?: string;
-  /** The ports to use again after a restart. */
+  /** The ports to reuse after a restart. */
   readonly ports?: RealEtcdPorts;
 }
 
@@ -41,10 +41,7 @@ export interface RealEtcd {
   readonly dataDir: string;
   /** Runs the real etcdctl and returns its stdout. */
   ctl(args: readonly string[], input?: string): Buffer;
-  /**
-   * Runs an etcdctl command that does not end by itself, until it has written `length` bytes to
-   * stdout.
-   */
+  /** Runs a long-running etcdctl command until it has written `length` bytes to stdout. */
   ctlUntil(args: readonly string[], length: number): Promise<Buffer>;
   /** Kills the process and keeps the data. */
   kill(): Promise<void>;

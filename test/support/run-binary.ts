@@ -15,7 +15,7 @@ export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** A program of bin/ that is running. */
+/** A running program from bin/. */
 export interface Running {
   readonly child: ChildProcessWithoutNullStreams;
   readonly done: Promise<RunResult>;
@@ -23,7 +23,7 @@ export interface Running {
   until(text: string): Promise<void>;
 }
 
-/** Starts a program of bin/ and leaves its stdin open. */
+/** Starts a program from bin/ and leaves its stdin open. */
 export function startBinary(
   program: Program,
   argv: readonly string[],
@@ -56,7 +56,7 @@ export function startBinary(
   return { child, done, until };
 }
 
-/** Runs a program of bin/ until it ends. */
+/** Runs a program from bin/ until it exits. */
 export function runBinary(
   program: Program,
   argv: readonly string[],

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { GaveUp, until } from './until.js';
 
-/** A server with the API of Amazon S3, written in Go. In CI, `.ci/run` builds it. */
+/** An S3-compatible server, written in Go. In CI, `.ci/run` builds it. */
 const PROGRAM = fileURLToPath(new URL('../../node_modules/.cache/s3-server', import.meta.url));
 const SOURCE = fileURLToPath(new URL('s3-server', import.meta.url));
 
@@ -18,7 +18,7 @@ export const S3_START_MILLIS = 5 * 60 * 1000;
 export const S3_KEYS = { AWS_ACCESS_KEY_ID: 'writer', AWS_SECRET_ACCESS_KEY: 'writer-secret' };
 /** The access key of a client that may only read. */
 export const S3_READ_KEYS = { AWS_ACCESS_KEY_ID: 'reader', AWS_SECRET_ACCESS_KEY: 'reader-secret' };
-/** The bucket that exists. */
+/** The name of the bucket on the server. */
 export const S3_BUCKET = 'backups';
 
 export const hasS3Server =
@@ -36,8 +36,8 @@ export interface S3Server {
 }
 
 /**
- * Starts a server with an empty bucket. If ETCDKIT_S3_ENDPOINT is set, returns the server that runs
- * there instead; it must know {@link S3_KEYS} and have the bucket.
+ * Starts a server with an empty bucket. If ETCDKIT_S3_ENDPOINT is set, returns the server at that
+ * endpoint instead. That server must accept {@link S3_KEYS} and have the bucket.
  */
 export async function startS3Server(): Promise<S3Server> {
   const { ETCDKIT_S3_ENDPOINT: running } = process.env;

@@ -8,9 +8,9 @@ export const SHARED_DIRECTORY: string =
   ETCDKIT_SHARED ?? resolve(import.meta.dirname, '../../../shared');
 
 /**
- * Returns the path of shared test data, or undefined if they are not on this machine; suites that
- * need them are then skipped with `describe.skipIf`. If `ETCDKIT_SHARED` is set, missing data are
- * an error instead.
+ * Returns the path of shared test data, or undefined if the data is not on this machine. Suites
+ * that need the data are then skipped with `describe.skipIf`. If `ETCDKIT_SHARED` is set, missing
+ * data is an error instead.
  */
 export function sharedPath(...parts: string[]): string | undefined {
   const path = join(SHARED_DIRECTORY, ...parts);

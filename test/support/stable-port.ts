@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 
 /**
  * These ports are below the range that the system uses for outgoing connections, and each of up to
- * 16 test workers has its own part of them. The port of a killed member therefore stays free.
+ * 16 test workers has its own subrange. The port of a killed member therefore stays free.
  */
 const PORTS = { lowest: 12_000, count: 1250, ranges: 16 };
 
@@ -15,7 +15,7 @@ export async function stablePort(): Promise<number> {
   for (;;) {
     const port = lowest + Math.floor(Math.random() * PORTS.count);
     if (taken.has(port) || !(await isFree(port))) continue;
-    // Forget the ports handed out so far. By this point the earliest are no longer in use.
+    // Forget the ports handed out so far. By this point the earliest ports are no longer in use.
     if (taken.size > PORTS.count / 2) taken.clear();
     taken.add(port);
     return port;

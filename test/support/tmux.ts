@@ -4,10 +4,13 @@ import { until } from './until.js';
 
 const run = promisify(execFile);
 
-/** How long a picture may take to appear on a busy machine. */
+/** How long the expected screen may take to appear on a busy machine, in ms. */
 const PATIENCE_MILLIS = 40_000;
 
-/** Whether the tests that need tmux can run. In CI they must, so a missing tmux lets them fail. */
+/**
+ * Whether the tests that need tmux can run. Always true in CI, so that these tests fail there if
+ * tmux is missing.
+ */
 export const hasTmux: boolean = spawnSync('tmux', ['-V']).status === 0 || process.env.CI === 'true';
 
 export interface TmuxOptions {
@@ -17,7 +20,7 @@ export interface TmuxOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** A terminal with its own server of tmux, in which a shell runs a script. */
+/** A terminal that runs a shell script on its own tmux server. */
 export class Tmux {
   readonly #socket: string;
   /** What the terminal showed last. */
@@ -27,7 +30,7 @@ export class Tmux {
     this.#socket = socket;
   }
 
-  /** @param script runs in `sh`; the terminal stays open when it has ended */
+  /** @param script runs in `sh`; the terminal stays open after the script has ended */
   static async start(script: string, options: TmuxOptions): Promise<Tmux> {
     const { directory, columns = 80, rows = 24, environment = {} } = options;
     const tmux = new Tmux(`${directory}/tmux`);
@@ -42,14 +45,14 @@ export class Tmux {
   }
 
   async #call(...argv: string[]): Promise<string> {
-    // -u: the terminal has UTF-8, whatever the locale of this process is.
+    // -u makes the terminal use UTF-8, regardless of the locale of this process.
     const { stdout } = await run('tmux', ['-u', '-S', this.#socket, '-f', '/dev/null', ...argv], {
       env: { PATH: process.env.PATH ?? '', LANG: 'C.UTF-8' },
     });
     return stdout;
   }
 
-  /** Presses keys, by the names of tmux: `Enter`, `BSpace`, `C-c`, or characters. */
+  /** Presses keys, given by their tmux names: `Enter`, `BSpace`, `C-c`, or characters. */
   async press(...keys: string[]): Promise<void> {
     await this.#call('send-keys', ...keys);
   }
@@ -77,7 +80,7 @@ export class Tmux {
     return lines;
   }
 
-  /** Returns the value of a format of tmux, such as `#{alternate_on}`. */
+  /** Returns the value of a tmux format, such as `#{alternate_on}`. */
   async ask(format: string): Promise<string> {
     return (await this.#call('display-message', '-p', format)).trim();
   }

@@ -22,7 +22,7 @@ const LARGE_EVERY = 40;
 const LARGE_BYTES = 12_000;
 
 interface Write {
-  /** Unique. Every value that the operation puts starts with it. */
+  /** A unique id. Every value that the operation puts starts with this id. */
   readonly id: string;
 }
 
@@ -165,7 +165,7 @@ function requestOp(step: Step): RequestOp {
 
 /** The state of the history on which the generated operations depend. */
 export interface WorkloadState {
-  /** The highest revision to compact. Later ones are still needed for checks. */
+  /** The highest revision to compact. Later revisions are still needed for checks. */
   readonly compactTo: number;
   readonly compactRevision: number;
   readonly sections: number;
@@ -173,8 +173,8 @@ export interface WorkloadState {
 
 /**
  * Generates the operations of one client, which sends them one at a time. A key without a lease is
- * deleted only by the client that owns its section, or in a transaction that also puts a key. This
- * shows which client caused each deletion.
+ * deleted only by the client that owns its section, or in a transaction that also puts a key. Each
+ * deletion can therefore be traced to one client.
  */
 export class WorkloadClient {
   readonly #random: Random;

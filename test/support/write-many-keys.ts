@@ -1,5 +1,5 @@
 /**
- * Writes a database file of etcd with many keys: `k/000000`, `k/000001` and so on. Their revision
+ * Writes an etcd database file with many keys: `k/000000`, `k/000001` and so on. Their revision
  * order differs from their key order. Runs in its own process (see `buildChildProgram`), because
  * Vitest makes the same code many times slower. Its arguments are the path of the file and the
  * number of keys.
@@ -10,8 +10,8 @@ import { writeBboltFile } from '../../src/storage/bbolt/write-file.js';
 import { encodeRevisionKey } from '../../src/storage/mvcc/revision-key.js';
 
 /**
- * A prime number. Its multiples, modulo the number of keys, reach every key, unless it divides the
- * number of keys.
+ * A prime step size. Stepping modulo the key count visits every key, unless the key count is a
+ * multiple of this prime.
  */
 const STEP = 7919;
 

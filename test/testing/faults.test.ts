@@ -30,7 +30,7 @@ describe.each(['memory', 'disk'] as const)('a server with its data in %s', (stor
   });
 });
 
-it('delays writes on a slow disk, but no reads', async () => {
+it('delays writes on a slow disk, but does not delay reads', async () => {
   const etcd = await startEtcd();
   const client = new Client({ endpoints: [etcd.endpoint] });
   await client.kv.put(KEY);

@@ -35,7 +35,7 @@ describe('startCluster', () => {
     expect(members.map(({ name }) => name).sort()).toEqual(['m1', 'm2', 'm3']);
   });
 
-  it('continues without a member, which gets the later writes when it is back', async () => {
+  it('keeps working while a member is down, and the member catches up when it is back', async () => {
     await client.kv.put({ ...KEY, value: Buffer.from('1') });
     await cluster.members[0]?.stop();
     await client.kv.put({ ...KEY, value: Buffer.from('2') });
@@ -43,7 +43,7 @@ describe('startCluster', () => {
     await until('the member has caught up', async () => (await valueAt(0, true)) === '2');
   });
 
-  it('cuts off a member until the network is healed', async () => {
+  it('isolates a member until the network is healed', async () => {
     const alone = cluster.members.findIndex((member) => member !== cluster.leader);
     cluster.isolate(alone);
     const { leader } = cluster;
@@ -65,7 +65,7 @@ describe('startCluster', () => {
     await Promise.all(members.map((member) => member.start()));
   });
 
-  it('refuses a wrong number of members, and an unknown member', async () => {
+  it('refuses an invalid number of members, and an unknown member', async () => {
     await expect(startCluster({ members: 0 })).rejects.toThrow('1 to 7 members, not 0');
     expect(() => cluster.partition(0, 'm9')).toThrow('the cluster has no member m9');
   });

@@ -45,7 +45,7 @@ describe('startEtcd', () => {
     );
   });
 
-  it('logs to an object with the methods of console', async () => {
+  it('logs to a console-like object', async () => {
     const lines: unknown[][] = [];
     const line = (...words: unknown[]) => void lines.push(words);
     const logger = { debug: line, info: line, warn: line, error: line };

@@ -41,7 +41,7 @@ describe('reset', () => {
     expect((await client.auth.roleList()).roles).toEqual([]);
   });
 
-  it('shows the deletions to open watches, which continue', async () => {
+  it('sends the deletions to open watches and keeps those watches open', async () => {
     await put('a', '1');
     const watcher = client.watch.watch(ALL);
     await watcher.established;
@@ -55,7 +55,7 @@ describe('reset', () => {
     expect(seen).toEqual(['1 a', '0 b']);
   });
 
-  it('makes room when the quota is used up', async () => {
+  it('frees space when the quota is exhausted', async () => {
     const full = await startEtcd({ flags: ['--quota-backend-bytes=100000'] });
     const own = new Client({ endpoints: [full.endpoint] });
     const fill = async () => {
@@ -79,7 +79,7 @@ describe('rollback', () => {
     await other.stop();
   });
 
-  it.each(['', ' and a compaction'])('undoes changes%s, again and again', async (compaction) => {
+  it.each(['', ' and a compaction'])('repeatedly undoes changes%s', async (compaction) => {
     const { ID } = await client.lease.grant({ TTL: 60 });
     await put('leased', 'x', ID);
     await put('changed', '1');
@@ -109,7 +109,7 @@ describe('rollback', () => {
     expect((await client.kv.range({ key: Buffer.from('kept') })).kvs).toEqual(kept.kvs);
   });
 
-  it('works after a restart of a server with its data on disk', async () => {
+  it('works after a disk-backed server was restarted', async () => {
     const other = await startEtcd({ storage: 'disk' });
     const own = new Client({ endpoints: [other.endpoint] });
     await own.kv.put({ key: Buffer.from('a'), value: Buffer.from('1') });
@@ -138,7 +138,7 @@ describe('rollback', () => {
   });
 });
 
-it('`compact` ends open watches with the error of a compaction', async () => {
+it('`compact` ends open watches with a compaction error', async () => {
   const watcher = client.watch.watch(ALL);
   await watcher.established;
   await put('a', '1');

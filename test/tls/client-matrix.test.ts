@@ -79,7 +79,7 @@ interface Case {
    * the clients may still reject the server.
    */
   readonly rejected?: string;
-  /** Part of the error that our etcdctl prints; undefined: all clients succeed. */
+  /** Part of the error that our etcdctl prints. If undefined, all clients succeed. */
   readonly refused?: string;
 }
 
@@ -190,7 +190,7 @@ const CASES: readonly Case[] = [
   },
 ];
 
-/** Connects with every client. @throws if one has an unexpected result */
+/** Connects with every client. @throws if any client has an unexpected result */
 async function visitByAll(
   { endpoint }: TlsServer,
   visitor: Visitor,
@@ -259,7 +259,7 @@ describe(`for ${TOOLS.map(([tool]) => tool).join(', ')}`, () => {
     }
   });
 
-  it('the common name of a certificate is the user of a call', async () => {
+  it('the common name of a certificate determines the user of a call', async () => {
     const etcd = await startTls([...pairFlags(leaves.server), ...mutual()]);
     const root = { trusts: authority, shows: authority.issue('root', { commonName: 'root' }) };
     const client = new Client({

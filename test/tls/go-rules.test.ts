@@ -15,7 +15,7 @@ import {
   withoutInterruptedRetries,
 } from './world.js';
 
-/** Clients that verify by Go’s rules; OpenSSL and curl have others. */
+/** Clients that verify certificates by Go’s rules. OpenSSL and curl use different rules. */
 const CLIENTS: readonly (readonly [string, typeof visitByOurs])[] = [
   ['our etcdctl', visitByOurs],
   ...(hasEtcdctl ? [['etcdctl', visitByEtcdctl] as const] : []),

@@ -132,7 +132,7 @@ describe('the protocol on a TLS port', () => {
     }
   });
 
-  it('is not plaintext if only TLS is configured', async () => {
+  it('cannot be plaintext if only TLS is configured', async () => {
     const etcd = await startTls(pairFlags(server));
     try {
       await expect(fetch(`${etcd.url}/health`)).rejects.toThrow();
@@ -203,7 +203,7 @@ describe('certificates', () => {
     }
   });
 
-  it('that do not match their key stop new connections until they are fixed', async () => {
+  it('block new connections as long as they do not match their key', async () => {
     const place = authority.issue('broken');
     const etcd = await startTls(pairFlags(place));
     try {
@@ -316,7 +316,7 @@ describe('certificates', () => {
     }
   });
 
-  it('that expire soon are logged at the start', async () => {
+  it('are logged at startup if they expire soon', async () => {
     const day = 24 * 3600 * 1000;
     const soon = authority.issue('soon', { endsInMillis: 10.5 * day });
     const later = authority.issue('later', { endsInMillis: 40 * day });

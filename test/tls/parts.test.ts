@@ -109,7 +109,7 @@ describe('a client certificate is checked against the client’s address', () =>
   });
 });
 
-it('DER times have the long form from 2050 on', () => {
+it('DER times have a four-digit year from 2050 on', () => {
   expect(derTime(Date.UTC(2049, 11, 31)).toString('latin1', 2)).toBe('491231000000Z');
   expect(derTime(Date.UTC(2050, 0, 1)).toString('latin1', 2)).toBe('20500101000000Z');
 });
@@ -118,7 +118,7 @@ it('DER elements with a wrong length are rejected', () => {
   expect(() => [...derElements(Buffer.from('0405ff', 'hex'))]).toThrow('malformed DER');
 });
 
-it('SSL_CERT_FILE selects the CAs of the system', async () => {
+it('SSL_CERT_FILE selects the system CAs', async () => {
   expect(await systemRoots({ SSL_CERT_FILE: authority.caFile })).toBe(
     readFileSync(authority.caFile, 'utf8'),
   );
@@ -172,7 +172,7 @@ it('the expiry of certificates is checked every day, even if one of the files is
 });
 
 describe('a server with TLS', () => {
-  it('serves metrics over https to clients whose certificate fits their address', async () => {
+  it('serves metrics over https to clients whose certificate matches their address', async () => {
     const foreign = authority.issue('foreign', { names: ['192.0.2.1'] });
     const etcd = await startTls([
       ...pairFlags(server),
@@ -265,7 +265,7 @@ describe('a server with TLS', () => {
     }
   });
 
-  it('stops within seconds although a client does not complete its handshake', async () => {
+  it('stops within seconds even if a client does not complete its handshake', async () => {
     const etcd = await startTls(pairFlags(server));
     const [host = '', port] = etcd.endpoint.split(':');
     const silent = connectTcp(Number(port), host);

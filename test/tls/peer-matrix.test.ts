@@ -30,7 +30,7 @@ interface Case {
   readonly flags?: () => string[];
   readonly shows?: () => LeafFiles;
   readonly version?: '1.2' | '1.3';
-  /** Why the server rejects the connection; undefined: it does not. */
+  /** Why the server rejects the connection. If undefined, the server accepts it. */
   readonly rejected?: string;
 }
 

@@ -45,8 +45,8 @@ export interface TlsServer extends TestEtcd {
 const SECURE = 'https://127.0.0.1:0';
 
 /**
- * Starts a server whose client listener uses TLS. Its peer listener does so if `flags` configure a
- * certificate for it.
+ * Starts a server whose client listener uses TLS. The peer listener also uses TLS if `flags`
+ * configure a peer certificate.
  */
 export async function startTls(
   flags: readonly string[],
@@ -103,7 +103,7 @@ export function replacePair(place: LeafFiles, pair: Pick<LeafFiles, 'certificate
   }
 }
 
-/** The trusted CA and the certificate of a client. */
+/** The CA that a client trusts, and the client's own certificate. */
 export interface Visitor {
   readonly trusts: Pick<TestAuthority, 'caFile'> | undefined;
   readonly shows?: LeafFiles | undefined;
@@ -139,7 +139,7 @@ async function run(program: string, argv: readonly string[], input = ''): Promis
 
 /** A call that is expected to fail waits for this whole timeout, so the timeout is short. */
 const CTL_TIMEOUT = '--command-timeout=3s';
-/** For calls that should succeed, even on a busy machine. */
+/** A longer timeout for calls that should succeed, even on a busy machine. */
 const CTL_PATIENCE = '--command-timeout=10s';
 
 function ctlArguments(endpoint: string, { trusts, shows }: Visitor, patient: boolean): string[] {

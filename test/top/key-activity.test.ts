@@ -6,7 +6,7 @@ import { ManualClock } from '../../src/platform/manual-clock.js';
 import { ALL_KEYS } from '../../src/sources/source.js';
 import { KeyActivity } from '../../src/top/model/key-activity.js';
 
-/** A watch whose events the test sends. */
+/** A fake watch that receives its events from the test. */
 class FakeWatch extends AsyncQueue<WatchUpdate> {
   readonly established = Promise.resolve();
   isCancelled = false;
@@ -26,7 +26,7 @@ class FakeWatch extends AsyncQueue<WatchUpdate> {
 /** Resolves when the events have been counted. */
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-it('counts changes, and stops watching for the rest of the period once it has received enough', async () => {
+it('counts changes, and stops watching for the rest of the period once it has received enough events', async () => {
   const clock = new ManualClock();
   const watches: FakeWatch[] = [];
   const activity = new KeyActivity({

@@ -60,7 +60,7 @@ const anyKey = fc
   .map((parts) => parts.join(''));
 const anyPrefix = fc.constantFrom('', 'a', 'a/', '/', '/a/', 'a/b', '\u00ff');
 
-it('a listing has the right keys and directories, also after changes', async () => {
+it('a listing has the correct keys and directories, even after changes', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(anyKey, { maxLength: 80 }),

@@ -25,7 +25,7 @@ it('breaks long texts into lines', () => {
   expect(wrapped('x'.repeat(1_000_000), 80)).toHaveLength(12_500);
 });
 
-it('writes no control characters, and no styles without colour', () => {
+it('writes no control characters, and no styles if colour is off', () => {
   const line = [{ text: 'a\x1b[31m\x07\u202e\u009bb', style: 'bad' as const }, { text: 'rest' }];
   expect(ansiLine(line, 80, false)).toBe('a\ufffd[31m\ufffd\ufffd\ufffdbrest');
   expect(ansiLine(line, 3, true)).toBe('\x1b[31ma\ufffd…\x1b[m');

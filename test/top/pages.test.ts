@@ -37,7 +37,7 @@ afterAll(async () => {
 const put = (key: string, value: string) =>
   client.kv.put({ key: Buffer.from(key), value: Buffer.from(value) });
 
-/** Draws a page again and again, as the program does, until it matches. Returns its text. */
+/** Redraws a page, as the program does, until its text matches `expected`. Returns the text. */
 async function textOf(page: Page, expected: RegExp): Promise<string> {
   opened.push(page);
   const text = () => page.lines(SIZE).map(lineText).join('\n');
@@ -61,7 +61,7 @@ it('hides the contents of Secrets unless they are asked for', async () => {
   expect(await textOf(shown, /kind: Secret/)).toContain('aHVudGVyMg==');
 });
 
-it('shows changes as they come, and the latest ones at the end of a full screen', async () => {
+it('shows changes as they arrive, with the latest at the bottom when the screen is full', async () => {
   const page = changesPage(context, { key: Buffer.from('c/'), rangeEnd: Buffer.from('c0') }, 'c/');
   opened.push(page);
   const isWatching = async (): Promise<boolean> => {
@@ -76,7 +76,7 @@ it('shows changes as they come, and the latest ones at the end of a full screen'
   expect(text.split('\n')).toHaveLength(SIZE.rows);
 });
 
-it('draws any keys in any size, without control characters or lines that are too long', async () => {
+it('draws arbitrary keys at any screen size, without control characters or lines that are too long', async () => {
   const anyKey = fc.uint8Array({ minLength: 1, maxLength: 200 });
   const keys = fc.sample(fc.oneof(anyKey, fc.string({ minLength: 1, unit: 'binary' })), {
     numRuns: 60,

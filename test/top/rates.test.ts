@@ -25,7 +25,7 @@ took_bucket{le="+Inf"} 15
 `),
 };
 
-it('returns rates, but none after a restart', () => {
+it('returns rates, except directly after a restart', () => {
   expect(ratePerSecond(OLDER, NEWER, 'calls', 'method="Range"')).toBe(10.5);
   expect(ratePerSecond(OLDER, NEWER, 'calls', 'method="Put"')).toBe(4);
   expect(ratePerSecond(OLDER, NEWER, 'size')).toBeUndefined();

@@ -28,7 +28,7 @@ afterAll(async () => {
 const top = (...argv: string[]) =>
   runCommand(Top, [`--endpoints=${etcd.endpoint}`, '--interval=500ms', ...argv]);
 
-it('prints the state of a cluster once if the output is no terminal', async () => {
+it('prints the state of a cluster once if the output is not a terminal', async () => {
   const text = await top();
   expect(text.exitCode).toBe(0);
   expect(text.stdout).toMatch(
@@ -60,7 +60,7 @@ it('prints the keys of a cluster or a file', async () => {
   });
 });
 
-it('refuses what it cannot show', async () => {
+it('reports invalid arguments, a missing file and an unreachable cluster', async () => {
   expect(await top('a', 'b')).toMatchObject({ exitCode: 128 });
   expect(await top('--interval', '10ms')).toMatchObject({ exitCode: 128 });
   expect(await top('missing.db')).toMatchObject({ exitCode: 1, stdout: '' });

@@ -21,7 +21,7 @@ describe('the next cluster version', () => {
     ['3.9.0', ['3.10.0', '3.11.2'], '3.10.0'],
     ['3.9.0', ['4.0.0', '3.10.0'], '3.10.0'],
     ['3.9.0', ['4.0.0'], undefined],
-  ])('after %s with members of %j is %s', (current, members, next) => {
+  ])('for cluster version %s and member versions %j is %s', (current, members, next) => {
     expect(nextClusterVersion(current, members)).toBe(next);
   });
 
@@ -32,18 +32,24 @@ describe('the next cluster version', () => {
     ['3.6.0', ['3.7.1', '3.6.9'], '3.6.0', undefined],
     ['3.7.0', ['3.7.1', undefined], '3.6.0', undefined],
     [undefined, ['3.7.1'], '3.6.0', '3.7.0'],
-  ])('after %s with members of %j and a downgrade to %s is %s', (current, members, to, next) => {
-    expect(nextClusterVersion(current, members, to)).toBe(next);
-  });
+  ])(
+    'for cluster version %s, member versions %j and downgrade target %s is %s',
+    (current, members, to, next) => {
+      expect(nextClusterVersion(current, members, to)).toBe(next);
+    },
+  );
 
   it.each([
     ['3.5.0', ['3.6.1'], '3.4.0'],
     ['3.6.0', ['3.6.1'], '3.4.0'],
     ['3.6.0', ['3.6.1'], '3.7.0'],
     ['3.6.0', ['3.6.1'], 'nonsense'],
-  ])('after %s with members of %j refuses a downgrade to %s', (current, members, to) => {
-    expect(() => nextClusterVersion(current, members, to)).toThrow('invalid downgrade target');
-  });
+  ])(
+    'for cluster version %s and member versions %j refuses a downgrade to %s',
+    (current, members, to) => {
+      expect(() => nextClusterVersion(current, members, to)).toThrow('invalid downgrade target');
+    },
+  );
 
   it('ends a downgrade once all members are known to run the target release', () => {
     expect(isDowngraded(['3.6.1', '3.6.9'], '3.6.0')).toBe(true);
@@ -59,7 +65,7 @@ describe('the next cluster version', () => {
     expect(clusterVersionRefusal(undefined)).toBeUndefined();
   });
 
-  it('is computed from releases, which may have a suffix, and not from other texts', () => {
+  it('is computed only from full release numbers, which may have a suffix', () => {
     expect(parseRelease('3.6.0-rc.1')).toEqual({ major: 3, minor: 6 });
     expect(parseRelease('3.6')).toBeUndefined();
     expect(parseRelease('not_decided')).toBeUndefined();

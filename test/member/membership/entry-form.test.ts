@@ -22,7 +22,7 @@ const ATTRIBUTES = { name: 'a<b', clientUrls: ['http://127.0.0.1:2379'] };
 
 describe('the encoding of attributes and versions', () => {
   it.each([
-    // The cluster version excludes 3.4 members, even if some could not be asked.
+    // The cluster version excludes 3.4 members, even if the versions of some members are unknown.
     ['3.7.0', [undefined], 'v3'],
     ['3.5.0', ['3.5.30', undefined], 'v3'],
     // There may be 3.4 members.
@@ -77,7 +77,7 @@ describe('encoded entries', () => {
     });
   });
 
-  it.each(['v2', 'v3'] as const)('decode to the same request in the form %s', (form) => {
+  it.each(['v2', 'v3'] as const)('decode to the original request in the %s form', (form) => {
     const attributes = decodeLoggedRequest(attributesEntry(form, 5n, 0xabcn, ATTRIBUTES));
     expect(attributes).toMatchObject({ id: 5n, kind: 'clusterMemberAttrSet', header: { id: 5n } });
     expect(ClusterMemberAttrSetRequest.decode(attributes?.request ?? Buffer.alloc(0))).toEqual({
@@ -90,7 +90,10 @@ describe('encoded entries', () => {
   });
 });
 
-/** Encodes the same request in the v2 form; undefined for other kinds. */
+/**
+ * Encodes a request in the v2 form. Returns undefined unless the request sets the cluster version
+ * or member attributes.
+ */
 function rewritten({ id, kind, request }: InternalRequest): Buffer | undefined {
   if (kind === 'clusterVersionSet') {
     return versionEntry('v2', id, ClusterVersionSetRequest.decode(request).ver);

@@ -43,7 +43,7 @@ function addition() {
   return { type: ConfChangeType.AddNode, nodeId: 3n, context: additionContext(member) };
 }
 
-it('a change that the member has applied but Raft has not is rejected when the member stops', async () => {
+it('stopping the member rejects a change that was applied to the member but not yet to Raft', async () => {
   const { changes, pending } = setUp();
   const change = addition();
   const result = changes.propose(change);

@@ -11,7 +11,7 @@ import { member, unstarted } from './support.js';
 const NOW = 100_000;
 const LONG_AGO = NOW - 5001;
 
-/** Creates voters of which the first `started` have started. */
+/** Creates `total` voters and marks the first `started` of them as started. */
 function voters(total: number, started = total): Member[] {
   return Array.from({ length: total }, (_, at) =>
     at < started ? member(BigInt(at + 1)) : unstarted(BigInt(at + 1)),
@@ -28,8 +28,8 @@ function view(members: readonly Member[], since: Record<string, number | undefin
 }
 
 describe('adding a member', () => {
-  // The numbers of started members and of voters. The expected results are those of etcd (etcd:
-  // server/etcdserver/api/membership/cluster.go).
+  // Each case begins with the number of started voters and the total number of voters. The expected
+  // results are those of etcd (etcd: server/etcdserver/api/membership/cluster.go).
   it.each([
     [0, 3, 'MemberNotEnoughStarted'],
     [1, 2, 'MemberNotEnoughStarted'],

@@ -9,8 +9,8 @@ const CALLER = { username: '', authRevision: 0 };
 const TOO_MANY = 'etcdserver: too many requests';
 
 /**
- * Proposes a request while `lag` committed entries wait to be applied. Returns the text of the
- * error, which is `proposed` if the request reached the log.
+ * Proposes a request while `lag` committed entries wait to be applied. Returns the error message,
+ * which is `proposed` if the request reached the log.
  */
 function refusal(kind: 'leaseRevoke' | 'leaseGrant', lag: number, hasPriority: boolean) {
   const proposals = new Proposals({

@@ -4,8 +4,8 @@ import { ManualClock } from '../../../src/platform/manual-clock.js';
 
 const LATE = { timeoutMillis: 1000, timeoutError: () => new Error('too late') };
 
-describe('waits for an index of the log', () => {
-  it('end when the index is reached, while waits for a later index continue', async () => {
+describe('calls that wait for a log index', () => {
+  it('resolve when the index is reached, while calls for a later index keep waiting', async () => {
     const clock = new ManualClock();
     const waits = new IndexWaits(clock);
     const reached = [waits.wait(5), waits.wait(4, LATE)];
@@ -17,7 +17,7 @@ describe('waits for an index of the log', () => {
     await expect(rest).rejects.toThrow('too late');
   });
 
-  it('end at their timeout, while other waits for the same index continue', async () => {
+  it('end at their timeout, while other calls for the same index keep waiting', async () => {
     const clock = new ManualClock();
     const waits = new IndexWaits(clock);
     const late = waits.wait(5, LATE);
@@ -30,7 +30,7 @@ describe('waits for an index of the log', () => {
     expect(waits.size).toBe(0);
   });
 
-  it('are rejected when the loop ends, and so are waits that start later', async () => {
+  it('are rejected when the loop ends, and so are later calls', async () => {
     const waits = new IndexWaits(new ManualClock());
     const open = waits.wait(5, LATE);
     waits.close(new Error('stopped'));

@@ -3,7 +3,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { raftLogger } from '../../../src/member/raft-loop/raft-logger.js';
 
 describe("Raft's logger", () => {
-  it('logs messages about repeated storage reports at the debug level, and others unchanged', () => {
+  it('lowers messages about repeated storage reports to debug level, and leaves other messages unchanged', () => {
     const lines: string[] = [];
     const logger = raftLogger({
       ...silentLogger,

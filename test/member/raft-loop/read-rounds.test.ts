@@ -33,7 +33,7 @@ function setUp() {
 }
 
 describe('rounds of linearizable reads', () => {
-  it('are repeated while there is no response, and accept the response to any attempt', async () => {
+  it('are retried until there is a response, and accept the response to any attempt', async () => {
     const { clock, logger, asked, rounds, slowReads } = setUp();
     const read = rounds.wait();
     rounds.begin();
@@ -67,7 +67,7 @@ describe('rounds of linearizable reads', () => {
     ).toBe(true);
   });
 
-  it('are rejected when the leader changes, which is counted once', async () => {
+  it('are rejected when the leader changes, and the failure is counted once', async () => {
     const { rounds, slowReads, failedReads } = setUp();
     rounds.failRound(etcdError('LeaderChanged'));
     expect(failedReads.value).toBe(0);

@@ -7,7 +7,7 @@ import { Follower, Gate, LEADER, LOCAL, put, turns, until } from './follower.js'
 const GONE = 4n;
 const EMPTY = Buffer.alloc(0);
 
-/** Creates an entry that adds a member which the later snapshot no longer contains. */
+/** Creates an entry that adds a member. The later snapshot no longer contains that member. */
 function addition(index: number): Entry {
   const change = { id: 1n, type: ConfChangeType.AddNode, nodeId: GONE, context: EMPTY };
   return { ...encodeConfChange(change), term: 1, index };

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { TickWatch } from '../../../src/member/raft-loop/tick-watch.js';
 
-it('ticks are steady while they arrive in time', () => {
+it('ticks are steady as long as they arrive on time', () => {
   const watch = new TickWatch(100, 0);
   for (let now = 100; now <= 1000; now += 100) watch.tick(now);
   expect(watch.wasSteady(50, 1050)).toBe(true);
@@ -15,7 +15,7 @@ it('ticks are not known to be steady before the start', () => {
   expect(watch.wasSteady(41, 50)).toBe(true);
 });
 
-it('a pause is noticed before and after the next tick', () => {
+it('a pause is detected both before and after the next tick', () => {
   const watch = new TickWatch(100, 0);
   watch.tick(100);
   expect(watch.wasSteady(50, 401)).toBe(false);

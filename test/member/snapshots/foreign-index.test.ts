@@ -19,7 +19,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-it("a received snapshot's index is on disk even if the sender stored a lower one", async () => {
+it("a received snapshot's index is on disk even if the sender stored a lower consistent index", async () => {
   cluster = new MemoryCluster(['a', 'b', 'c'], { snapshotCatchUpEntries: 20 });
   const members = (await cluster.startAll()).map(({ member }) => member);
   for (const member of members) await member.whenLeader();

@@ -32,7 +32,7 @@ function setUp(needsLog: boolean, confState = EMPTY_CONF_STATE) {
 }
 
 describe('the log in memory', () => {
-  it('is compacted every hundred entries, and keeps those that lagging members need', () => {
+  it('is compacted every hundred entries, and keeps the entries that lagging members need', () => {
     const { storage, apply } = setUp(false);
     apply(100);
     expect(storage.firstIndex()).toBe(1);
@@ -43,7 +43,7 @@ describe('the log in memory', () => {
     expect(storage.snapshot().index).toBe(202);
   });
 
-  it('keeps few large entries if there is no other member', () => {
+  it('keeps only a few large entries if there is no other member', () => {
     const { storage, apply } = setUp(false, { ...EMPTY_CONF_STATE, voters: [1n] });
     apply(16);
     expect(storage.firstIndex()).toBe(1);
@@ -54,7 +54,7 @@ describe('the log in memory', () => {
     expect(storage.bytes).toBeLessThanOrEqual(16 * DATA.length);
   });
 
-  it('is kept for a member that receives a snapshot, up to the memory limit', () => {
+  it('is kept while a member is receiving a snapshot, up to the memory limit', () => {
     const { storage, apply } = setUp(true);
     apply(ENTRIES);
     expect(storage.firstIndex()).toBe(1);

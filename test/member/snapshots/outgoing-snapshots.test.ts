@@ -49,7 +49,7 @@ function setUp() {
 }
 
 describe('snapshots that a member fails to receive', () => {
-  it('are retried after increasing delays, and at once again after a success', async () => {
+  it('are retried after increasing delays, and a success resets the delay', async () => {
     const { clock, reports, attempt } = setUp();
     const delays: number[] = [];
     for (let failure = 0; failure < 7; failure++) {

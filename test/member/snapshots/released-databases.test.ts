@@ -5,7 +5,7 @@ import { newDisks, startMember } from '../../support/in-memory-member.js';
 
 const SNAP = '/data/member/snap';
 
-it('a member that takes a snapshot deletes the databases received before it', async () => {
+it('a member that takes a snapshot deletes the databases of older received snapshots', async () => {
   const disks = newDisks();
   const { member } = await startMember(disks, { snapshotCount: 10 });
   for (const index of [3, 1000]) {

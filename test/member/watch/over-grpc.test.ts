@@ -10,7 +10,7 @@ import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { RawStream } from '../../support/raw-stream.js';
 
 const MAX_REQUEST_BYTES = 64 * 1024;
-/** How much larger than the largest request a response may be; the same value as in etcd. */
+/** A response may exceed the maximum request size by this many bytes, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
 const PROGRESS_MILLIS = 150;
 
@@ -76,7 +76,7 @@ describe('Watch over gRPC', () => {
     return header?.revision ?? -1;
   }
 
-  it('creates a watcher, sends its events and stops after it is cancelled', async () => {
+  it('creates a watcher and sends its events until the watcher is cancelled', async () => {
     const stream = open();
     stream.create('life');
     expect(await stream.next()).toMatchObject({ watchId: 0n, created: true, canceled: false });
@@ -118,7 +118,7 @@ describe('Watch over gRPC', () => {
     }
   });
 
-  it('continues after the client has ended its side', async () => {
+  it('continues after the client has half-closed the stream', async () => {
     const stream = open();
     stream.create('half');
     stream.halfClose();
@@ -127,7 +127,7 @@ describe('Watch over gRPC', () => {
     expect((await stream.next()).events).toHaveLength(1);
   });
 
-  it('refuses ids in use, negative revisions and empty ranges, and continues', async () => {
+  it('refuses duplicate ids, negative revisions and empty ranges, and keeps the stream open', async () => {
     const stream = open();
     stream.create('a', { watchId: 5n });
     stream.create('a', { watchId: 5n });

@@ -26,7 +26,7 @@ interface Watched {
   readonly end: string | undefined;
   readonly excludesPuts: boolean;
   readonly excludesDeletes: boolean;
-  /** The first revision whose events it must receive. */
+  /** The first revision whose events the watcher must receive. */
   readonly start: number;
   readonly seen: string[];
   lastHeader: number;
@@ -231,7 +231,7 @@ class Run {
   }
 }
 
-it('sends each watcher the history from its start, without gaps, duplicates or split revisions', async () => {
+it('sends each watcher all events from its start revision, without gaps, duplicates or split revisions', async () => {
   let events = 0;
   for (const seed of SEEDS) {
     const random = seededRandom(seed);

@@ -14,9 +14,9 @@ const TURN_WORK = 10_000;
 class CountingHub {
   readonly store: MvccStore;
   readonly hub: WatchHub;
-  /** Events read from the store. */
+  /** Number of events read from the store. */
   read = 0;
-  /** Watchers that the hub knows. */
+  /** Number of watchers registered with the hub. */
   watchers = 0;
   #deferred: (() => void)[] = [];
 
@@ -96,7 +96,7 @@ function takeAll(stream: WatchStream): WatchMessage[] {
   return messages;
 }
 
-/** Reads until there are no more responses. Returns the events by watcher. */
+/** Reads until there are no more responses. Returns the events of each watcher. */
 function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string, Buffer[]> {
   const seen = new Map<string, Buffer[]>();
   for (let isBusy = true; isBusy; ) {
@@ -114,7 +114,7 @@ function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string,
   return seen;
 }
 
-it('sends events to thousands of watchers of one stream without reading them again', async () => {
+it('sends events to thousands of watchers of one stream without rereading the events', async () => {
   const hub = await open();
   const all = keys(10_000);
   const stream = hub.hub.newStream(() => {});

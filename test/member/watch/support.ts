@@ -36,7 +36,7 @@ export type Watched = Partial<Omit<WatcherOptions, 'key' | 'range'>> & {
   readonly end?: string;
 };
 
-/** Creates a watcher like the watch service. */
+/** Creates a watcher in the same way as the watch service does. */
 export function watch(stream: WatchStream, key: string, options: Watched = {}): void {
   const { id = 0n, end, ...rest } = options;
   stream.create(id, {

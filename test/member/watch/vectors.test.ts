@@ -35,7 +35,7 @@ describe('watchers', () => {
     expect(drain(stream)).toEqual(['created #0 r=1', '#0 r=10 PUT foo=v8@10']);
   });
 
-  it('of an empty range are refused, and those of an open-ended one accepted', async () => {
+  it('are refused for an empty range and accepted for an open-ended range', async () => {
     const { hub, store } = await openTestHub();
     const stream = hub.newStream(ignore);
     watch(stream, 'a', { end: 'a' });
@@ -66,8 +66,8 @@ describe('watchers', () => {
     expect(caughtUp).toMatch(/^#1 r=11 PUT foo=v3@5 .* PUT foo=v9@11$/);
     expect(eventsIn(caughtUp)).toBe(7);
     expect(others).toEqual([]);
-    // The id of a watcher that was cancelled by a compaction stays in use until the client cancels
-    // it, too.
+    // If a compaction cancels a watcher, its id stays in use until the client also cancels the
+    // watcher.
     stream.requestProgress();
     expect(drain(stream)).toEqual([]);
     stream.cancel(0n);
@@ -125,7 +125,7 @@ describe('watchers', () => {
     expect(responses.map(eventsIn)).toEqual([12, 12, 12]);
   });
 
-  it('receive the deletion of a range in one response, in the order of keys', async () => {
+  it('receive the deletion of a range in one response, in key order', async () => {
     const { hub, store } = await openTestHub();
     for (const key of ['foo_2', 'foo_0', 'foo_1']) put(store, key, 'x');
     const stream = hub.newStream(ignore);

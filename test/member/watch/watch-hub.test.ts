@@ -95,7 +95,7 @@ class HubFixture {
     return callbacks.length > 0;
   }
 
-  /** Reads up to `count` responses like a client. */
+  /** Reads up to `count` responses, as a client would. */
   take(count: number): boolean {
     let took = false;
     for (let i = 0; i < count; i++) {
@@ -183,7 +183,7 @@ const operation = fc.oneof(
       kind: fc.constant('watch' as const),
       key: fc.nat(3),
       isRange: fc.boolean(),
-      // The start revision relative to the current one, or null for only new changes.
+      // The start revision relative to the current one, or null to watch only new changes.
       start: fc.option(fc.integer({ min: -30, max: 5 })),
       excludesPuts: fc.boolean(),
       excludesDeletes: fc.boolean(),

@@ -21,7 +21,7 @@ export type Answer =
   /** Any other error, which must never occur. */
   | { readonly fault: unknown };
 
-/** Damage that a verification found, as an error. */
+/** An error that represents damage found by a verification. */
 export class DatabaseDamageFound extends Error {
   readonly file: string;
   readonly damage: DamageSite;
@@ -55,7 +55,7 @@ function messageOf(error: unknown): string {
 
 /**
  * Returns the kind of an expected error; undefined for other errors. An error about a damaged
- * database must name the place of the damage.
+ * database must name the location of the damage.
  */
 function kindOf(error: unknown): string | undefined {
   if (error instanceof BboltError || error instanceof LmdbFileError) {
@@ -66,7 +66,7 @@ function kindOf(error: unknown): string | undefined {
     return offset !== undefined || reason.includes('sha256') ? 'damage found' : undefined;
   }
   if (error instanceof DatabaseRowError) return isPlace(error) ? error.name : undefined;
-  // A hash covers the whole file, so this error names no place.
+  // A hash covers the whole file, so this error names no location.
   if (error instanceof SnapshotChecksumError) return error.name;
   if (error instanceof RestoreError) return `${error.name}: ${error.message.slice(0, 21)}`;
   if (error instanceof ExportError) return error.name;

@@ -14,7 +14,7 @@ import { type Answer, answerOf } from './answers.js';
 /** Number of unused bytes that are kept after the records of the log. */
 const TAIL_BYTES = 2048;
 
-/** Contents by path in the data directory. */
+/** Maps each path in the data directory to the contents of the file. */
 export type Files = ReadonlyMap<string, Buffer>;
 /** An operation that receives a data directory and an output path that does not exist yet. */
 export type DirectoryOperation = (data: string, output: string) => Promise<unknown>;
@@ -74,7 +74,7 @@ export const serve: DirectoryOperation = async (data) => {
 export interface DirectoryAnswer {
   readonly answer: Answer;
   readonly after: Files;
-  /** Whether the operation left something at the path for its output. */
+  /** Whether the operation left anything at its output path. */
   readonly output: boolean;
 }
 

@@ -13,7 +13,7 @@ import type { Tally } from './tally.js';
 export interface SoundFile {
   readonly name: string;
   readonly bytes: Buffer;
-  /** Parts that no checksum covers; none for a snapshot with a hash. */
+  /** The parts of the file that no checksum covers. Empty for a snapshot with a hash. */
   readonly content: readonly Extent[];
 }
 
@@ -62,7 +62,7 @@ export class DatabaseJudge {
     return judge;
   }
 
-  /** Damages a copy and checks all operations on it. Returns a text for each wrong result. */
+  /** Damages a copy and checks all operations on it. Returns a message for each wrong result. */
   async tryOne(random: Random): Promise<string[]> {
     const { kind, bytes } = damage(this.#sound.bytes, random);
     const findings: string[] = [];
@@ -141,7 +141,7 @@ function stackOf(fault: unknown): string {
 
 /**
  * Returns a copy of a bbolt file without its newer meta page, so that the older one is used.
- * Undefined if the file doesn't have two valid meta pages.
+ * Returns undefined if the file doesn't have two valid meta pages.
  */
 export function withoutNewestMeta(bytes: Buffer): Buffer | undefined {
   const metas = [0, 1].map((page) => decodeMetaPage(bytes, page * PAGE_BYTES));

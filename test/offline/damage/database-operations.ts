@@ -26,7 +26,7 @@ const PEER = {
   context: Buffer.from('{"id":4660,"peerURLs":["http://127.0.0.1:2380"],"name":"m1"}'),
 };
 
-/** Returns the number of rows in each bucket, and a hash of them. */
+/** Returns the number of rows in each bucket, and a hash of the rows. */
 async function contentsOf(fs: Fs, path: string, decodes: boolean): Promise<unknown> {
   return readDatabase(fs, path, async (database) => {
     const buckets: unknown[] = [];
@@ -82,7 +82,7 @@ async function compare(fs: Fs, path: string): Promise<unknown> {
   }
 }
 
-/** Operations on databases of etcd and etcdkit. */
+/** Operations on etcd and etcdkit databases. */
 export const DATABASE_OPERATIONS: Readonly<Record<string, FileOperation>> = {
   hashkv: (fs, path) => fileHashKv(fs, path, 0),
   'dump-db hash': (fs, path) => fileHash(fs, path),
@@ -111,7 +111,7 @@ export const SNAPSHOT_OPERATIONS: Readonly<Record<string, FileOperation>> = {
   'snapshot restore --format etcd': (fs, path) => restore(fs, path, 'etcd', '/restored'),
 };
 
-/** Returns the rows of all leaf pages, which `dump-db scan-keys` reads, without their order. */
+/** Returns the set of rows that `dump-db scan-keys` reads from all leaf pages. */
 export async function scannedRows(fs: Fs, path: string): Promise<Set<string>> {
   const found = new Set<string>();
   for await (const leaf of scanLeaves(fs, path)) {

@@ -14,7 +14,7 @@ import {
 import { Tally } from './tally.js';
 
 const TIMEOUT = 600_000;
-/** Largest number of violations that are reported. */
+/** Maximum number of violations to report. */
 const MAX_FINDINGS = 20;
 
 interface Case {

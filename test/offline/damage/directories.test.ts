@@ -46,8 +46,9 @@ interface Case {
   readonly damaged: RegExp;
   readonly operation: DirectoryOperation;
   /**
-   * What the operation may change. Undefined: nothing. `file`: the damaged file, if the operation
-   * succeeds. `all`: any file, as a server may.
+   * Which files the operation may change. With `file`, it may change the damaged file if it
+   * succeeds. With `all`, it may change any file, as a server does. By default it must change
+   * nothing.
    */
   readonly changes?: 'file' | 'all';
   readonly share: number;

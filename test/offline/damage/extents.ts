@@ -33,8 +33,8 @@ export interface Extent {
 }
 
 /**
- * Returns where the keys and values of a valid bbolt file are, for both of its meta pages. The
- * format has no checksum for these bytes.
+ * Returns the extents of all keys and values that are reachable from either meta page of a valid
+ * bbolt file. The format has no checksum for these bytes.
  */
 export function bboltContent(bytes: Buffer): Extent[] {
   const extents: Extent[] = [];
@@ -55,7 +55,7 @@ function collectBbolt(bytes: Buffer, meta: BboltMeta, extents: Extent[]): void {
     else for (const child of decodeBranch(page, site)) yield* leaves(child.page);
   };
   const add = (elements: readonly StoredElement[], leafAt: number): void => {
-    // The space after the last element is free, so no check can find a wrong length of this
+    // The space after the last element is free, so no check can detect a wrong length in that
     // element.
     const last = leafAt + BBOLT_HEADER_BYTES + (elements.length - 1) * ELEMENT_BYTES;
     if (elements.length > 0) extents.push({ start: last + 8, end: last + ELEMENT_BYTES });
@@ -75,7 +75,10 @@ function collectBbolt(bytes: Buffer, meta: BboltMeta, extents: Extent[]): void {
   }
 }
 
-/** Returns where the keys and values of a valid LMDB file are, for its newer meta page. */
+/**
+ * Returns the extents of all keys and values that are reachable from the newer meta page of a valid
+ * LMDB file.
+ */
 export function lmdbContent(bytes: Buffer): Extent[] {
   const extents: Extent[] = [];
   const pageAt = (number: number) => ({

@@ -24,7 +24,7 @@ import { recordedMember, withoutRoom } from './sound-files.js';
 const DATABASE = 'member/snap/db';
 const SEGMENT_BYTES = 8192;
 
-/** Returns the data directory of a recorded etcd that was killed. */
+/** Returns the recorded data directory of an etcd that was killed. */
 export async function killedDirectory(version: string): Promise<Files> {
   const files = new Map<string, Buffer>();
   for (const [path, bytes] of await recordedMember(version)) files.set(`member/${path}`, bytes);
@@ -33,7 +33,7 @@ export async function killedDirectory(version: string): Promise<Files> {
   return shortened(await filesOf(data), data);
 }
 
-/** Returns the same directory with its log in several segments. */
+/** Like {@link killedDirectory}, but with the log split into several segments. */
 export async function segmentedDirectory(version: string): Promise<Files> {
   const data = join(await tempDir(), 'data');
   await writeFiles(data, await killedDirectory(version));
@@ -77,7 +77,7 @@ export async function segmentedDirectory(version: string): Promise<Files> {
 }
 
 /**
- * Returns the data directory of a member that was stopped properly and whose log begins with a
+ * Returns the data directory of a member that was stopped cleanly and whose log begins with a
  * snapshot.
  */
 export async function exportedDirectory(version: string): Promise<Files> {

@@ -103,7 +103,7 @@ export async function boot(fs: Fs): Promise<unknown> {
   return [start, textOf(await readWalWithRepair(fs, WAL_DIRECTORY, start))];
 }
 
-/** Loads the newest readable `.snap` file and renames damaged ones, like a member. */
+/** Loads the newest readable `.snap` file and renames damaged files, as a member does. */
 export async function loadSnapshot(fs: Fs): Promise<unknown> {
   const snapshotter = new Snapshotter(fs, SNAP_DIRECTORY, { clock: new ManualClock() });
   const { index, term, confState, data } = await snapshotter.load();

@@ -38,7 +38,7 @@ const MAX_FINDINGS = 20;
 /** Unused space after the records, as etcd leaves it. */
 const TAIL_BYTES = 2048;
 
-/** Contents by path. */
+/** Maps each path to the contents of the file. */
 type Files = ReadonlyMap<string, Buffer>;
 
 async function diskOf(files: Files): Promise<MemoryFs> {
@@ -91,7 +91,7 @@ async function recordedLog(version: string): Promise<Files> {
   return new Map([[path, Buffer.from(whole.subarray(0, used + TAIL_BYTES))]]);
 }
 
-/** Returns the log as it was after each of its records. */
+/** Returns the earlier states of the log, one after each record. */
 async function pasts(files: Files): Promise<Files[]> {
   const fs = await diskOf(files);
   const segments = await listSegments(fs, WAL_DIRECTORY, silentLogger);

@@ -1,7 +1,7 @@
 /**
  * Damages copies of a database and opens them with LMDB. native.test.ts runs this program in a
- * process of its own, because a fault in native code ends the whole process. It prints a line
- * before each file and the result after it.
+ * process of its own, because a fault in native code ends the whole process. The program prints one
+ * line before it opens each file, and the result afterwards.
  */
 import { writeSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';

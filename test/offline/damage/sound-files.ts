@@ -24,7 +24,10 @@ export function recordedSnapshots(): SoundFile[] {
   });
 }
 
-/** Returns log, `.snap` file and database of a killed real etcd, by their path below `member`. */
+/**
+ * Returns the log, the `.snap` file and the database of a real etcd that was killed, keyed by their
+ * paths below `member`.
+ */
 export async function recordedMember(version: string): Promise<Map<string, Buffer>> {
   const directory = await makeTempDir();
   try {
@@ -60,8 +63,8 @@ function highWaterBytes(bytes: Buffer): number {
 }
 
 /**
- * Returns rows for four buckets. Those of `key` are enough for several tree levels, and include
- * large values and deletions.
+ * Returns rows for four buckets. The `key` bucket has enough rows for several tree levels,
+ * including large values and deletions.
  */
 export function someRows(): Readonly<Partial<Record<Bucket, readonly Row[]>>> {
   const key: Row[] = [];
@@ -105,7 +108,7 @@ export function ourSnapshot(): SoundFile {
   return { name: 'snapshot-ours', bytes: Buffer.concat([bytes, hash]), content: [] };
 }
 
-/** Returns a database of etcdkit. It has free pages unless it was defragmented. */
+/** Returns an etcdkit database. It has free pages unless it was defragmented. */
 export async function ourLmdbDatabase(isDefragmented: boolean): Promise<SoundFile> {
   const directory = await makeTempDir();
   try {

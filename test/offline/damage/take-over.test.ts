@@ -44,7 +44,8 @@ interface Credentials {
 }
 
 /**
- * Starts a server on a directory. Returns its contents, or the error with which it refuses a read.
+ * Starts a server on a directory. Returns the data that the server serves, or the error if it
+ * refuses a read.
  */
 async function contents(data: string, credentials: Credentials): Promise<unknown> {
   const etcd = await startEtcd({ storage: { directory: data }, logger: silentLogger });
@@ -56,7 +57,7 @@ async function contents(data: string, credentials: Credentials): Promise<unknown
   try {
     return await Promise.race([contentsOf(etcd.endpoint, credentials), tooLong()]);
   } catch (error) {
-    // A user with a damaged row may be unable to log in.
+    // A user whose database row is damaged may be unable to log in.
     if (!(error instanceof RpcError) || UNANSWERED.has(error.code)) throw error;
     return { refused: error.message };
   } finally {
@@ -136,7 +137,7 @@ class Judge {
     return this.#within(files, (data) => this.#start(data));
   }
 
-  /** Returns the kind of result, and all violations. */
+  /** Tests a directory with one damaged file. Returns the kind of result and all violations. */
   async judge(path: string, bytes: Buffer): Promise<{ kind: string; findings: string[] }> {
     const before = new Map([...this.#sound, [path, bytes]]);
     const findings: string[] = [];

@@ -4,7 +4,7 @@
  * - `earlier`: the result for an earlier state of the file, as in etcd (the other meta page of a
  *   bbolt file, a log before its torn record, an older `.snap` file)
  * - `content`: a result with a changed value, because the file format has no checksum for values
- * - everything else: the kind of the error
+ * - any other value: the kind of error that occurred
  *
  * The kind ends with `after a repair` if the operation also repaired the files.
  */

@@ -114,7 +114,7 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
       const broken = Buffer.concat([bytes, TAIL]);
       const at = 3 + random.integer(boundaries.length - 10);
       const site = boundaries[at]?.offset ?? 0;
-      // The middle of the record, so that its length and CRC stay valid.
+      // Damage the middle of the record, so that its length and CRC fields stay intact.
       const middle = (site + 16 + (boundaries[at + 1]?.offset ?? 0)) >> 1;
       broken[middle] = (broken[middle] ?? 0) ^ 0x10;
       const fs = await diskWith(broken);
@@ -135,7 +135,7 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
     }
   });
 
-  it('is reported as damaged, not torn, if a part of it is zeros', async () => {
+  it('is reported as damaged, not torn, if part of it is zeroed', async () => {
     const { offset = 0 } = boundaries[200] ?? {};
     const broken = Buffer.concat([bytes, TAIL]);
     broken.fill(0, offset, offset + 600);

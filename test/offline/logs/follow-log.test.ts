@@ -11,7 +11,7 @@ import {
 } from '../../storage/wal/support.js';
 import { SEGMENT } from './support.js';
 
-/** Fires timers at once. */
+/** Returns a clock that fires its timers immediately. */
 function fastClock() {
   let now = 0;
   return {
@@ -24,7 +24,10 @@ function fastClock() {
   };
 }
 
-/** Follows a log. Each time everything was read, runs the next step; ends after the last one. */
+/**
+ * Follows a log. Runs the next step whenever the reader has caught up, and stops after the last
+ * step.
+ */
 async function follow(
   fs: MemoryFs,
   from: number | undefined,
@@ -53,7 +56,7 @@ const indexes = (from: number, to: number, term = 1) =>
   entries(from, to).map(({ index }) => `${term}/${index}`);
 
 describe('following a log', () => {
-  it('reports newly written entries, including those in new segments and those that replace others', async () => {
+  it('reports newly written entries, including entries in new segments and entries that replace earlier ones', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 3));
@@ -67,7 +70,7 @@ describe('following a log', () => {
     await writer.close();
   });
 
-  it('starts with any entry', async () => {
+  it('can start at any entry', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 30));
@@ -93,7 +96,7 @@ describe('following a log', () => {
     expect(await follow(fs, 1, steps)).toEqual(indexes(1, 30));
   });
 
-  it('waits for the rest of a record, and reports one that stays damaged', async () => {
+  it('waits for the rest of a record, and reports a record that stays damaged', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 2));

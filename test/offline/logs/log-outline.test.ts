@@ -71,7 +71,7 @@ describe('reading a log in two passes', () => {
     expect(found).toEqual([1, 2, 3, 4, 5, 6, 7]);
   });
 
-  it('continues when a member removes files, and stops at the original end', async () => {
+  it('continues when a member removes segments, and stops where the log ended in the first pass', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs, { segmentBytes: 300 });
     for (let at = 1; at <= 30; at++) await writer.save(state(1, at - 1), entries(at, at));

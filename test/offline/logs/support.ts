@@ -22,7 +22,7 @@ export interface Dumped {
   readonly entries: string[];
 }
 
-/** Reads a log like `dump-logs`. */
+/** Reads a log as `dump-logs` does. */
 export async function dump(
   fs: Fs,
   directory = WAL,

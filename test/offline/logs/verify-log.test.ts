@@ -39,7 +39,7 @@ async function saveSnapshotFile(fs: MemoryFs, index: number, term = 1): Promise<
 }
 
 describe('wal verify', () => {
-  it('accepts replaced entries, and snapshots of the member and of the leader', async () => {
+  it('accepts replaced entries, local snapshots, and snapshots from the leader', async () => {
     const fs = await written(async (writer) => {
       await writer.save(state(1, 3), entries(1, 6));
       await writer.saveSnapshot(snapshot(3));
@@ -70,7 +70,7 @@ describe('wal verify', () => {
       entries(4, 4),
       state(2, 3),
     ],
-  ])('names the record of %s', async (_, reason, added, before) => {
+  ])('names the faulty record for %s', async (_, reason, added, before) => {
     const term = before.term;
     const fs = await written(async (writer) => {
       await writer.save(before, entries(1, 3, term));
@@ -78,7 +78,8 @@ describe('wal verify', () => {
     });
     const { isSound, damage, extent } = await inspectLog(fs, WAL);
     expect(isSound).toBe(false);
-    // After the crc, metadata and snapshot records, three entries and the state.
+    // The faulty record follows the CRC, metadata and snapshot records, three entries and the
+    // state.
     expect(damage).toMatchObject({ reason, record: 8 });
     expect(extent.lastIndex).toBe(3);
   });
@@ -92,7 +93,7 @@ describe('wal verify', () => {
     });
   });
 
-  it('reports a missing file, and records missing at the end of an earlier one', async () => {
+  it('reports a missing file, and records missing at the end of an earlier file', async () => {
     const write = async (writer: WalWriter) => {
       for (let at = 1; at <= 4; at++) await writer.save(state(1, 0), entries(at, at));
     };
@@ -107,7 +108,7 @@ describe('wal verify', () => {
     const short = await written(write, 1);
     const path = `${WAL}/${names[1]}`;
     const bytes = await fileBytes(short, path);
-    // The last record of the file: an entry of 40 bytes and its frame.
+    // The last record of the file consists of a 40-byte entry and its frame.
     for (let cut = 8; cut < 64; cut += 8) {
       await putFile(short, path, bytes.subarray(0, bytes.length - cut));
       expect((await inspectLog(short, WAL)).isSound).toBe(false);

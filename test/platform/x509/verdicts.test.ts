@@ -10,12 +10,12 @@ import {
   verifyCertificate,
 } from '../../../src/platform/x509/verify-certificate.js';
 
-/** Results of Go's verification of certificates that openssl made; see recording/record.sh. */
+/** The result of verifying an openssl-generated certificate with Go; see recording/record.sh. */
 interface Verdict {
   readonly name: string;
-  /** PEM. For a key pair, the certificate file. */
+  /** PEM text. In a key-pair case, this holds the certificate file. */
   readonly chain: string;
-  /** PEM. For a key pair, the key file. */
+  /** PEM text. In a key-pair case, this holds the key file. */
   readonly roots: string;
   readonly host: string;
   readonly purpose: 'server' | 'client' | 'pair';
@@ -28,7 +28,7 @@ const VERDICTS: readonly Verdict[] = JSON.parse(
   readFileSync(new URL('./verdicts.json', import.meta.url), 'utf8'),
 );
 
-/** Returns our error message, or an empty text if the certificate is accepted. */
+/** Returns our error message, or an empty string if the certificate is accepted. */
 function judge({ chain, roots, host, purpose, time }: Verdict): string {
   try {
     if (purpose === 'pair') {
@@ -66,7 +66,7 @@ describe('certificates are verified as in Go', () => {
   });
 });
 
-it('a key with a passphrase is rejected with this reason', () => {
+it('a key with a passphrase is rejected, and the error mentions the passphrase', () => {
   const locked = VERDICTS.filter(({ name }) => name.includes('passphrase'));
   expect(locked).toHaveLength(2);
   for (const verdict of locked) expect(judge(verdict)).toContain('protected by a passphrase');

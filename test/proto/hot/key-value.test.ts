@@ -21,7 +21,7 @@ import { keyValue } from '../support/messages.js';
 const ACCESSORS = [keyOf, createRevisionOf, versionOf, valueBytesOf, leaseOf, withoutValue];
 
 describe('KeyValue', () => {
-  it('has the same encoding as with the generated codec, and single fields can be read', () => {
+  it('has the same encoding as with the generated codec, and its fields can be read individually', () => {
     fc.assert(
       fc.property(keyValue, (message) => {
         const encoded = encodeKeyValue(message);
@@ -42,7 +42,7 @@ describe('KeyValue', () => {
     );
   });
 
-  it('contains only the necessary fields for a tombstone and for the event of a deletion', () => {
+  it('contains only the necessary fields for a tombstone and for a delete event', () => {
     fc.assert(
       fc.property(keyValue, ({ key, modRevision }) => {
         const encode = (fields: Partial<KeyValue>): Buffer =>
@@ -64,7 +64,7 @@ describe('KeyValue', () => {
     expect(keyOf(encoded).buffer).toBe(encoded.buffer);
   });
 
-  it('plainKeyLength finds every key of a message in the usual form', () => {
+  it('plainKeyLength finds the key of every message that has the usual form', () => {
     fc.assert(
       fc.property(keyValue, fc.uint8Array({ maxLength: 12 }), (message, after) => {
         const encoded = encodeKeyValue(message);

@@ -58,7 +58,7 @@ describe('raftpb.Entry', () => {
     expect(encodeEntry(empty).toString('hex')).toBe('10021802');
   });
 
-  it('can be decoded from the encoding of etcd up to 3.6', () => {
+  it('can be decoded from the encoding that etcd 3.6 and earlier use', () => {
     expect(decodeEntry(Buffer.from('080010021802', 'hex'))).toEqual({
       type: 0,
       term: 2,

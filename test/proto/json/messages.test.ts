@@ -34,7 +34,7 @@ describe('the JSON form of messages', () => {
     );
   });
 
-  it('does not depend on the pieces in which the message is given', () => {
+  it('does not depend on how the message is split into pieces', () => {
     const value = Buffer.alloc(200_000, 'value');
     const put = PutRequest.create({ key: Buffer.from('k'), value });
     const request = { $case: 'requestPut', value: put } as const;

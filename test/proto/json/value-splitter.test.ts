@@ -24,7 +24,7 @@ describe('JsonValueSplitter', () => {
     expect(split(text)).toEqual(values);
   });
 
-  it('finds the same values however the text is cut', () => {
+  it('finds the same values however the text is split into pieces', () => {
     const values = fc.array(fc.json({ noUnicodeString: false }), { minLength: 1, maxLength: 5 });
     fc.assert(
       fc.property(values, fc.integer({ min: 1, max: 9 }), (texts, length) => {

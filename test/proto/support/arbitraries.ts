@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { DecodeError } from '../../../src/proto/decode-error.js';
 
-/** Safe integers that are not negative. Those near powers of two are more frequent. */
+/** Non-negative safe integers. Values near powers of two are more frequent. */
 export const safeNumber = fc.oneof(
   fc.maxSafeNat(),
   fc.nat(300),
@@ -19,7 +19,7 @@ export const signedNumber = fc.oneof(
 export const uint64 = fc.bigInt({ min: 0n, max: (1n << 64n) - 1n });
 export const int64 = fc.bigInt({ min: -(1n << 63n), max: (1n << 63n) - 1n });
 
-/** Bytes. Their length sometimes takes two bytes as a varint. */
+/** Byte strings. Some are long enough to need a two-byte varint for their length. */
 export const bytes = fc
   .oneof(
     { weight: 4, arbitrary: fc.uint8Array({ maxLength: 20 }) },
@@ -31,8 +31,8 @@ export const bytes = fc
 export const text = fc.string({ unit: 'grapheme', maxLength: 20 });
 
 /**
- * Decodes every prefix of `encoded`, and `encoded` with each single bit of its first 100 bytes
- * flipped. Each attempt must return a message or throw a DecodeError.
+ * Decodes every prefix of `encoded`, and every variant with one bit flipped in the first 100 bytes.
+ * Each attempt must return a message or throw a DecodeError.
  */
 export function expectOnlyDecodeErrors(encoded: Buffer, decode: (bytes: Buffer) => unknown): void {
   const attempt = (input: Buffer): void => {

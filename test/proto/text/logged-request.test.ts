@@ -34,11 +34,11 @@ function range(key: string): RequestOp {
 }
 
 /**
- * The expected texts are from the log of etcd 3.7.1 after the same requests, except that tokens are
- * hidden, and that very large or malformed requests are replaced by their size.
+ * The expected texts are what etcd 3.7.1 logs for the same requests, with two exceptions: we hide
+ * tokens, and we log only the size of very large or malformed requests.
  */
 describe('the text of a request in the log', () => {
-  it('shows the fields of a range that are set', () => {
+  it('shows the fields that are set in a range request', () => {
     const request = RangeRequest.create({
       key: bytes('a'),
       rangeEnd: bytes('z'),

@@ -21,7 +21,9 @@ interface ProtoField {
   readonly rule: string;
 }
 
-/** Returns the messages of the .proto files by `folder.Name`, and the enums by name. */
+/**
+ * Reads the .proto files. Returns the messages keyed by `folder.Name` and the enums keyed by name.
+ */
 function readProtos(): {
   messages: Map<string, ProtoField[]>;
   enums: Map<string, string[]>;
@@ -126,7 +128,7 @@ describe('a decoded message as text', () => {
     );
   });
 
-  it('is refused for a known field with another wire type, and for a truncated message', () => {
+  it('is refused for a known field with the wrong wire type, and for a truncated message', () => {
     const fails = (...bytes: number[]) =>
       expect(() => decodeMessage(schemas.INTERNAL_RAFT_REQUEST, Buffer.from(bytes))).toThrow(
         DecodeError,

@@ -20,7 +20,7 @@ describe('BinaryReader', () => {
     expect(reader('ac02').uint64()).toBe(300n);
   });
 
-  it('clamps numbers that are too large in requests, and rejects them in stored data', () => {
+  it('clamps oversized numbers in requests, and rejects them in stored data', () => {
     expect(reader(MAX_INT64).int64Saturated()).toBe(Number.MAX_SAFE_INTEGER);
     expect(reader(MIN_INT64).int64Saturated()).toBe(-Number.MAX_SAFE_INTEGER);
     expect(reader(MINUS_ONE).int64Saturated()).toBe(-1);

@@ -24,7 +24,7 @@ describe('the endpoints of a gateway', () => {
     expect([1, 2, 3, 4].map(() => remotes.pick()?.port)).toEqual([1, 2, 3, 1]);
   });
 
-  it('are chosen by weight; those without a weight get few connections', () => {
+  it('are chosen by weight; endpoints without a weight get few connections', () => {
     const all = [remote(1, 1, 10), remote(2, 1, 30), remote(3, 1)];
     const counts = picks(new Remotes(all, seededRandom(1)), 10_000);
     expect((counts.get(2) ?? 0) / (counts.get(1) ?? 0)).toBeCloseTo(3, 0);

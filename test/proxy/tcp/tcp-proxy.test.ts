@@ -15,7 +15,7 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
-/** Starts a server that ends with its test. */
+/** Starts a server that is closed when the test ends. */
 async function serve(
   onConnection: (socket: Socket) => void,
   address?: DialTarget,
@@ -88,7 +88,7 @@ async function answerOf(port: number): Promise<string> {
   return (await readAll(socket)).toString();
 }
 
-it('copies bytes in both directions, also after one side has ended', async () => {
+it('copies bytes in both directions, even after one side has half-closed', async () => {
   const port = await gateway([
     await serve(async (socket) => {
       socket.end((await readAll(socket)).reverse());
@@ -127,7 +127,7 @@ it('stops reading from the server while the client does not read', async () => {
   expect(written).toBeLessThan(50_000_000);
 });
 
-it('uses another endpoint while one is down, and the first again when it is back', async () => {
+it('switches to another endpoint while the first is down, and switches back when it recovers', async () => {
   const down = await refusing();
   const lines: string[] = [];
   const note = (message: string): void => void lines.push(message);

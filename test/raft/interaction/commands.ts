@@ -116,8 +116,8 @@ function messageType(name: string | undefined): MessageType {
 }
 
 /**
- * Returns a command that runs `body` for each node in its arguments. If there are several, it
- * prints a header before each.
+ * Returns a command that runs `body` for each node in its arguments. If there are several nodes,
+ * the command prints a header before each node.
  */
 function forEachNode(header: string, body: (environment: Environment, node: Node) => void) {
   return (environment: Environment, step: Case): void => {

@@ -18,7 +18,7 @@ import {
 
 const ENTRY_TYPES = ['EntryNormal', 'EntryConfChange', 'EntryConfChangeV2'];
 
-/** Indexed by the type of the change. */
+/** The letter for each change type, indexed by type. */
 const STEP_LETTERS = ['v', 'r', 'u', 'l'] as const;
 
 /** Formats changes in the short form `v1 l2 r3 u4`. */
@@ -90,7 +90,7 @@ export function describeMessage(
   return text;
 }
 
-/** Converts an append to the message that etcd's library sends to the append thread. */
+/** Converts a StorageAppend to the message that etcd's library sends to the append thread. */
 export function appendMessage(id: bigint, append: StorageAppend): Message {
   const message = newMessage(MessageType.StorageAppend, LOCAL_APPEND_THREAD);
   message.from = id;
@@ -104,7 +104,7 @@ export function appendMessage(id: bigint, append: StorageAppend): Message {
   return message;
 }
 
-/** Converts an apply to the message that etcd's library sends to the apply thread. */
+/** Converts a StorageApply to the message that etcd's library sends to the apply thread. */
 export function applyMessage(id: bigint, apply: StorageApply): Message {
   const message = newMessage(MessageType.StorageApply, LOCAL_APPLY_THREAD);
   message.from = id;

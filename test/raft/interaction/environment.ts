@@ -52,7 +52,7 @@ export interface Node {
 
 export type NodeOptions = Partial<Omit<RaftConfig, 'id' | 'storage' | 'random' | 'logger'>>;
 
-/** Several nodes and the messages between them that are not delivered yet. */
+/** Several nodes and the undelivered messages between them. */
 export class Environment {
   readonly output = new Output();
   readonly nodes: Node[] = [];
@@ -153,7 +153,10 @@ export class Environment {
     return this.messages.some((message) => isAddressed(message, to, undefined, false));
   }
 
-  /** Delivers or drops the messages to one node, or only those of `type`. Returns their number. */
+  /**
+   * Delivers or drops the messages addressed to one node, optionally only those of `type`. Returns
+   * the number of these messages.
+   */
   deliver(to: bigint, type: MessageType | undefined, drop: boolean): number {
     const messages = this.#takeMessages(to, type, drop);
     for (const message of messages) {

@@ -38,7 +38,7 @@ export function seededRandom(seed: number): Random {
 
 type Overrides = Partial<RaftConfig>;
 
-/** Storage that creates a snapshot when one is requested, like a member that sends one. */
+/** Storage that creates a snapshot on request, as a member does when it has to send a snapshot. */
 class FreshStorage extends MemoryStorage {
   readonly #refresh: () => void;
 
@@ -105,8 +105,8 @@ export class Member {
   }
 
   /**
-   * Calls `ready` and applies committed entries. Appends wait for `sync`. Returns the messages that
-   * can be sent immediately.
+   * Calls `ready` and applies committed entries. Storage appends are queued until `sync` is called.
+   * Returns the messages that can be sent immediately.
    */
   takeReady(): readonly Message[] {
     const ready = this.node.ready();
@@ -131,7 +131,7 @@ export class Member {
     if (append.hardState !== undefined) this.storage.setHardState(append.hardState);
   }
 
-  /** Writes the oldest append to disk. Returns the messages that waited for it. */
+  /** Writes the oldest append to disk. Returns the messages that were waiting for this write. */
   sync(): readonly Message[] {
     const append = this.disk.shift();
     if (append === undefined) return [];
@@ -146,8 +146,8 @@ export class Member {
   }
 
   /**
-   * Restarts the member. The first `unreported` waiting appends reach the disk, but Raft is not
-   * told.
+   * Restarts the member. The oldest queued appends, up to `unreported` of them, still reach the
+   * disk but are not reported to Raft.
    */
   crash(unreported: number): void {
     for (const append of this.disk.splice(0).slice(0, unreported)) this.#write(append);
@@ -206,7 +206,7 @@ function ifNotDropped(body: () => void): boolean {
 }
 
 /**
- * Maximum number of rounds until all messages are delivered, so that an endless loop fails the
+ * Maximum number of rounds for delivering all messages. The limit makes an endless loop fail the
  * test.
  */
 const MAX_ROUNDS = 1000;

@@ -71,7 +71,7 @@ function newQueue(output: AuditOutput, maxQueuedBytes = SMALL_LIMIT) {
   return { clock, queue, count, add };
 }
 
-/** Numbers of the complete lines. */
+/** Returns the field `n` of each line. All lines must be complete. */
 function numbersOf(text: string): number[] {
   expect(text === '' || text.endsWith('\n')).toBe(true);
   const lines = text.split('\n').slice(0, -1);
@@ -231,7 +231,7 @@ describe('the audit queue with a full disk', () => {
       async append(text) {
         attempts += 1;
         if (attempts % 2 === 0) throw new Error('not now');
-        // Two lines at a time.
+        // Write two lines at a time.
         const end = text.indexOf('\n', text.indexOf('\n') + 1) + 1 || text.length;
         written += text.toString('utf8', 0, end);
         return end;
@@ -277,7 +277,7 @@ describe('rotation', () => {
     await queue.close();
     const names = (await fs.readDirectory('/')).filter((name) => name.startsWith('audit'));
     expect(names.length).toBeGreaterThan(2);
-    // Names of old files sort by time, and before the name of the current one.
+    // The names of rotated files sort chronologically, and the name of the current file sorts last.
     const contents = await Promise.all(names.map((name) => contentOf(fs, `/${name}`)));
     for (const content of contents) {
       expect(content.length).toBeLessThanOrEqual(1024 * 1024);
@@ -301,7 +301,7 @@ describe('rotation', () => {
   });
 });
 
-it('adds a newline after a line that was cut off by a crash', async () => {
+it('adds a newline after a line that was truncated by a crash', async () => {
   const fs = new MemoryFs();
   const before = await openFile(fs);
   await before.append(Buffer.from('whole\nhal'));

@@ -14,7 +14,7 @@ import { logKeeper } from '../../tls/world.js';
 
 const CALLER = Buffer.from(',"user":"u"');
 
-/** The built program of the thread. */
+/** Returns the URL of the compiled worker program. */
 const program = (): URL =>
   new URL('../dist/server/audit/audit-worker.js', pathToFileURL(binaryPath('etcd')));
 
@@ -41,7 +41,7 @@ const numbersOf = (text: string): number[] =>
     .slice(0, -1)
     .map((line) => (JSON.parse(line) as { n: number }).n);
 
-it('writes the lines of the given records, from a given position on', async () => {
+it('writes the lines of the given records, starting at a given position', async () => {
   const path = join(await tempDir(), 'audit.log');
   const { thread } = await open(path);
   expect(await thread.write([chunkOf([1, 2]), chunkOf([3])], 0)).toEqual({ records: 3 });
@@ -77,7 +77,7 @@ it('reports why the file cannot be opened', async () => {
   await expect(open(path)).rejects.toThrow(/^ENOENT: no such file or directory/);
 });
 
-it('starts the thread again after it ended', async () => {
+it('restarts the thread after it has exited', async () => {
   const directory = await tempDir();
   const marker = JSON.stringify(join(directory, 'marker'));
   const mortal = new URL(

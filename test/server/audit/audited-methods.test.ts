@@ -32,8 +32,8 @@ function callOf(method: string): IdentifiedCall {
 }
 
 /**
- * Serves one method. Returns its clock, a function that calls the method as a transport does, and
- * one that closes the log and returns its lines.
+ * Serves one method. Returns the clock, a function that calls the method as a transport does, and a
+ * function that closes the log and returns its lines.
  */
 function audited(path: string, handle: UnaryHandler, check: () => void = () => {}) {
   let text = '';
@@ -210,7 +210,7 @@ describe('a line', () => {
     );
   });
 
-  it('lists all operations of a successful transaction, but only a limited number if it was refused', async () => {
+  it('lists all operations of a successful transaction, but only a limited number for a refused transaction', async () => {
     const success = Array.from({ length: 500 }, (_, number) => ({
       request: {
         $case: 'requestPut' as const,

@@ -39,8 +39,8 @@ const linesOf = (text: string): Line[] =>
     .map((line) => JSON.parse(line) as Line);
 
 /**
- * Summarizes a line. Omits the code at the end of a stream, which depends on the side that ended
- * the stream first.
+ * Summarizes a line. Omits the status code for the end of a stream, because that code depends on
+ * which side ended the stream first.
  */
 const told = ({ method, user, code, event }: Line): string =>
   [method, event, user, event === 'end' ? '' : code]
@@ -81,8 +81,8 @@ class Session {
   };
 
   /**
-   * Opens a stream and ends it after the first response. Waits until the log contains its end,
-   * unless the log omits it.
+   * Opens a stream and ends it after the first response. If the audit log records this stream,
+   * waits until the end of the stream is logged.
    */
   stream: AuthCalls['call'] = async (definition, fields, token) => {
     const before = await this.#ends();

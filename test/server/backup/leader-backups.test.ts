@@ -6,7 +6,7 @@ import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
 describe('a server with --backup-to', () => {
-  it('backs itself up as soon as it leads, and shows that in its metrics', async () => {
+  it('takes a backup as soon as it becomes the leader, and reports the backup in its metrics', async () => {
     const directory = join(await tempDir(), 'backups');
     const flags = [`--backup-to=${directory}`, '--backup-schedule=0 0 * * *'];
     const etcd = await startEtcd({ flags });

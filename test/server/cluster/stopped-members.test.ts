@@ -49,7 +49,7 @@ describe('stopped members', () => {
     expect(clock.openTimers).toBe(0);
   });
 
-  it('report their removal once, however many peers tell them', async () => {
+  it('report their removal once, however many peers notify them', async () => {
     const failures: unknown[] = [];
     let receiver: PeerReceiver | undefined;
     const { member } = await openInMemory(
@@ -70,7 +70,7 @@ describe('stopped members', () => {
     expect(failures).toHaveLength(1);
   });
 
-  it('leave no timer behind if they were removed just before', async () => {
+  it('leave no timer behind if they were removed just before the stop', async () => {
     const clock = new CountedClock();
     const members = await start(clock);
     const leader = members.find(({ isLeader }) => isLeader) as LocalMember;

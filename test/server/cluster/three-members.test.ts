@@ -38,7 +38,7 @@ async function hashes(members: readonly LocalMember[]): Promise<Set<number>> {
 }
 
 describe('three members', () => {
-  it('elect one leader, and apply proposals of each of them', async () => {
+  it('elect one leader, and apply proposals from every member', async () => {
     const members = await start();
     expect(new Set(members.map(({ leaderId }) => leaderId)).size).toBe(1);
     expect(members.filter(({ isLeader }) => isLeader)).toHaveLength(1);
@@ -50,7 +50,7 @@ describe('three members', () => {
     for (const member of members) expect(member.store.currentRevision).toBe(301);
   });
 
-  it('continue when the leader is cut off, and bring it up to date afterwards', async () => {
+  it('continue when the leader is isolated, and bring it up to date afterwards', async () => {
     const members = await start();
     const old = members.find(({ isLeader }) => isLeader) as LocalMember;
     const others = members.filter((member) => member !== old);
@@ -74,7 +74,7 @@ describe('three members', () => {
     expect(await put(leader, 'k')).toBe(2);
   });
 
-  it('answer each write during a transfer of the leadership, and execute it once', async () => {
+  it('answer each write during a leadership transfer, and execute it once', async () => {
     const members = await start();
     const leader = members.find(({ isLeader }) => isLeader) as LocalMember;
     const other = members.find((member) => member !== leader) as LocalMember;
@@ -133,7 +133,7 @@ describe('three members', () => {
     expect(cluster?.failures.size).toBe(0);
   });
 
-  it('connect again after all of them were stopped', async () => {
+  it('reconnect after all of them were stopped', async () => {
     const [first] = await start();
     for (let i = 0; i < 20; i++) await put(first as LocalMember, `k${i}`);
     await cluster?.stopAll();

@@ -27,7 +27,7 @@ it.each(['m1', 'default'])(
   },
 );
 
-it('advertises the address of the machine to clients if a file sets listen-client-urls to 0.0.0.0', () => {
+it('advertises the machine’s address to clients if a file sets listen-client-urls to 0.0.0.0', () => {
   const parsed = parse(['--config-file=f'], 'listen-client-urls: http://0.0.0.0:3379');
   expect(textsOf(config(parsed).advertiseClientUrls)).toEqual([`http://${HOST}:3379`]);
 });

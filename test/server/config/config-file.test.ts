@@ -18,12 +18,12 @@ describe('configuration file', () => {
     });
   });
 
-  it('can be named by a variable, too', () => {
+  it('can also be specified by an environment variable', () => {
     const parsed = parseServerConfig([], { ETCD_CONFIG_FILE: 'f' }, () => 'name: x');
     expect(config(parsed).name).toBe('x');
   });
 
-  it('accepts keys in any case, scalars as strings, durations as nanoseconds', () => {
+  it('accepts keys in any case, scalars as strings, and durations in nanoseconds', () => {
     expect(
       config(
         parseFile(`
@@ -99,7 +99,7 @@ client-transport-security:
     );
   });
 
-  it('exits at once for an invalid URL, with the message of etcd', () => {
+  it('exits at once for an invalid URL, with the same message as etcd', () => {
     expect(parseFile('listen-peer-urls: x')).toMatchObject({
       kind: 'exit',
       code: 1,
@@ -122,7 +122,7 @@ client-transport-security:
     );
   });
 
-  it('accepts the sample file of etcd', () => {
+  it('accepts etcd’s sample file', () => {
     const sample = `
 name: 'default'
 data-dir:
@@ -238,7 +238,7 @@ peer-transport-security: { allowed-cn: [007, no] }
         misplaced: ['client-cert-auth is client-transport-security.client-cert-auth'],
       },
     ]);
-    // An unknown key causes no warning if a known one refers to its value.
+    // An unknown key causes no warning if a known key refers to its value.
     expect(warnings('tls: &tls {client-cert-auth: true}\nclient-transport-security: *tls')).toEqual(
       [],
     );

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { config, messages, parse } from './support.js';
 
-/** TLS settings if neither flags nor a file set any. */
+/** The default TLS settings, used if neither flags nor a file configure TLS. */
 const NO_TLS = {
   certFile: '',
   keyFile: '',
@@ -21,7 +21,7 @@ const NO_TLS = {
 };
 
 describe('defaults', () => {
-  it('are those of etcd', () => {
+  it('are the same as in etcd', () => {
     const parsed = parse([]);
     const { explicitFeatures, ...rest } = config(parsed);
     expect([...explicitFeatures]).toEqual([]);
@@ -115,7 +115,7 @@ describe('defaults', () => {
     ]);
   });
 
-  it('depend on the name', () => {
+  it('depend on the member name', () => {
     const { dataDir, initialClusterText } = config(
       parse([
         '--name=n1',

@@ -8,7 +8,7 @@ import { config, parseFile } from './support.js';
 
 const texts = (urls: readonly MemberUrl[]): string[] => urls.map(({ text }) => text);
 
-/** The configuration that a file results in, by the names of the flags. */
+/** Returns the settings that a configuration file produces, keyed by flag name. */
 function settingsOf(file: string): FileSettings {
   const read = config(parseFile(file));
   const { clientTls, peerTls, discovery } = read;
@@ -68,7 +68,7 @@ describe('a configuration file has the same meaning as for etcd', () => {
   });
 });
 
-describe('a configuration file that etcd refuses is refused with one line that gives the reason', () => {
+describe('a configuration file that etcd refuses causes a one-line error with the reason', () => {
   it.each(REFUSED_FILES)('%s', (_name, file) => {
     const parsed = parseFile(file);
     expect(parsed).toMatchObject({ kind: 'exit', code: 1 });

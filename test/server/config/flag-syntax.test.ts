@@ -100,7 +100,7 @@ describe('flag syntax', () => {
     );
   });
 
-  it('accepts integers with the prefixes of Go', () => {
+  it('accepts integers with Go’s base prefixes', () => {
     const parsed = parse([
       '--max-txn-ops=0x10',
       '--max-wals=0b11',

@@ -100,7 +100,7 @@ describe('validation', () => {
     expect(verifyError(parse(argv))).toBe(text);
   });
 
-  it('reports the first error in the order of etcd', () => {
+  it('reports the same first error as etcd', () => {
     const faults = [
       '--log-format=x',
       '--listen-peer-urls=http://example.com:1',
@@ -130,7 +130,7 @@ describe('validation', () => {
     ]);
   });
 
-  it('accepts the journal only as the single log output', () => {
+  it('accepts the journal only if there is no other log output', () => {
     expect(config(parse(['--log-outputs=systemd/journal'])).log.outputs).toEqual([
       'systemd/journal',
     ]);

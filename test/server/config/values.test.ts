@@ -3,7 +3,7 @@ import { parseServerConfig } from '../../../src/server/config/parse-server-confi
 import { initialCluster } from '../../../src/server/member-config.js';
 import { config, messages, parse } from './support.js';
 
-describe('the parser of the configuration', () => {
+describe('the configuration parser', () => {
   const client = (list: string) => [
     `--listen-client-urls=${list}`,
     '--advertise-client-urls=http://a:1',
@@ -56,7 +56,7 @@ describe('the parser of the configuration', () => {
     expect(config(parsed).autoCompaction).toEqual(expected);
   });
 
-  it('prefers the value of a feature gate to that of its stage (`AllAlpha`, `AllBeta`)', () => {
+  it('prefers the value of a feature gate to the value of its stage (`AllAlpha`, `AllBeta`)', () => {
     const { features, explicitFeatures } = config(
       parse([
         '--feature-gates=AllAlpha=true, LeaseCheckpointPersist = false ,AllBeta=0,FastLeaseKeepAlive=true',
@@ -71,7 +71,7 @@ describe('the parser of the configuration', () => {
     expect(explicitFeatures.get('AllAlpha')).toBe(true);
   });
 
-  it('raises values that are too small, replaces invalid ones, and warns of large ones', () => {
+  it('raises values that are too small, replaces invalid values, and warns about large values', () => {
     const parsed = parse([
       '--raft-read-timeout=1s',
       '--watch-progress-notify-interval=1ms',

@@ -43,7 +43,7 @@ describe('the JSON gateway', () => {
 
   it('refuses a body over the limit before all of it has arrived', async () => {
     const request = http.request(`${etcd.url}/v3/kv/put`, { method: 'POST' });
-    // The client goes on sending until it has the answer.
+    // The client keeps sending until it receives the response.
     const timer = setInterval(() => request.write(Buffer.alloc(MEBIBYTE, 'a')), 1);
     request.write('{"value":"');
     const [response] = (await once(request, 'response')) as [http.IncomingMessage];
@@ -70,7 +70,7 @@ describe('the JSON gateway', () => {
     response.resume();
   });
 
-  it('cancels the call of a client that has gone', async () => {
+  it('cancels the call of a client that has disconnected', async () => {
     const waiting = async (): Promise<string> => {
       const range = { key: base64('lock/'), range_end: base64('lock0'), count_only: true };
       return ((await (await post('kv/range', range)).json()) as { count?: string }).count ?? '0';

@@ -53,7 +53,7 @@ async function listenTo(room: ConnectionRoom, kind: ConnectionKind, security?: L
   return Number(address.split(':').at(-1));
 }
 
-/** Returns the connection if it is served. It stays open then. */
+/** Opens a connection. If the server serves it, returns the socket and leaves it open. */
 function isServed(port: number, isSecure = false): Promise<net.Socket | undefined> {
   const socket = isSecure
     ? tls.connect({ port, host: '127.0.0.1', ca: TEST_CERTIFICATE })
@@ -103,13 +103,13 @@ it('counts the connections of all ports, and lets peers and metrics use part of 
   expect(await isServed(metrics)).toBeUndefined();
 });
 
-it('does not accept a limit that allows no client', () => {
+it('does not accept a limit that leaves no room for clients', () => {
   expect(() => newRoom(RESERVED_DESCRIPTORS)).toThrow(
     'file descriptor limit of etcd process is too low; please set higher',
   );
 });
 
-it('counts a connection that another thread serves until that thread closes it', () => {
+it('counts a connection on another thread until that thread closes it', () => {
   const room = newRoom(RESERVED_DESCRIPTORS + 1);
   const socket = new net.Socket();
   expect(room.admit(socket, 'client')).toBe(true);

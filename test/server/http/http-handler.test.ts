@@ -331,7 +331,7 @@ describe('access control', () => {
     expect(headers['access-control-allow-headers']).toBe('accept, content-type, authorization');
   });
 
-  it('adds CORS headers only for listed origins, but serves others, too', async () => {
+  it('adds CORS headers only for listed origins, but still serves other origins', async () => {
     const port = await client({ cors: ['https://a.com:443'] });
     const listed = await ask(port, '/version', { headers: { origin: 'https://a.com:443' } });
     expect(listed.headers['access-control-allow-origin']).toBe('https://a.com:443');

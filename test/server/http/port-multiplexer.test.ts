@@ -233,7 +233,7 @@ describe('PortMultiplexer', () => {
     expect(await reply).toBe('GET /');
   });
 
-  it('replaces a file that was left at the path of a unix socket, and serves the socket', async () => {
+  it('replaces a stale file at the path of a unix socket, and listens on the socket', async () => {
     const directory = await tempDir();
     const path = `${directory}/etcd.sock`;
     await writeFile(path, 'left behind');
@@ -247,7 +247,7 @@ describe('PortMultiplexer', () => {
     await expect(stat(path)).rejects.toThrow('ENOENT');
   });
 
-  it('reports with Go’s text why it cannot listen', async () => {
+  it('reports a failure to listen with Go’s error text', async () => {
     const port = multiplexer();
     const { address } = await port.listen(tcp('127.0.0.1:0'));
     const failure = await port.listen(tcp(address)).catch((error: unknown) => error);
@@ -283,7 +283,7 @@ describe('PortMultiplexer', () => {
     await expect(fetch(`http://${address}/`)).rejects.toThrow();
   });
 
-  it('cuts off requests on close that exceed the grace period', async () => {
+  it('aborts requests that are still open after the grace period of a close', async () => {
     let entered = (): void => {};
     const inside = new Promise<void>((resolve) => (entered = resolve));
     const port = multiplexer(() => entered());

@@ -63,7 +63,7 @@ async function open(
 }
 
 describe('JSON lines', () => {
-  it('have the keys of etcd in the order of etcd', async () => {
+  it('have the same keys as in etcd, in the same order', async () => {
     const { log, stderr } = await open();
     log.logger.at('embed/etcd.go:140').info('a "message"', {
       n: 1,
@@ -243,7 +243,7 @@ describe('files', () => {
     expect(counts).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  it('are compressed, and the oldest are removed if there are more than `maxBackups`', async () => {
+  it('are compressed, and the oldest files are removed if there are more than `maxBackups`', async () => {
     const directory = await tempDir();
     await fill(`${directory}/etcd.log`, 4, {
       rotation: { ...rotation, maxBackups: 2, compress: true },

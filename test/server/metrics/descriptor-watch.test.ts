@@ -4,7 +4,7 @@ import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { ManualClock } from '../../../src/platform/manual-clock.js';
 import { DescriptorWatch } from '../../../src/server/metrics/descriptor-watch.js';
 
-it('warns at the start and every ten minutes if at least 80% of the descriptors are used', async () => {
+it('warns at startup and every ten minutes if at least 80% of the descriptors are used', async () => {
   const clock = new ManualClock();
   const warnings: [string, LogFields | undefined][] = [];
   const logger = {

@@ -42,7 +42,7 @@ class PretendedLoop extends ManualClock implements Clock {
     for (let passed = 0; passed < millis; passed++) this.wakeLate(1);
   }
 
-  /** Simulates that the system wakes the process late. */
+  /** Simulates a late wake-up of the process. */
   wakeLate(millis: number): void {
     this.idleMillis += millis;
     this.turn(millis);
@@ -76,7 +76,7 @@ describe('EventLoopMonitor', () => {
     expect(await longTurns()).toBe(0);
   });
 
-  it('reports the longest turn, and counts those over 50 ms', async () => {
+  it('reports the longest turn, and counts the turns longer than 50 ms', async () => {
     loop.wait(100);
     loop.turn(80);
     loop.wait(100);

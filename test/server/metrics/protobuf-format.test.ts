@@ -5,7 +5,10 @@ import { metricsProtobuf } from '../../../src/server/metrics/protobuf-format.js'
 
 type Message = Record<number, (number | string | Message)[]>;
 
-/** Decodes a message without a schema. `messages` has the paths of fields that are messages. */
+/**
+ * Decodes a message without a schema. `messages` lists the paths of the fields that hold nested
+ * messages.
+ */
 function decode(bytes: Buffer, messages: ReadonlySet<string>, path = ''): Message {
   const reader = new BinaryReader(bytes);
   const message: Message = {};
@@ -29,7 +32,10 @@ function decode(bytes: Buffer, messages: ReadonlySet<string>, path = ''): Messag
   return message;
 }
 
-/** Paths of the messages in a family: metrics, their labels and values, and histogram buckets. */
+/**
+ * Paths of the nested messages in a metric family: metrics, their labels and values, and histogram
+ * buckets.
+ */
 const MESSAGES = new Set(['/4', '/4/1', '/4/2', '/4/3', '/4/7', '/4/7/3']);
 
 it('the protobuf format has counters with labels, gauges and histograms', async () => {

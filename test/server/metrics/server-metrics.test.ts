@@ -138,7 +138,7 @@ describe('createServerMetrics', () => {
     const metrics = create();
     const rpc = createRpcMetrics({ metrics, clock: nodeClock, extensive: true });
     rpc.observeMethod('/etcdserverpb.KV/Put', 'unary');
-    // These appear when there are peers.
+    // These metrics appear only when there are peers.
     metrics.peers.sentBytes.with('1');
     metrics.peers.sentFailures.with('1');
     metrics.peers.receivedBytes.with('1');
@@ -221,14 +221,14 @@ describe('createServerMetrics', () => {
     ]);
   });
 
-  it('writes large bounds like Go', async () => {
+  it('formats large bucket bounds as Go does', async () => {
     const text = await create().registry.text();
     expect(text).toContain('etcd_debugging_lease_ttl_total_bucket{le="524288"} 0');
     expect(text).toContain('etcd_debugging_lease_ttl_total_bucket{le="1.048576e+06"} 0');
     expect(text).toContain('etcd_debugging_lease_ttl_total_bucket{le="8.388608e+06"} 0');
   });
 
-  it('separates servers in one process', async () => {
+  it('keeps separate metrics for each server in a process', async () => {
     const [first, second] = [create(), create()];
     first.mvcc.puts.inc(3);
     expect(await first.registry.text()).toContain('\netcd_mvcc_put_total 3\n');
@@ -245,7 +245,7 @@ describe('createServerMetrics', () => {
 });
 
 describe('createRpcMetrics', () => {
-  it('creates the metrics of `etcdserverpb` methods at the start, others at their first call', async () => {
+  it('creates the metrics of `etcdserverpb` methods at startup, and those of other methods at their first call', async () => {
     const metrics = create();
     const rpc = createRpcMetrics({ metrics, clock: nodeClock, extensive: false });
     rpc.observeMethod('/etcdserverpb.Watch/Watch', 'bidiStream');

@@ -9,7 +9,7 @@ class Readable {
   async write(a) {}
 }`;
 
-/** The name for the function whose parameters begin after `text`. */
+/** Returns the name for the function whose parameters begin after `text`. */
 function nameAfter(text: string, functionName: string): string {
   const at = SOURCE.indexOf(text) + text.length;
   const lines = SOURCE.slice(0, at).split('\n');
@@ -34,9 +34,12 @@ it.each([
   ['function late', 'late', 'late'],
   ['  read', 'read', 'Readable.read'],
   ['async write', 'write', 'Readable.write'],
-])('the function after "%s", which V8 calls %s, gets the name %s', (text, functionName, name) => {
-  expect(nameAfter(text, functionName)).toBe(name);
-});
+])(
+  'the function after "%s" has the V8 name %s and the profile name %s',
+  (text, functionName, name) => {
+    expect(nameAfter(text, functionName)).toBe(name);
+  },
+);
 
 it('keeps the name of a function that is not found at its position in the source', () => {
   const called = { functionName: 'first', url: '', lineNumber: 1, columnNumber: 3 };

@@ -17,7 +17,7 @@ async function start(...flags: string[]): Promise<string> {
 
 interface ReadProfile {
   readonly types: string[];
-  /** The names of the functions of each stack, and its values. */
+  /** Each sample has the function names of its stack, and its values. */
   readonly samples: { readonly stack: string[]; readonly values: number[] }[];
 }
 
@@ -69,7 +69,7 @@ describe('--enable-pprof', () => {
       expect(types).toEqual(['samples/count', 'cpu/nanoseconds']);
       const names = samples.flatMap(({ stack }) => stack);
       expect(names).not.toContain('(idle)');
-      // The profiler itself.
+      // `dispatch` belongs to the profiler itself.
       expect(names).not.toContain('dispatch');
       return samples
         .filter(({ stack }) => stack.includes('calculateForAWhile'))
@@ -147,7 +147,7 @@ describe('--enable-pprof', () => {
   it.each([
     { flags: [], status: 404 },
     { flags: ['--log-level=debug'], status: 200 },
-  ])('is not given: the status is $status with the flags $flags', async ({ flags, status }) => {
+  ])('when omitted, gives status $status with the flags $flags', async ({ flags, status }) => {
     expect((await fetch(`${await start(...flags)}/`)).status).toBe(status);
   });
 });

@@ -63,7 +63,7 @@ async function start(scheme: 'http' | 'https', flags: readonly string[] = []) {
   };
 }
 
-it('chooses the number of threads by the cores', () => {
+it('derives the number of threads from the number of cores', () => {
   expect([1, 2, 3, 4, 6, 8, 64].map(defaultThreads)).toEqual([0, 0, 0, 2, 3, 4, 4]);
 });
 
@@ -73,9 +73,10 @@ it.each(['http', 'https'] as const)('starts threads for many %s connections', as
   expect(await server.stop()).toBe(4);
 });
 
-it.each(['http', 'https'] as const)('starts none for a few %s connections', async (scheme) => {
+it.each(['http', 'https'] as const)('starts no threads for a few %s clients', async (scheme) => {
   const server = await start(scheme);
-  // Only open connections count. The server may notice the end of the last ones a little later.
+  // Only open connections count. The server may take a moment to notice that the previous
+  // connections have closed.
   for (let round = 0; round < 3; round++) {
     await server.connect(MAX_LOCAL_CONNECTIONS - 4);
     await server.disconnect();
@@ -83,14 +84,14 @@ it.each(['http', 'https'] as const)('starts none for a few %s connections', asyn
   expect(await server.stop()).toBe(0);
 });
 
-it('starts none with --threads=0', async () => {
+it('starts no threads with --threads=0', async () => {
   const server = await start('http', ['--threads=0']);
   await server.connect(MAX_LOCAL_CONNECTIONS + 5);
   expect(await server.stop()).toBe(0);
 });
 
-// Node.js opens all files that a program imports at once. A server with many clients would run out
-// of file descriptors.
+// Each worker program must be a single file, because Node.js opens all imported files at the same
+// time. A server with many clients would otherwise run out of file descriptors.
 it.each(['threads/connection', 'audit/audit', 'backup/backup'])(
   'the program %s-worker.js is a single file',
   (name) => {

@@ -8,7 +8,7 @@ function pair(): [PortStream, PortStream] {
   return [new PortStream(port1), new PortStream(port2)];
 }
 
-it('carries bytes in both directions, and the end of each', async () => {
+it('carries bytes and the end of the stream in both directions', async () => {
   const [left, right] = pair();
   right.pipe(right);
   const sent = Buffer.alloc(300_000, 'abc');

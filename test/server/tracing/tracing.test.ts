@@ -24,7 +24,7 @@ afterEach(async () => {
   cleanups = [];
 });
 
-/** A traced server with a collector. Stopping the server sends all its spans. */
+/** Starts a server with tracing, and a collector. Stopping the server sends all its spans. */
 async function start(...flags: string[]) {
   const collector = await TraceCollector.start();
   cleanups.push(() => collector.stop());
@@ -244,7 +244,7 @@ describe('distributed tracing', () => {
     },
   );
 
-  it('serves with a collector that refuses the traces', async () => {
+  it('keeps serving if the collector refuses the traces', async () => {
     // A gRPC server without services refuses all calls.
     const refusing = new Server();
     const port = await new Promise<number>((resolve, reject) => {

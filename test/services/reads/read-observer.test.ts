@@ -65,7 +65,7 @@ it('logs the long steps of a slow range', () => {
   expect(lines).toEqual([['trace', expect.objectContaining(fields)]]);
 });
 
-it('uses the last measured duration for a get if the request clock did not advance during it', () => {
+it('reuses the last measured duration if the request clock did not advance during a single-key read', () => {
   const clock = new ManualClock();
   const requestClock = { monotonicMillis: () => 7 };
   const observed: number[] = [];

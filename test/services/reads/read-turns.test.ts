@@ -58,7 +58,7 @@ describe('turns of reads', () => {
     await Promise.all(all);
   });
 
-  it('pass on errors, also of reads that waited', async () => {
+  it('propagate errors, including errors of reads that had to wait', async () => {
     const clock = new WorkClock();
     const turns = new ReadTurns(clock);
     const fail = (): never => {

@@ -50,7 +50,7 @@ describe('memory of large responses', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
-  it('goes to the oldest response when it runs short, and the other responses start again', async () => {
+  it('goes to the oldest response during a shortage, and the other responses start over', async () => {
     const memory = new ResponseMemory(new HandClock(), 100);
     const oldest = await memory.begin(NEVER, false);
     const younger = await memory.begin(NEVER, false);
@@ -96,7 +96,7 @@ describe('memory of large responses', () => {
     expect(clock.timers).toBe(0);
   });
 
-  it('is refused to a request when too many wait', async () => {
+  it('is refused to a request when too many requests are waiting', async () => {
     const memory = new ResponseMemory(new HandClock(), 100);
     for (let i = 0; i < 4; i++) await memory.begin(NEVER, false);
     for (let i = 0; i < 1000; i++) void memory.begin(new AbortController().signal, false);

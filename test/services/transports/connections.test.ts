@@ -75,7 +75,7 @@ describe.each(TRANSPORTS)('connections of %s', (_name, Transport) => {
     await closed;
   });
 
-  it('ends calls on close that exceed the grace period', async () => {
+  it('aborts calls that are still open after the grace period of a close', async () => {
     let entered = (): void => {};
     const inside = new Promise<void>((resolve) => (entered = resolve));
     const { client, transport } = await serve(Transport, [

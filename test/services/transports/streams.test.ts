@@ -11,7 +11,7 @@ describe.each(TRANSPORTS)('streams over %s', (_name, Transport) => {
     handle,
   });
 
-  it('carry messages in both directions, half-close and end', async () => {
+  it('carry messages in both directions, and can be half-closed and ended', async () => {
     const { client } = await serve(Transport, [
       bidi((stream) => {
         stream.onMessage((message) => void stream.send(message));

@@ -10,7 +10,7 @@ import { etcdError, GrpcCode } from '../../../src/proto/errors.js';
 import { echo, failure, identity, serve, TRANSPORTS, unary } from './support.js';
 
 describe.each(TRANSPORTS)('the transport %s with unary calls', (_name, Transport) => {
-  it('returns the bytes of the handler, also if they are empty or a promise', async () => {
+  it('returns the handler’s response, even if it is empty or asynchronous', async () => {
     const { client } = await serve(Transport, [
       echo,
       {
@@ -107,7 +107,7 @@ describe.each(TRANSPORTS)('the transport %s with unary calls', (_name, Transport
     });
   });
 
-  it('runs the checks first, which may refuse a call', async () => {
+  it('first runs the checks, which may refuse a call', async () => {
     const order: string[] = [];
     const { client } = await serve(Transport, [echo], {
       checks: [
@@ -181,7 +181,7 @@ describe.each(TRANSPORTS)('the transport %s with unary calls', (_name, Transport
     session.destroy();
   });
 
-  it('returns an error that does not cause a retry when the deadline of a write passes', async () => {
+  it('returns a non-retryable error when the deadline of a write passes', async () => {
     const path = '/etcdserverpb.KV/Put';
     const { port } = await serve(Transport, [
       {
@@ -232,7 +232,7 @@ describe.each(TRANSPORTS)('observers of %s', (_name, Transport) => {
     metadata.set('client-api-version', '3.7');
     await unary(client, '/test.Echo/Say', Buffer.from('abc'), { metadata });
     await failure(unary(client, '/test.Echo/Say', Buffer.alloc(11)));
-    // With threads, the client can get its answer before the observer.
+    // With threads, the client can receive its response before the observer is notified.
     await expect
       .poll(() => events)
       .toEqual([

@@ -17,7 +17,10 @@ import {
 const key = Buffer.from('pod');
 const put = (lease = 0n) => PutRequest.create({ key, value: Buffer.from('x'), lease });
 
-/** An update as an API server sends it: only if the key still has the revision that was read. */
+/**
+ * Returns an update like those of the Kubernetes API server: it succeeds only if the key still has
+ * the revision that was read.
+ */
 function update(modRevision: number, lease = 0n): TxnRequest {
   const compare = Compare.create({
     key,
@@ -72,7 +75,7 @@ describe('logged writes, translated for another cluster', () => {
     expect(log.update(0)).toBe(true);
   });
 
-  it('do not treat the revision in a less-than comparison as one that the client has read', () => {
+  it('do not treat the revision in a less-than comparison as a revision that the client has read', () => {
     const log = translator();
     const request = update(Number.MAX_SAFE_INTEGER);
     for (const compare of request.compare) compare.result = CompareResult.LESS;
@@ -103,7 +106,7 @@ describe('logged writes, translated for another cluster', () => {
   });
 });
 
-it('the times of requests are known if their ids follow the clock', () => {
+it('request times are known if the request ids advance with the clock', () => {
   const start = (5n << 48n) | (1_000_000n << 8n);
   const known = new RequestTimes();
   for (let at = 0n; at < 40n; at++) known.add(start + ((at / 2n) << 8n) + (at % 2n) + 1n);

@@ -1,5 +1,5 @@
 /**
- * Runs in its own process, which the test kills or deprives of disk space.
+ * Runs in its own process, so that the test can kill it or limit its disk space.
  *
  * Usage: lmdb-child <directory> <bytes of a value> [defragment]
  *

@@ -61,8 +61,8 @@ describe('LmdbBackend in a killed process', () => {
   };
 
   /**
-   * Kills the child process several times, each time a little later. Returns the number of its
-   * defragmentations.
+   * Kills the child process several times, each time a little later. Returns how often the child
+   * defragmented the database.
    */
   async function killRepeatedly(rounds: number, ...mode: string[]): Promise<number> {
     const directory = await tempDir();
@@ -107,7 +107,8 @@ describe('LmdbBackend in a killed process', () => {
     { timeout: 60_000 },
     async () => {
       const directory = await tempDir();
-      // A limit on the file size lets a write fail like a full disk, but with another error code.
+      // A limit on the file size makes a write fail as on a full disk, but with a different error
+      // code.
       const limited = `trap '' XFSZ; ulimit -f 8000; exec "$0" "$@"`;
       const { child, lines } = run('/bin/sh', [
         '-c',

@@ -37,7 +37,10 @@ describe('an LMDB file', () => {
 
   afterAll(() => original.remove());
 
-  /** Damages a copy of the valid file. Returns why it cannot be opened, or `none` if it can. */
+  /**
+   * Damages a copy of the valid file. Returns the reason why the copy cannot be opened, or `none`
+   * if it opens.
+   */
   async function reasonAfter(damage: (path: string) => Promise<void>): Promise<string> {
     const directory = await tempDir();
     const path = join(directory, LMDB_FILE_NAME);

@@ -69,7 +69,7 @@ describe('LmdbFile', () => {
     }
   });
 
-  it('rejects a truncated file or one with another format', async () => {
+  it('rejects a file that is truncated or has another format', async () => {
     const { path } = await makeFile();
     const { length } = await readFile(path);
     await truncate(path, length - 5 * 4096);

@@ -95,7 +95,7 @@ describe('LmdbBackend', () => {
     await again.close();
   });
 
-  it('checks the whole file at the start, except after a clean stop', async () => {
+  it('checks the whole file at startup, except after a clean stop', async () => {
     const directory = await tempDir();
     const path = join(directory, LMDB_FILE_NAME);
     const isReadAtStart = async (): Promise<boolean> => {
@@ -105,7 +105,8 @@ describe('LmdbBackend', () => {
       };
       const options = { directory, clock: nodeClock, checkWholeFile: true, onCheckProgress };
       const backend = await LmdbBackend.open(options);
-      // While the backend is open, there must be no record of a clean stop: it would survive a crash.
+      // While the backend is open, there must be no clean-stop marker, because the marker would
+      // survive a crash.
       expect(await readdir(directory)).not.toContain('clean-stop');
       if (backend.get('key', rowKey(0)) === undefined) putRows(backend, 0, 20_000);
       await backend.close();
@@ -325,7 +326,7 @@ describe('defragmentation', () => {
     expect(() => snapshot.get('key', rowKey(0))).toThrow(/closed/);
   });
 
-  it('continues with the old file if the new one cannot replace it', async () => {
+  it('continues with the old file if the new file cannot replace it', async () => {
     const directory = await tempDir();
     let failing = true;
     const backend = await LmdbBackend.open({
@@ -349,7 +350,7 @@ describe('defragmentation', () => {
     await backend.close();
   });
 
-  it('removes the temporary file of a crash at the next start', async () => {
+  it('removes a temporary file left by a crash at the next start', async () => {
     const directory = await tempDir();
     await writeFile(join(directory, 'db.lmdb.defragment'), 'half a file');
     await writeFile(join(directory, 'db.lmdb.defragment-lock'), '');

@@ -27,7 +27,7 @@ describe('MemoryBackend as a simulated disk', () => {
     await after.close();
   });
 
-  it('commits nothing any more after a commit has failed', async () => {
+  it('stops committing after a commit has failed', async () => {
     const clock = new ManualClock();
     const backend = new MemoryBackend({ clock });
     let failures = 1;

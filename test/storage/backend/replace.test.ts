@@ -63,7 +63,7 @@ const stores: [string, () => Promise<Open>][] = [
 ];
 
 describe.each(stores)('replacing the contents of a %s', (_name, makeStore) => {
-  it('shows the old contents until the new ones are complete, and then only the new ones', async () => {
+  it('shows the old contents until the replacement is complete, and then only the new contents', async () => {
     const open = await makeStore();
     const backend = await open(new ManualClock());
     backend.put('key', bytes('a'), bytes('old'));
@@ -92,7 +92,7 @@ describe.each(stores)('replacing the contents of a %s', (_name, makeStore) => {
     await again.close();
   });
 
-  it('does not write values of the old contents into the new ones', async () => {
+  it('does not carry old values over into the new contents', async () => {
     const open = await makeStore();
     const clock = new ManualClock();
     const backend = await open(clock);
@@ -174,7 +174,9 @@ describe.each(stores)('replacing the contents of a %s', (_name, makeStore) => {
 });
 
 describe('replacing an LMDB file', () => {
-  /** A file system in which renames and directory syncs fail while `at` returns true for them. */
+  /**
+   * A file system in which renames and directory syncs fail whenever `at` returns true for them.
+   */
   function failingFs(at: (operation: string, path: string) => boolean): Fs {
     const check = (operation: string, path: string): void => {
       if (at(operation, path)) throw new Error(`no ${operation} today`);
@@ -195,7 +197,7 @@ describe('replacing an LMDB file', () => {
     };
   }
 
-  it('keeps the old file if the new one cannot replace it', async () => {
+  it('keeps the old file if the new file cannot replace it', async () => {
     const directory = await tempDir();
     const fs = failingFs((operation, path) => operation === 'rename' && path.endsWith('lmdb'));
     const backend = await LmdbBackend.open({ clock: new ManualClock(), directory, fs });
@@ -226,7 +228,7 @@ describe('replacing an LMDB file', () => {
     await expect(backend.close()).rejects.toThrow('no sync today');
   });
 
-  it('waits for a running defragmentation, and a defragmentation waits for it', async () => {
+  it('waits for a running defragmentation, and vice versa', async () => {
     const directory = await tempDir();
     const backend = await LmdbBackend.open({ clock: new ManualClock(), directory, noSync: true });
     backend.put('key', bytes('a'), bytes('old'));
@@ -240,7 +242,7 @@ describe('replacing an LMDB file', () => {
     await backend.close();
   });
 
-  it('removes the temporary file of a crash at the next start', async () => {
+  it('removes a temporary file left by a crash at the next start', async () => {
     const directory = await tempDir();
     await writeFile(join(directory, `${LMDB_FILE_NAME}.new`), 'half a file');
     await writeFile(join(directory, `${LMDB_FILE_NAME}.new-lock`), '');

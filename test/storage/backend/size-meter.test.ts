@@ -22,7 +22,7 @@ describe('the size of an LMDB backend', () => {
     [4100, 6144],
     [8300, 10_240],
     [100_000, 100_352],
-  ])('counts a value of %i bytes as etcd does, as about %i bytes', async (bytes, counted) => {
+  ])('counts a value of %i bytes as about %i bytes, as etcd does', async (bytes, counted) => {
     const directory = await tempDir();
     const options = { directory, clock: nodeClock, noSync: true };
     const backend = await LmdbBackend.open(options);

@@ -3,7 +3,7 @@ import type { ManualClock } from '../../../src/platform/manual-clock.js';
 import { all, bytes, get, type OpenBackend, put } from './support.js';
 
 /**
- * Tests of when writes are committed, and of which writes are committed together.
+ * Tests when writes are committed, and which writes are committed together.
  * @param currentClock returns the clock of the running test
  */
 export function describeCommits(open: OpenBackend, currentClock: () => ManualClock): void {
@@ -102,7 +102,7 @@ export function describeCommits(open: OpenBackend, currentClock: () => ManualClo
       expect(all(backend)).toHaveLength(7);
     });
 
-    it('include everything written before the call, for several callers', async () => {
+    it('include everything written before the call, even with concurrent callers', async () => {
       const backend = await open();
       put(backend, 'a', '1');
       const first = backend.commit();

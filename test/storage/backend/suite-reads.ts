@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MAX_KEY_BYTES } from '../../../src/storage/backend/backend.js';
 import { all, bytes, get, type OpenBackend, put, texts } from './support.js';
 
-/** Tests of what reads return, also of rows that are not committed yet. */
+/** Tests what reads return, including rows that are not committed yet. */
 export function describeReads(open: OpenBackend): void {
   describe('reads', () => {
     it('see a write immediately', async () => {
@@ -13,7 +13,7 @@ export function describeReads(open: OpenBackend): void {
       expect(get(backend, 'a', 'lease')).toBeUndefined();
     });
 
-    it('combine committed rows, rows being committed and pending ones', async () => {
+    it('combine committed rows, rows being committed and pending rows', async () => {
       const backend = await open();
       for (const key of ['a', 'b', 'c', 'd', 'e']) {
         put(backend, key, 'committed');
@@ -114,7 +114,7 @@ export function describeReads(open: OpenBackend): void {
       }
     });
 
-    it('reject empty and too long keys when writing, and find none', async () => {
+    it('find nothing for empty or oversized keys, which writes reject', async () => {
       const backend = await open();
       for (const key of [Buffer.alloc(0), Buffer.alloc(MAX_KEY_BYTES + 1, 1)]) {
         expect(() => backend.put('key', key, bytes('v'))).toThrow(RangeError);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { BackendSnapshot } from '../../../src/storage/backend/backend.js';
 import { all, bytes, get, type OpenBackend, put, texts } from './support.js';
 
-/** Tests that a snapshot does not change while the backend does. */
+/** Tests that a snapshot stays the same when the backend changes. */
 export function describeSnapshots(open: OpenBackend): void {
   describe('snapshots', () => {
     it('contain everything written before the call and nothing after it', async () => {

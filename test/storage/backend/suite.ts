@@ -16,7 +16,7 @@ export interface BackendHarness {
   destroy(): Promise<void>;
 }
 
-/** Tests that every implementation of Backend must pass. */
+/** Defines the tests that every Backend implementation must pass. */
 export function describeBackend(name: string, makeHarness: () => Promise<BackendHarness>): void {
   describe(name, () => {
     let harness: BackendHarness;

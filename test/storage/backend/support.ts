@@ -11,7 +11,7 @@ export type OpenBackend = (limits?: BatchLimits) => Promise<Backend>;
 
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
-/** Returns rows as latin1 texts. */
+/** Returns rows as latin1 strings. */
 export function texts(rows: Iterable<Row>): [string, string][] {
   return [...rows].map(([key, value]) => [key.toString('latin1'), value.toString('latin1')]);
 }
@@ -28,7 +28,7 @@ export function get(
   return view.get(bucket, bytes(key))?.toString('latin1');
 }
 
-/** Returns all rows of a bucket as texts. */
+/** Returns all rows of a bucket as strings. */
 export function all(view: Backend | BackendSnapshot, bucket: Bucket = 'key'): [string, string][] {
   return texts(view.range(bucket, bytes('\x00')));
 }

@@ -2,7 +2,7 @@ import type { ImageOptions, ImageSource } from '../../../src/storage/bbolt/image
 import { planImage, writeImage } from '../../../src/storage/bbolt/image.js';
 
 export type Rows = readonly (readonly [key: Buffer, value: Buffer])[];
-/** Rows by bucket, in the order of their keys. */
+/** Maps each bucket name to its rows, in key order. */
 export type Content = Readonly<Record<string, Rows>>;
 
 export function sourceOf(content: Content): ImageSource {

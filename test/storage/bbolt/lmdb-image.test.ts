@@ -113,7 +113,7 @@ describe('the rows of an LMDB snapshot', () => {
     await backend.close();
   });
 
-  it('stay unchanged in a scan while others scan the same snapshot', async () => {
+  it('stay unchanged in a scan while other readers scan the same snapshot', async () => {
     const backend = await filled();
     const snapshot = await backend.snapshot();
     const findings: string[] = [];

@@ -41,7 +41,7 @@ async function readBack(image: Buffer): Promise<Content> {
 }
 
 /**
- * Returns a digest of the contents. Tests compare digests, because comparing many thousand buffers
+ * Returns a digest of the contents. Tests compare digests, because comparing thousands of buffers
  * one by one takes seconds.
  */
 function digest(content: Content): Record<string, string> {

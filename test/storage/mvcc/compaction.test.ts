@@ -26,7 +26,7 @@ describe('compact', () => {
     }
   });
 
-  it('accepts only revisions above the last compacted one and up to the current one, initially also 0', async () => {
+  it('accepts revisions after the compacted revision up to the current revision, and 0 before the first compaction', async () => {
     const { store } = await openClosingStore();
     for (let i = 0; i < 3; i++) {
       put(store, 'foo');
@@ -56,7 +56,7 @@ describe('compact', () => {
     expect(before[0]).toHaveLength(4);
   });
 
-  it('keeps the current revision over a restart if no key is left', async () => {
+  it('keeps the current revision across a restart if no key is left', async () => {
     const first = await openClosingStore();
     for (let i = 0; i < 3; i++) {
       put(first.store, 'foo');
@@ -103,8 +103,8 @@ describe('compact', () => {
     expect(() => get(store, 'foo', '', 1)).toThrow(etcdError('Compacted'));
     await store.whenCompactionsEnd();
     expect(backend.get('meta', meta('finishedCompactRev'))).toEqual(encodeRevisionKey(2, 0));
-    // No row is deleted: the one at 2 is visible at the compacted revision, and those at 3 and 4
-    // are newer.
+    // No row is deleted: the row at revision 2 is visible at the compacted revision, and the rows
+    // at 3 and 4 are newer.
     expect([...backend.range('key', Buffer.alloc(1))]).toHaveLength(3);
   });
 
@@ -145,11 +145,11 @@ describe('compact', () => {
     const during = stateAt(store, 91);
     await compaction;
     expect(stateAt(store, 91)).toEqual(during);
-    // One row for each key at revision 91, then those of 92 to 102.
+    // One row per key remains at revision 91, plus the rows of revisions 92 to 102.
     expect([...backend.range('key', Buffer.alloc(1))]).toHaveLength(10 + 11);
   });
 
-  it('deletes few rows in one turn, even with large batches and large values', async () => {
+  it('deletes only a few rows per turn, even with large batches and large values', async () => {
     const deleted: number[] = [];
     const compactedRows = { ...silentCounter, inc: (rows = 1) => void deleted.push(rows) };
     const metrics = { ...silentMvccMetrics, compactedRows };
@@ -189,7 +189,7 @@ describe('compact', () => {
     expect(stateAt(store, at)).toEqual(expected);
   });
 
-  it('runs compactions of the same turn one after another', async () => {
+  it('runs compactions one after another if they are requested in the same turn', async () => {
     const { store, backend } = await openClosingStore({ compactionBatchLimit: 3 });
     for (let i = 0; i < 30; i++) {
       put(store, `k${i % 3}`);

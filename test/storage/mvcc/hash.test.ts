@@ -101,8 +101,8 @@ describe('HashKV', () => {
 });
 
 /**
- * Writes a key with the number `i` as value. The keys repeat in the order that etcd's own tests use
- * (server/storage/mvcc/hash_test.go), from which the expected hashes come.
+ * Writes a key with the number `i` as value. The keys repeat in the same order as in etcd's own
+ * tests (server/storage/mvcc/hash_test.go). The expected hashes come from those tests.
  */
 function putNumbered(i: number): void {
   const names = ['alice', 'bob', 'celine', 'dominik', 'eve', 'frederica', 'gorge'];

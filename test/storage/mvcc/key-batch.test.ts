@@ -54,7 +54,7 @@ function batchOf(count: number, keyAt: (position: number) => number): KeyBatch {
   return batch;
 }
 
-it('takes millions of different keys, and sorts them', () => {
+it('accepts and sorts millions of distinct keys', () => {
   const count = 2 ** 21 + 2 ** 16;
   const batch = batchOf(count, (position) => count - 1 - position);
   expect([batch.isFull, batch.isOverfull]).toEqual([false, false]);

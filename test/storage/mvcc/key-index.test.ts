@@ -214,7 +214,7 @@ describe('many keys', () => {
 });
 
 describe('tombstoneSome', () => {
-  it('has the same result as single deletions', () => {
+  it('has the same result as deleting the keys one by one', () => {
     const key = (n: number): string => String(n).padStart(4, '0');
     const command = fc.record({
       kind: fc.constantFrom('put', 'put', 'deleteOne', 'deleteRange', 'compact'),

@@ -60,7 +60,7 @@ it('changes no result, even if the tree changes between the prefetch and the put
 it('does not use a leaf that a compaction has merged into its neighbour', () => {
   const index = new KeyIndex();
   let revision = 1;
-  // The first leaf gets 64 keys, and the second leaf the last one.
+  // The first leaf gets 64 keys, and the second leaf gets the last key.
   for (let key = 0; key <= 64; key++) index.put(keyOf(key), ++revision, 0);
   for (let key = 0; key < 60; key++) index.tombstone(keyOf(key), ++revision, 0);
   index.prefetch([keyOf(64)]);

@@ -10,7 +10,7 @@ const prefixes = fc
 /** Enough searches to make a node build the abbreviations of its keys. */
 const probes = fc.array(text, { minLength: 40, maxLength: 40 });
 
-it('tree nodes find the same positions as a binary search, also after their keys change', () => {
+it('tree nodes find the same positions as a binary search, even after their keys change', () => {
   const ends = fc.uniqueArray(text, { minLength: 4, maxLength: 30 });
   const property = fc.property(prefixes, ends, probes, (prefix, suffixes, others) => {
     const keys = suffixes.map((suffix) => prefix + suffix).sort();

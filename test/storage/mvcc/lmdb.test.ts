@@ -17,7 +17,7 @@ function openStore(backend: Backend): Promise<MvccStore> {
 }
 
 /**
- * Writes data that depends only on the arguments. Waits for the event loop regularly, so that the
+ * Writes data that depends only on the arguments. Yields to the event loop regularly, so that the
  * backend can commit in between.
  */
 async function write(store: MvccStore, from: number, to: number): Promise<void> {

@@ -85,9 +85,9 @@ export class MvccModel {
    * Computes the result of HashKV from all rows ever written.
    *
    * Covers the rows after `compactRevision` up to `revision`, and the older rows that are visible
-   * at `revision`. If no key is visible there, a HashKV request covers all older rows that still
-   * exist. The hash that a compaction takes covers them only if no key was deleted at `revision`,
-   * because the compaction keeps the row of such a deletion.
+   * at `revision`. If no key is visible at `revision`, a HashKV request covers all older rows that
+   * still exist. The hash that a compaction computes covers those older rows only if no key was
+   * deleted at `revision`, because the compaction keeps the row of such a deletion.
    */
   hashAt(revision: number, compactRevision: number, isTakenByCompaction = false): number {
     const keep = new Map<string, ModelRow>(this.stateAt(revision));
@@ -103,8 +103,8 @@ export class MvccModel {
     for (const row of this.#rows) {
       const { main, keyValue, key } = row;
       const isOld = main <= compactRevision;
-      // If no key is visible at the revision, etcd hashes every row that still exists. Among the
-      // old rows, these are the ones that the compaction kept.
+      // If no key is visible at the revision, etcd hashes every row that still exists. An old row
+      // still exists if the compaction kept it.
       const isLeftOut = isOld && (keep.size > 0 ? keep : compacted).get(key) !== row;
       if (main > revision || isLeftOut) {
         continue;
@@ -118,7 +118,7 @@ export class MvccModel {
   }
 }
 
-/** Encodes a row without using any code of the store. */
+/** Encodes a row without using the store's code. */
 export function encodeRow({ main, sub, key, keyValue }: ModelRow): [Buffer, Buffer] {
   const rowKey = Buffer.alloc(keyValue === undefined ? 18 : 17, 't');
   rowKey.writeBigUInt64BE(BigInt(main), 0);

@@ -14,7 +14,7 @@ import { MAX_PACKED_BYTES, packEntries } from '../../../src/storage/mvcc/packed-
 
 const keyOf = (number: number): string => `key/${String(number).padStart(6, '0')}`;
 
-/** The class and all revisions of a record, including those in private fields. */
+/** Returns the class and all revisions of a record, including those in private fields. */
 function described(record: KeyRecord) {
   return [record.constructor.name, historyOf(record).generations.map((one) => ({ ...one }))];
 }
@@ -58,7 +58,10 @@ describe('packEntries', () => {
 });
 
 describe('a pass over the leaves', () => {
-  /** Returns a tree with 1,000 full leaves, and a function that returns what a pass packed. */
+  /**
+   * Returns a tree with 1,000 full leaves, and a function that runs one pass and returns the first
+   * key of each leaf that it tried to pack.
+   */
   function treeOfManyLeaves(pack = packEntries) {
     const tree = new KeyTree<KeyRecord>({ weightOf, clear: (value) => value, dropNote: () => {} });
     for (let number = 0; number < 64_000; number++) {
@@ -89,13 +92,13 @@ describe('a pass over the leaves', () => {
     expect([pass(), pass(), pass()]).toEqual([[], [keyOf(64)], [keyOf(128)]]);
   });
 
-  it('does not try an unused leaf again that could not be packed', () => {
+  it('does not retry an unused leaf that could not be packed', () => {
     const { tree, pass } = treeOfManyLeaves(() => undefined);
     expect(Array.from({ length: 7 }, () => pass().length)).toEqual([0, 0, 1000, 0, 0, 0, 0]);
     expect(tree.seek(keyOf(70))).toBe(72);
   });
 
-  it('takes fewer leaves in a step if they are large', () => {
+  it('processes fewer leaves per step if they are large', () => {
     const { tree, pass } = treeOfManyLeaves();
     pass();
     pass();
@@ -106,7 +109,7 @@ describe('a pass over the leaves', () => {
     expect(next).toBe(keyOf(2 * 64));
   });
 
-  it('leaves an empty index usable', () => {
+  it('keeps an empty index usable', () => {
     const index = new KeyIndex();
     for (let pass = 0; pass < IDLE_PASSES; pass++) finish(index.packIdle());
     index.put('k', 2, 0);
@@ -114,7 +117,7 @@ describe('a pass over the leaves', () => {
   });
 });
 
-it.each([1, 2, 3])('an index that is packed behaves like one that is not, seed %i', (seed) => {
+it.each([1, 2, 3])('a packed index behaves like an unpacked index, seed %i', (seed) => {
   const random = seededRandom(seed);
   const [packed, plain] = [new KeyIndex(), new KeyIndex()];
   const both = (work: (index: KeyIndex) => unknown) => expect(work(packed)).toEqual(work(plain));

@@ -13,7 +13,7 @@ import { storeOptions, TestLeases } from './support.js';
 
 const SEQUENCES = Number(process.env.ETCDKIT_SEQUENCES ?? 3000);
 const COMMANDS = 40;
-/** Small, so that compacting a few dozen rows takes several batches. */
+/** The limit is small, so that compacting a few dozen rows takes several batches. */
 const BATCH_LIMIT = 3;
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
@@ -150,7 +150,7 @@ class Member {
       if (entry.kind === 'write') {
         applyWrites(this.store, entry.operations);
       } else if (compacts > this.store.compactRevision) {
-        // Not awaited, so that it continues while the next commands run.
+        // The compaction is not awaited, so that it continues while the next commands run.
         void this.store.compact(compacts);
       } else {
         expect(() => this.store.compact(compacts)).toThrow('compacted');

@@ -101,7 +101,7 @@ function indexOf(rows: RestoredRows): KeyIndex {
   return index;
 }
 
-it('does not leave a very long history to the first read of its key', () => {
+it('does not defer loading a very long history until the first read of its key', () => {
   const rows = new RestoredRows();
   for (const number of [0, 1, 2]) addCreation(rows, number, number + 2);
   const hot = Buffer.from(keyOf(1));
@@ -116,7 +116,7 @@ it('does not leave a very long history to the first read of its key', () => {
   expect(index.historyOf(keyOf(1))?.revisions).toHaveLength(2 * 99_996);
 });
 
-it('frees the rows in a pass once more than half of their leaves were used', () => {
+it('a packing pass frees the restored rows if more than half of their leaves were used', () => {
   const rows = new RestoredRows();
   for (let number = 0; number < 640; number++) addCreation(rows, number, number + 2);
   const index = indexOf(rows);
@@ -131,7 +131,7 @@ it('frees the rows in a pass once more than half of their leaves were used', () 
   ]);
 });
 
-it('is full long before the leases of its rows exceed the size of a Map', () => {
+it('is full long before the leases of its rows exceed the maximum size of a Map', () => {
   const rows = new RestoredRows();
   const key = Buffer.alloc(4);
   let count = 0;

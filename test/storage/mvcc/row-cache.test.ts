@@ -74,7 +74,7 @@ it('the row cache holds rows up to a maximum size', () => {
   expect(cache.add(row('k', MAX_CACHED_ROW_BYTES - overhead + 1))).toBe(0);
 });
 
-it('the row cache adds few rows while most reads miss it, and all rows once most hit it', () => {
+it('the row cache adds few rows as long as most reads are misses, and all rows once most reads are hits', () => {
   const cache = new RowCache(CAPACITY);
   const keyValue = row('key', 1000);
   const added = (count: number): number => {
@@ -96,7 +96,7 @@ it('the row cache keeps the bytes of old rows while a response adds new ones', (
   const cache = new RowCache(CAPACITY);
   const positions: number[] = [];
   const fill = () => {
-    // While the cache is useful, it adds every row.
+    // As long as the cache gets enough hits, it adds every row.
     cache.countHits(2);
     positions.push(cache.add(row(`row ${positions.length}`, 1000)));
   };
@@ -121,7 +121,7 @@ it('the row cache finds almost all rows that were missed once before', () => {
   expect(found.length).toBeGreaterThan(0.95 * keys.length);
 });
 
-it('the row cache grows for rows that are up to date, and shrinks when they are outdated', () => {
+it('the row cache grows to hold current rows, and shrinks when they become outdated', () => {
   const cache = new RowCache(1.5 * ROW_CACHE_BYTES);
   const keyValue = row('key', 16_000);
   const add = (): number => {

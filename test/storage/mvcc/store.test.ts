@@ -86,7 +86,7 @@ describe('delete', () => {
     ['foo3', '', 0, 4],
     ['foo2', 'foo', 0, 4],
     ['foo1', '\0', 2, 5],
-  ])('deletes %s to %s', async (key, end, deleted, rev) => {
+  ])('deletes the range from %s to %s', async (key, end, deleted, rev) => {
     const { store } = await threeFoos();
     expect(del(store, key, end)).toEqual({ deleted, rev });
     expect(store.currentRevision).toBe(rev);
@@ -150,7 +150,7 @@ describe('reading', () => {
     expect(reader.count('foo1', '', 4)).toBe(1);
   });
 
-  it('rejects a second write transaction while one is open, and calls of one that has ended', async () => {
+  it('rejects a second write transaction while one is open, and calls on a transaction that has ended', async () => {
     const { store } = await openClosingStore();
     const txn = store.write();
     expect(() => store.write()).toThrow('a write transaction is open already');
@@ -202,7 +202,7 @@ describe('changes', () => {
     }
   });
 
-  it('of a deletion of many keys are the same in memory and on disk', async () => {
+  it('are the same in memory and on disk when many keys are deleted', async () => {
     const { store, leases, restart } = await openClosingStore();
     const keys = Array.from({ length: 1000 }, (_, n) => `k${1000 + n}`);
     for (const key of keys) put(store, key, 'v', key.endsWith('7') ? 7n : 0n);
@@ -231,7 +231,7 @@ describe('changes', () => {
     check((await restart()).store);
   });
 
-  it('have previous values until these are compacted', async () => {
+  it('have previous values until those values are compacted', async () => {
     const { store } = await openClosingStore();
     put(store, 'a', '1');
     put(store, 'a', '2');
@@ -284,7 +284,7 @@ describe('opening', () => {
   });
 });
 
-it('a restore replaces the contents of the store by those of the new backend', async () => {
+it('a restore replaces the contents of the store with the contents of the new backend', async () => {
   const { store, backend } = await openClosingStore();
   put(store, 'old');
   const old = store.reader;

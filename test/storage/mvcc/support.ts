@@ -24,7 +24,9 @@ export const eagerClock: Clock = {
   },
 };
 
-/** A simple lessor. Every lease exists, unless `known` lists those that do. */
+/**
+ * A simple lessor. If `known` is set, only the leases in it exist; otherwise every lease exists.
+ */
 export class TestLeases implements LeaseAttachments {
   readonly keys = new Map<KeyText, bigint>();
   readonly known: ReadonlySet<bigint> | undefined;
@@ -114,7 +116,10 @@ export function put(store: MvccStore, key: string, value = '', lease = 0n): numb
   return revision;
 }
 
-/** Deletes keys in a transaction. Returns their number and the revision for the response header. */
+/**
+ * Deletes keys in a transaction. Returns the number of deleted keys and the revision for the
+ * response header.
+ */
 export function del(store: MvccStore, key: string, end = ''): { deleted: number; rev: number } {
   const txn = store.write();
   const deleted = txn.deleteRange(key, end);

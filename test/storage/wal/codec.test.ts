@@ -35,7 +35,7 @@ describe('RecordEncoder', () => {
     expect(decodeWalIdentity(encodeWalIdentity(identity))).toEqual(identity);
   });
 
-  it('computes the same CRCs as a fixture of etcd', () => {
+  it('computes the same CRCs as in an etcd fixture', () => {
     const encoder = new RecordEncoder();
     encoder.crcRecord();
     encoder.record(RecordType.Metadata, Buffer.from('somedata'));
@@ -53,7 +53,7 @@ describe('RecordEncoder', () => {
     expect(hex).toContain('080210eaab8d878addf29380011844');
   });
 
-  it('encodes records that can be read again, for any sizes of entries', async () => {
+  it('encodes records that can be read again, for entries of any size', async () => {
     const sizes = fc.array(fc.oneof(fc.nat(40), fc.nat(3000), fc.constant(200_000)), {
       minLength: 1,
       maxLength: 12,
@@ -121,7 +121,7 @@ describe('segments', () => {
     expect(parseSegmentName('ffffffffffffffff-0000000000000000.wal')).toBeUndefined();
   });
 
-  it('are read from the last one that begins at or before the snapshot', () => {
+  it('are read starting with the last segment that begins at or before the snapshot', () => {
     const all = [segmentName(3, 10), segmentName(4, 20), segmentName(5, 30)];
     expect(segmentsFrom(all, 20).map(({ sequence }) => sequence)).toEqual([4, 5]);
     expect(segmentsFrom(all, 29).map(({ sequence }) => sequence)).toEqual([4, 5]);

@@ -30,7 +30,7 @@ const PATH = `${WAL}/${NAME}`;
 const CRC_END = 16;
 const METADATA_END = 48;
 
-/** Returns a log of one segment without zeros at the end, and its entries. */
+/** Returns a single-segment log without trailing zeros, and its entries. */
 async function smallLog(): Promise<{ bytes: Buffer; entries: string[] }> {
   const fs = new MemoryFs({ tracked: false });
   const writer = await createWriter(fs, { segmentBytes: 4096 });
@@ -52,7 +52,7 @@ async function diskWith(bytes: Uint8Array): Promise<MemoryFs> {
   return fs;
 }
 
-/** Opens the log like a starting member. Returns the entries or the error. */
+/** Opens the log as a member does at startup. Returns the entries or the error. */
 async function boot(bytes: Uint8Array): Promise<{ found?: string[]; fault?: WalError }> {
   const fs = await diskWith(bytes);
   try {
@@ -196,14 +196,14 @@ describe('a log of several segments', () => {
     return fs;
   }
 
-  it('is rejected if one is missing', async () => {
+  it('is rejected if a segment is missing', async () => {
     const fs = await segmented();
     const names = await fs.readDirectory(WAL);
     await fs.remove(`${WAL}/${names[2]}`);
     await expect(readWal(fs, WAL)).rejects.toMatchObject({ fault: 'sequence-gap' });
   });
 
-  it('is rejected if one belongs to another log', async () => {
+  it('is rejected if a segment belongs to another log', async () => {
     const fs = await segmented();
     const other = new MemoryFs();
     const writer = await createWriter(other, { segmentBytes: 1 });

@@ -3,7 +3,7 @@ import { MemoryFs } from '../../../src/platform/memory-fs.js';
 import { newestSnapshot, validSnapshots } from '../../../src/storage/wal/reader.js';
 import { createWriter, entry, state, VOTERS, WAL } from './support.js';
 
-it('finds the newest snapshot also when it reads only the end of the log', async () => {
+it('finds the newest snapshot even when only the end of the log is read', async () => {
   const fs = new MemoryFs();
   const writer = await createWriter(fs, { segmentBytes: 2048 });
   const check = async (newest: number) => {

@@ -53,7 +53,7 @@ async function liveUntilPowerLoss(member: Member, seed: number, mode: CrashMode)
   }
 }
 
-/** Returns a text of random length with a unique beginning. */
+/** Returns a string of random length with a unique prefix. */
 function randomText(random: Random): string {
   const start = random.bytes(4).toString('hex');
   return start.padEnd(random.integer(1500), 'x');

@@ -47,7 +47,10 @@ export async function createWriter(
   });
 }
 
-/** Opens a log like a member at its start: reads it, repairs it if necessary, and continues it. */
+/**
+ * Opens a log as a member does at startup: reads it, repairs it if necessary, and opens it for
+ * appending.
+ */
 export async function reopen(
   fs: Fs,
   options: Partial<WalWriterOptions> = {},

@@ -99,7 +99,7 @@ describe('the write-ahead log', () => {
     expect(tail.lastIndex).toBe(3);
   });
 
-  it('returns earlier entries without their data if only later ones are needed', async () => {
+  it('returns earlier entries without their data if only later entries are needed', async () => {
     const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 1), entries(1, 3));
@@ -142,7 +142,7 @@ describe('the write-ahead log', () => {
     ]);
   });
 
-  it('returns no old entries after a snapshot from the leader, even if no new ones follow', async () => {
+  it('returns no old entries after a snapshot from the leader, even if no new entries follow', async () => {
     const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(3, 60), entries(1, 100, 3));
@@ -217,7 +217,7 @@ describe('the write-ahead log', () => {
     ).rejects.toThrow(missing);
   });
 
-  it('continues the CRC after a restart, also across segments', async () => {
+  it('continues the running CRC across restarts and segments', async () => {
     const fs = new MemoryFs();
     const first = await createWriter(fs, { segmentBytes: 4096 });
     await first.save(state(1, 0), entries(1, 20));

@@ -10,7 +10,7 @@ function responseWith(value: Buffer): RangeResponse {
   return RangeResponse.create({ kvs: [KeyValue.create({ key: KEY, value })] });
 }
 
-it('caches a response only if no write began after the read, and only if it is small', () => {
+it('caches a response only if it is small and no write began after the read', () => {
   const keys = new LeasedKeys({ monotonicMillis: () => 0 });
   const leased = keys.add('k', 5) as LeasedKey;
   const small = responseWith(Buffer.from('v'));

@@ -3,7 +3,7 @@ import type { CallContext } from '../../../../src/grpc/transport.js';
 import { RangeResponse, ResponseHeader } from '../../../../src/proto/gen/etcdserverpb/rpc.js';
 import { NewestRevision, orderedReads } from '../../../../src/proxy/grpc/kv/ordering.js';
 
-it('the proxy repeats a read if its revision is lower than before, up to a limit', async () => {
+it('the proxy retries a read a limited number of times if the response has a lower revision than an earlier response', async () => {
   const revisions = [7, 5, 6, 8, 4];
   const call = orderedReads(
     async () => {

@@ -14,7 +14,7 @@ const find = (cache: RangeCache, request: RangeRequest, token = ''): string | un
   cache.find(request, token)?.toString();
 
 describe('the cache for serializable reads', () => {
-  it('forgets what a write has changed', () => {
+  it('drops the responses that a write has made stale', () => {
     const cache = new RangeCache();
     const requests = {
       a: range('a'),
@@ -53,7 +53,7 @@ describe('the cache for serializable reads', () => {
     expect([find(cache, range('a')), find(cache, range('b'))]).toEqual([undefined, 'other']);
   });
 
-  it('keeps the responses of each user apart', () => {
+  it('caches responses separately for each user', () => {
     const cache = new RangeCache();
     read(cache, range('a'), 'secret', 'token of root');
     expect(find(cache, range('a'), 'token of root')).toBe('secret');
@@ -68,7 +68,7 @@ describe('the cache for serializable reads', () => {
     expect(find(cache, range('a', '', 4))).toBeUndefined();
   });
 
-  it('keeps at most 2048 responses and 128 MiB, and none of more than 8 MiB', () => {
+  it('keeps at most 2048 responses and 128 MiB, and no response larger than 8 MiB', () => {
     const cache = new RangeCache();
     for (let at = 0; at < 2100; at++) read(cache, range(`k${at}`), 'v');
     expect(cache.size).toBe(2048);

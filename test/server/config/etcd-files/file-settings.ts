@@ -1,4 +1,4 @@
-/** The settings in a configuration file, by the names of the flags. */
+/** The settings in a configuration file, keyed by flag name. */
 export type FileSettings = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 /**

@@ -1,6 +1,9 @@
 import type { AcceptedFile } from './file-settings.js';
 
-/** Files that show how etcd reads values: booleans, numbers, texts, nulls and lists in a text. */
+/**
+ * Files that show how etcd reads values: booleans, numbers, strings, nulls, and lists written as
+ * strings.
+ */
 export const VALUE_FILES: readonly AcceptedFile[] = [
   [
     'yes, no, on and off',
