@@ -55,7 +55,7 @@ describe('the exports of the package', () => {
     },
   );
 
-  it('work in a separate global scope, as Jest creates one for each test file', async () => {
+  it('work in a separate global scope, like the one that Jest creates for each test file', async () => {
     const source = `
       const { readFileSync } = require('node:fs');
       const { createRequire } = require('node:module');
@@ -91,7 +91,7 @@ describe('the exports of the package', () => {
     expect(names.filter((name) => /^library\.js\..*\.cache$/.test(name))).not.toEqual([]);
   });
 
-  it.each(['esm', 'cjs'] as const)('can be put into a bundle of the format %s', async (format) => {
+  it.each(['esm', 'cjs'] as const)('can be bundled in the %s format', async (format) => {
     const source = `
       import { Client } from 'etcdkit';
       const client = new Client({ endpoints: ['127.0.0.1:1'] });

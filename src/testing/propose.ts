@@ -17,7 +17,7 @@ import {
   PutRequest,
 } from '../proto/gen/etcdserverpb/rpc.js';
 
-/** The messages of the requests that {@link propose} can make. */
+/** The message type of each request that {@link propose} can make. */
 const MESSAGES = {
   alarm: AlarmRequest,
   authDisable: AuthDisableRequest,

@@ -9,14 +9,14 @@ import { nodeFs } from '../platform/node-fs.js';
 export interface RestoredMember {
   readonly name: string;
   readonly dataDirectory: string;
-  /** The peer URL of each member by its name. */
+  /** Maps each member's name to its peer URL. */
   readonly peerUrls: ReadonlyMap<string, string>;
 }
 
 /**
  * Creates the data directory of a member from a file that `snapshot save` wrote, or from a member's
  * database file, which has no checksum.
- * @throws as `restoreSnapshot`
+ * @throws the same errors as `restoreSnapshot`
  */
 export async function restoreMember(
   path: string,

@@ -13,22 +13,22 @@ import { type StateControl, TestState } from './test-state.js';
 const DEFAULT_MEMBERS = 3;
 /** The largest cluster size that etcd recommends. */
 const MAX_MEMBERS = 7;
-/** A start is retried, because another program can take a port after it was found to be free. */
+/** A failed start is retried, because another program may take a free port before it is bound. */
 const MAX_ATTEMPTS = 3;
-/** All members are in one process, so a new leader can be elected sooner than by default. */
+/** All members are in one process, so the timeouts can be shorter than the defaults. */
 const TIMING = ['--heartbeat-interval=50', '--election-timeout=500'];
 
 export interface StartClusterOptions {
   /** Number of members, 3 by default. */
   readonly members?: number | undefined;
   /**
-   * As for `startEtcd`. The data of a stopped member stays until the cluster is stopped. With
-   * `snapshot`, the storage is always `disk`.
+   * Where the data is stored, as in `startEtcd`. The data of a stopped member is kept until the
+   * cluster is stopped. With `snapshot`, the storage is always `disk`.
    */
   readonly storage?: 'memory' | 'disk' | undefined;
   /** Path of a file that `snapshot save` wrote. The cluster starts with the data in it. */
   readonly snapshot?: string | undefined;
-  /** Additional flags of all members. */
+  /** Additional flags that are passed to every member. */
   readonly flags?: readonly string[] | undefined;
   /** Receives the log lines of all members. */
   readonly logger?: Logger | ConsoleLogger | undefined;
@@ -41,11 +41,11 @@ export interface TestCluster extends StateControl {
   readonly endpoints: readonly string[];
   /** The member that leads the cluster; undefined during an election. */
   readonly leader: TestMember | undefined;
-  /** The time of all members. */
+  /** The clock that all members share. */
   readonly clock: Pick<TestClock, 'advance'>;
   /** Cuts the connections between two members, given by their names or positions. */
   partition(one: string | number, other: string | number): void;
-  /** Cuts the connections of a member to all others. Clients still reach it. */
+  /** Cuts a member's connections to all other members. Clients can still reach the member. */
   isolate(member: string | number): void;
   /** Lets all members connect to each other again. */
   heal(): void;
@@ -89,7 +89,7 @@ class Cluster implements TestCluster {
   readonly #directory: TemporaryDirectory | undefined;
 
   /**
-   * @param ports two for each member
+   * @param ports two ports for each member
    * @param directory undefined if the data is in memory
    */
   constructor(

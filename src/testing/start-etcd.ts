@@ -9,8 +9,8 @@ import { type StateControl, TestState } from './test-state.js';
 export interface StartEtcdOptions {
   /**
    * Where the data is stored. `memory` (default) is fast, and the data is lost when the server
-   * stops. `disk` uses a temporary directory that is deleted when the server stops. A given
-   * `directory` is kept.
+   * stops. `disk` uses a temporary directory that is deleted when the server stops. A `directory`
+   * that the caller supplies is not deleted.
    */
   readonly storage?: 'memory' | 'disk' | { readonly directory: string };
   /** Additional flags of the server, e.g. `['--max-txn-ops=1024']`. */

@@ -9,12 +9,12 @@ const ANY_PORT = 'http://127.0.0.1:0';
 const TLS_FLAG = /^--?(auto-tls(=true)?|cert-file=.+)$/;
 
 export interface StartMemberOptions {
-  /** The directory, on the disk of `platform`. */
+  /** Path of the data directory in the file system of `platform`. */
   readonly dataDirectory: string;
   readonly flags: readonly string[];
   readonly logger: Logger | ConsoleLogger | undefined;
   readonly platform: ServerPlatform;
-  /** Aborting it stops the member, also while it starts. */
+  /** Aborting this signal stops the member, even during startup. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -53,7 +53,8 @@ export function startMember(options: StartMemberOptions): Promise<EtcdServer> {
 }
 
 /**
- * Returns the URL of a client listener: with `https` if the flags give the server a certificate.
+ * Returns the URL of a client listener. The scheme is `https` if the flags give the server a
+ * certificate.
  */
 export function clientUrl(address: string, flags: readonly string[]): string {
   return `${flags.some((flag) => TLS_FLAG.test(flag)) ? 'https' : 'http'}://${address}`;

@@ -14,7 +14,7 @@ const PAUSE_MILLIS = 1;
 /** Real time to wait after the last step, so that the members can finish the work that is due. */
 const SETTLE_MILLIS = 10;
 
-/** Node.js turns longer intervals into 1 ms. */
+/** The longest timer interval. Node.js replaces longer intervals with 1 ms. */
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
 interface PendingTimer {
@@ -28,7 +28,7 @@ export class TestClock implements Clock {
   readonly #pending = new Set<PendingTimer>();
   /** Only one call of `advance` runs at a time, so that the steps stay small. */
   readonly #advances = new ActionQueue();
-  /** How far this clock is ahead of the real one. */
+  /** How far this clock is ahead of the real clock. */
   #aheadMillis = 0;
 
   wallMillis(): number {
@@ -69,7 +69,7 @@ export class TestClock implements Clock {
   /**
    * Moves the clock forward, so that timers fire and leases expire. Resolves when the members have
    * handled these events. Advancing by an hour takes more than a minute of real time.
-   * @param duration as in Go, for example `'30s'`, or milliseconds
+   * @param duration a Go duration such as `'30s'`, or a number of milliseconds
    * @throws Error if the duration is invalid or negative
    */
   async advance(duration: string | number): Promise<void> {

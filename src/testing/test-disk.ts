@@ -3,14 +3,16 @@ import { errnoError } from '../platform/errno.js';
 import type { FileHandle, Fs, OpenOptions } from '../platform/fs.js';
 import { pause } from '../platform/pause.js';
 
-/** Methods that wait for the disk. The operating system answers the others from its memory. */
+/** Methods that wait for the disk. The operating system serves all other methods from memory. */
 const SYNCS: ReadonlySet<string> = new Set(['datasync', 'sync', 'syncDirectory']);
 /** Methods that wait for the disk if the file was opened with `durableWrites`. */
 const DURABLE_SYNCS: ReadonlySet<string> = new Set([...SYNCS, 'write']);
 
 type Method = (...args: unknown[]) => unknown;
 
-/** The disk of a test server. It can be slow, and a killed server can no longer write to it. */
+/**
+ * The disk of a test server. It can be slowed down, and a killed server can no longer write to it.
+ */
 export class TestDisk {
   readonly #fs: Fs;
   readonly #clock: Pick<Clock, 'setTimer'>;
@@ -53,7 +55,7 @@ export class TestDisk {
   ): Target {
     const run = async (name: string, method: Method, args: unknown[]) => {
       if (syncs.has(name)) await this.#wait(signal);
-      // Files must be closed in any case.
+      // `close` must still work after an unmount.
       if (signal.aborted && name !== 'close') throw errnoError('EIO', name, String(args[0]));
       const result: unknown = await method.apply(target, args);
       if (name !== 'open') return result;

@@ -2,7 +2,7 @@ import { connect, type NetConnectOpts, Socket } from 'node:net';
 
 /** The connections between the members of a test cluster. They can be cut. */
 export class TestNetwork {
-  /** Names of the members by peer port. */
+  /** Maps a peer port to the name of its member. */
   readonly #names: ReadonlyMap<number, string>;
   readonly #cut = new Set<string>();
   readonly #sockets = new Map<string, Set<Socket>>();
@@ -11,7 +11,7 @@ export class TestNetwork {
     this.#names = names;
   }
 
-  /** Returns the function with which a member connects to the others. */
+  /** Returns the function that a member uses to connect to other members. */
   connectFrom(name: string): (options: NetConnectOpts) => Socket {
     return (options) => {
       const port = 'port' in options ? options.port : 0;

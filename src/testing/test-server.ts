@@ -12,32 +12,32 @@ export interface ServerFaults {
   /** `127.0.0.1:PORT`, for etcd clients. It stays the same when the server starts again. */
   readonly endpoint: string;
   /**
-   * `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. For a member of
-   * a cluster with the flags `--cert-file` or `--auto-tls` it begins with `https`.
+   * `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. The scheme is
+   * `https` for a cluster member that was started with `--cert-file` or `--auto-tls`.
    */
   readonly url: string;
   /** The data directory; undefined if the data is in memory. */
   readonly dataDirectory: string | undefined;
   /**
-   * Ends the server like SIGKILL: connections break, and what it has not written yet is lost.
-   * `restart` starts it again.
+   * Terminates the server as SIGKILL would: connections break, and unwritten data is lost.
+   * `restart` starts the server again.
    */
   kill(): Promise<void>;
-  /** Stops the server, if it runs, and starts it again with its data. */
+  /** Stops the server if it is running, and starts it again with its data. */
   restart(): Promise<void>;
-  /** Lets each write to the disk take this much longer, until this method is called again. */
+  /** Delays each write to the disk by `millis`, until this method is called again. */
   slowDisk(millis: number): void;
 }
 
-/** A member of a cluster for tests. */
+/** A member of a test cluster. */
 export interface TestMember extends ServerFaults {
   readonly name: string;
-  /** Stops the member; the others continue. Does nothing if it is stopped. */
+  /** Stops this member; the other members keep running. Does nothing if it is already stopped. */
   stop(): Promise<void>;
   /**
-   * Starts the member again with its data. Does nothing if it runs. Resolves only when a majority
-   * of the members is running, so use `Promise.all` to start several members. Rejects if the member
-   * is stopped meanwhile.
+   * Starts the member again with its data. Does nothing if it is already running. Resolves only
+   * when a majority of the members is running, so use `Promise.all` to start several members.
+   * Rejects if the member is stopped meanwhile.
    */
   start(): Promise<void>;
 }
@@ -46,7 +46,7 @@ export interface TestServerOptions {
   readonly name: string;
   /** The server's clock and file system. They are kept when the server stops. */
   readonly platform: ServerPlatform;
-  /** Undefined if the files are in memory. */
+  /** The data directory; undefined if the files are in memory. */
   readonly dataDirectory: string | undefined;
   readonly flags: readonly string[];
   readonly logger: Logger | ConsoleLogger | undefined;
@@ -83,7 +83,7 @@ export class TestServer implements TestMember {
     return this.#options.dataDirectory;
   }
 
-  /** The server, while it runs. */
+  /** The running server; undefined if it is not running. */
   get running(): EtcdServer | undefined {
     return this.#running;
   }

@@ -13,22 +13,25 @@ import { propose } from './propose.js';
 import type { TestServer } from './test-server.js';
 
 const FIRST_KEY = Buffer.alloc(0);
-/** As a key and range end, it selects all keys. */
+/** Selects all keys when it is used as both key and range end. */
 const ALL_KEYS = Buffer.alloc(1);
 
-/** Changes of the data between tests. Clients see them as if another client had made them. */
+/**
+ * Methods that change the data between tests. Clients see the changes as if another client had made
+ * them.
+ */
 export interface StateControl {
   /** Deletes all keys, leases, users and roles, and clears alarms. */
   reset(): Promise<void>;
   /** Remembers the keys, leases, users and roles for `rollback`. Replaces the last checkpoint. */
   checkpoint(): Promise<void>;
   /**
-   * Undoes all changes since the checkpoint, which can be used again afterwards.
+   * Undoes all changes since the checkpoint. The checkpoint can be used again afterwards.
    * @throws Error if there is no checkpoint
    */
   rollback(): Promise<void>;
   /**
-   * Deletes the history and ends all open watches as if they had missed a part of it, so that
+   * Deletes the history and ends all open watches as if they had missed some events, so that
    * clients must read the keys again.
    */
   compact(): Promise<void>;
@@ -36,7 +39,7 @@ export interface StateControl {
 
 interface Checkpoint {
   readonly revision: number;
-  /** The stored rows, in case the history is compacted later. */
+  /** The rows at the checkpoint. They are needed if the history is compacted later. */
   readonly rows: Pick<BackendSnapshot, 'range' | 'close'>;
   /** The time to live of each lease, in seconds. */
   readonly leases: ReadonlyMap<bigint, number>;
@@ -44,15 +47,15 @@ interface Checkpoint {
 }
 
 /**
- * Changes the data by ordinary requests, so that the revision keeps increasing and watchers receive
- * the changes.
+ * Changes the data through ordinary requests, so that the revision keeps increasing and watchers
+ * receive the changes.
  */
 export class TestState implements StateControl {
   readonly #servers: readonly Pick<TestServer, 'running' | 'dataDirectory'>[];
   #checkpoint: Checkpoint | undefined;
   /**
    * The revision after the last reset or rollback. The next reset or rollback removes the history
-   * before it.
+   * before this revision.
    */
   #endRevision = 0;
 
@@ -138,8 +141,7 @@ export class TestState implements StateControl {
   async #leader(): Promise<LocalMember> {
     const members = this.#running.map(({ member }) => member);
     if (members[0] === undefined) throw new Error('the server is not running');
-    // A member that is cut off from the others knows no leader, or still believes that it is the
-    // leader.
+    // An isolated member either has no leader, or still believes that it is the leader.
     await Promise.race(members.map((member) => member.whenLeader()));
     const [leader] = members
       .filter(({ isLeader }) => isLeader)
@@ -150,9 +152,9 @@ export class TestState implements StateControl {
   }
 
   /**
-   * Compacts up to the end of the previous reset or rollback, so that memory does not grow with
-   * each test. Later history is kept so that watches can resume after a lost connection. If the
-   * NOSPACE alarm was active, compacts all history and defragments the members.
+   * Compacts up to the revision at which the previous reset or rollback ended, so that memory does
+   * not grow with each test. Later history is kept so that watches can resume after a lost
+   * connection. If the NOSPACE alarm was active, compacts all history and defragments the members.
    */
   async #removeHistory(member: LocalMember, wasFull: boolean): Promise<void> {
     const { currentRevision, compactRevision } = member.store;
@@ -176,7 +178,7 @@ function copyOf(snapshot: BackendSnapshot): Checkpoint['rows'] {
   return { range: () => rows, close: () => {} };
 }
 
-/** Clears all alarms. Returns whether the quota was used up. */
+/** Clears all alarms. Returns whether the NOSPACE alarm was active. */
 async function clearAlarms(member: LocalMember): Promise<boolean> {
   const wasFull = member.alarms.has(AlarmType.NOSPACE);
   const action = AlarmRequest_AlarmAction.DEACTIVATE;
@@ -220,7 +222,7 @@ function earlierRows(
     }
     return earlier;
   }
-  // Some changes are compacted, so return all keys.
+  // Some of the changes have been compacted, so return all keys.
   for (const { key } of store.reader.select('', FROM_KEY, store.currentRevision, 0)) {
     earlier.set(key, undefined);
   }

@@ -5,7 +5,7 @@ import type { CertificateCheck } from './client-checks.js';
 
 /** DNS look-ups, replaceable in tests. */
 export interface Resolver {
-  /** Returns the names of an address; rejects or returns nothing if there are none. */
+  /** Returns the names of an address. If it has no names, rejects or returns an empty list. */
   readonly reverse: (address: string) => Promise<readonly string[]>;
   /** Returns the addresses of a name. */
   readonly lookup: (name: string) => Promise<readonly string[]>;
@@ -13,7 +13,7 @@ export interface Resolver {
 
 /**
  * Thrown if a client presents a trusted certificate that is not valid for the client's address.
- * Like etcd, close the connection then without a TLS alert.
+ * As in etcd, the connection must then be closed without a TLS alert.
  */
 export class MisplacedCertificateError extends Error {
   override readonly name = 'MisplacedCertificateError';
@@ -25,9 +25,9 @@ export const systemResolver: Resolver = {
 };
 
 /**
- * Requires that a certificate is valid for the client's address: it contains the address, or a DNS
- * name that resolves to or from it. A certificate without alternative names is accepted from
- * anywhere.
+ * Requires a certificate that is valid for the client's address. The certificate must contain
+ * either the address or a DNS name that matches the address in a forward or reverse look-up. A
+ * certificate without alternative names is accepted from any address.
  */
 export function addressCheck(resolver: Resolver): CertificateCheck {
   return async ([leaf], address) => {

@@ -33,9 +33,9 @@ export interface DistinguishedName {
 export interface CertificateRequest {
   readonly subject: DistinguishedName;
   readonly publicKey: KeyObject;
-  /** The issuer; for a self-signed certificate its own subject and key. */
+  /** The issuer. For a self-signed certificate, pass the certificate's own subject and key. */
   readonly issuer: { readonly name: DistinguishedName; readonly key: KeyObject };
-  /** Big-endian, positive, at most 20 bytes. */
+  /** The serial number: positive, big-endian and at most 20 bytes long. */
   readonly serial: Uint8Array;
   readonly notBeforeMillis: number;
   readonly notAfterMillis: number;
@@ -79,7 +79,7 @@ export function signed(body: Buffer, key: KeyObject): Buffer {
   return derSequence(body, ECDSA_WITH_SHA512, derBitString(sign('sha512', body, key)));
 }
 
-/** The algorithm that {@link signed} uses; the body of a revocation list repeats it. */
+/** The algorithm that {@link signed} uses. The body of a revocation list also names it. */
 export const SIGNATURE_ALGORITHM: Buffer = ECDSA_WITH_SHA512;
 
 export function derName({ organization, commonName }: DistinguishedName): Buffer {

@@ -12,8 +12,8 @@ interface Loaded {
 }
 
 /**
- * A certificate and its key, read from their files for each connection so that they can be replaced
- * at any time.
+ * Provides a certificate and its key. Their files are read for each connection, so the files can be
+ * replaced at any time.
  */
 export class CertificateSource {
   readonly certFile: string;
@@ -31,8 +31,9 @@ export class CertificateSource {
   }
 
   /**
-   * Returns the current key pair. If the files are unchanged, it is the same object as before.
-   * Calls during a read share the next read, because the current one may return outdated contents.
+   * Returns the current key pair. If the files are unchanged, returns the same object as before.
+   * Calls that arrive during a read all wait for the next read, because the read in progress may
+   * return outdated contents.
    * @throws Error with Go's text if a file cannot be read or key and certificate do not match
    */
   load(): Promise<UsableKeyPair> {
@@ -54,7 +55,7 @@ export class CertificateSource {
   }
 
   async #load(): Promise<UsableKeyPair> {
-    // Read one after the other: if both files are missing, Go reports the certificate.
+    // Read the certificate before the key: if both files are missing, Go reports the certificate.
     const certificate = await readNamed(this.readFile, this.certFile);
     const key = await readNamed(this.readFile, this.keyFile);
     const current = this.#current;

@@ -1,7 +1,7 @@
 import { getCiphers } from 'node:tls';
 import { quoteGo } from '../base/go-format.js';
 
-/** OpenSSL's names of the cipher suites up to TLS 1.2 that Go supports. */
+/** Maps each cipher suite that Go supports for TLS 1.2 and earlier to its OpenSSL name. */
 const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: 'ECDHE-ECDSA-AES128-GCM-SHA256',
   TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: 'ECDHE-RSA-AES128-GCM-SHA256',
@@ -29,7 +29,9 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_RSA_WITH_AES_256_GCM_SHA384: 'AES256-GCM-SHA384',
 };
 
-/** The suites of TLS 1.3, which are always enabled. Like Go, accept their names and ignore them. */
+/**
+ * The suites of TLS 1.3, which are always enabled. As in Go, their names are accepted and ignored.
+ */
 const TLS13_SUITES = [
   'TLS_AES_128_GCM_SHA256',
   'TLS_AES_256_GCM_SHA384',
@@ -40,8 +42,8 @@ const TLS13_SUITES = [
 const AVAILABLE: ReadonlySet<string> = new Set(getCiphers());
 
 /**
- * Returns the suites of `--cipher-suites` in OpenSSL's format; undefined: OpenSSL's default. If
- * OpenSSL supports none of them, only TLS 1.3 remains.
+ * Returns the suites of `--cipher-suites` in OpenSSL's format, or undefined for OpenSSL's default.
+ * If OpenSSL supports none of the given suites, only TLS 1.3 remains.
  * @throws Error `unexpected TLS cipher suite "X"`
  */
 export function opensslCiphers(names: readonly string[]): string | undefined {

@@ -28,8 +28,8 @@ function refused(): Error {
 }
 
 /**
- * Refuses a client if any certificate that it presents is in the revocation list. The list is read
- * again for each connection.
+ * Refuses a client that presents any certificate from the revocation list. The list is read again
+ * for each connection.
  */
 export function revocationCheck(path: string, readFile: ReadFile): CertificateCheck {
   let last: { readonly bytes: Buffer; readonly serials: ReadonlySet<string> } | undefined;

@@ -19,7 +19,10 @@ export interface ExpiryWatchOptions {
   readonly files: readonly WatchedFile[];
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Gauge of a file's earliest expiry, in seconds since the Unix epoch. */
+  /**
+   * Gauge for each file: the earliest expiry time of its certificates, in seconds since the Unix
+   * epoch.
+   */
   readonly notAfter: { with(path: string): Gauge };
 }
 
@@ -38,7 +41,7 @@ export class ExpiryWatch {
     this.#timer = this.#options.clock.setPeriodic(MILLIS_PER_DAY, () => this.#look());
   }
 
-  /** Stops the checks; resolves when the current one has finished. */
+  /** Stops the checks; resolves when the check in progress has finished. */
   stop(): Promise<void> {
     this.#timer?.cancel();
     return this.#looking;

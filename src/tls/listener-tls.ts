@@ -69,7 +69,7 @@ export async function prepareListenerTls(
   };
 }
 
-/** Adds the check that a client certificate is valid for the address that it comes from. */
+/** Adds the check that a client certificate is valid for the client's address. */
 export function withAddressCheck(tls: ListenerTls): ListenerTls {
   return { ...tls, checks: [...tls.checks, addressCheck(systemResolver)] };
 }
@@ -145,7 +145,7 @@ async function clientAuthorities({
   return clientCertAuth ? systemTrustedCertificates() : undefined;
 }
 
-/** @throws Error with etcd's text for settings that exclude each other */
+/** @throws Error with etcd's text for mutually exclusive settings */
 export function certificateChecks({
   config,
   endpoint,

@@ -3,9 +3,9 @@ import { serialText } from '../platform/x509/certificate.js';
 
 /**
  * Returns the serial numbers in a revocation list, in lower-case hex with two digits per byte. As
- * in etcd, the list must be DER (not PEM) of version 2, and its signature and dates are not
- * checked.
- * @throws Error if it is not a revocation list
+ * in etcd, the list must have version 2 and be encoded as DER (not PEM), and its signature and
+ * dates are not checked.
+ * @throws Error if `bytes` is not a revocation list
  */
 export function revokedSerials(bytes: Buffer): Set<string> {
   const whole = new DerReader(bytes);

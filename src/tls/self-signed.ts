@@ -11,7 +11,7 @@ const MILLIS_PER_YEAR = 365 * 24 * 3600 * 1000;
 const SERIAL_BYTES = 16;
 
 export interface SelfSignedOptions {
-  /** For example `<data-dir>/fixtures/client`. */
+  /** Directory of the key pair, for example `<data-dir>/fixtures/client`. */
   readonly directory: string;
   /** Host names and addresses for which the certificate is valid. */
   readonly hosts: readonly string[];
@@ -30,8 +30,8 @@ export interface PairFiles {
 
 /**
  * Returns the files of the key pair for auto-TLS. An existing pair in `directory` is reused, even
- * if it has expired; otherwise a new one is generated.
- * @throws Error with etcd's text for a validity of 0
+ * if it has expired; if there is no pair, a new one is generated.
+ * @throws Error with etcd's text if the validity period is 0
  */
 export async function selfSignedPair(options: SelfSignedOptions): Promise<PairFiles> {
   const { directory, fs, logger, validYears } = options;

@@ -26,15 +26,15 @@ export interface ListenerTls {
   readonly endpoint: 'client' | 'peer';
   readonly source: CertificateSource;
   readonly clock: Clock;
-  /** Trusted CAs for client certificates; undefined: no certificate is requested. */
+  /** Trusted CAs for client certificates. If undefined, no client certificate is requested. */
   readonly clientAuthorities: TrustedCertificates | undefined;
-  /** Checks of a verified client certificate, in this order. */
+  /** Checks that are run, in order, on a verified client certificate. */
   readonly checks: readonly CertificateCheck[];
   readonly minVersion: 'TLSv1.2' | 'TLSv1.3';
   readonly maxVersion: 'TLSv1.2' | 'TLSv1.3';
   /** Certificate files whose expiry is watched. */
   readonly watched: readonly WatchedFile[];
-  /** Cipher suites by OpenSSL's names; undefined: OpenSSL's default. */
+  /** OpenSSL names of the cipher suites; undefined selects OpenSSL's default. */
   readonly ciphers: string | undefined;
 }
 

@@ -4,7 +4,7 @@
 export interface TlsConfig {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Certificate for outgoing connections; empty: use `certFile` and `keyFile`. */
+  /** Certificate for outgoing connections. If empty, `certFile` and `keyFile` are used. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
   readonly trustedCaFile: string;
@@ -12,12 +12,15 @@ export interface TlsConfig {
   readonly crlFile: string;
   readonly allowedCommonNames: readonly string[];
   readonly allowedHostnames: readonly string[];
-  /** Generate a certificate if none is given. */
+  /** Whether to generate a certificate if no certificate is given. */
   readonly isAutomatic: boolean;
-  /** Validity of a generated certificate, years; 0 is an error if one has to be generated. */
+  /**
+   * Validity of a generated certificate in years. 0 is an error if a certificate has to be
+   * generated.
+   */
   readonly selfSignedYears: number;
   readonly skipClientSanVerification: boolean;
-  /** Go's names, in order; empty: OpenSSL's default. */
+  /** Go names of the cipher suites, in order. An empty list selects OpenSSL's default. */
   readonly cipherSuites: readonly string[];
   readonly minVersion: TlsVersion;
   readonly maxVersion: TlsVersion;

@@ -4,7 +4,7 @@ import type { Navigation, Page } from './page.js';
 import { FullScreen } from './terminal/full-screen.js';
 import type { Size } from './view/line.js';
 
-/** Changes within this time are drawn together. */
+/** Changes that occur within this interval are drawn in one update. */
 const DRAW_MILLIS = 30;
 
 export interface AppOptions {
@@ -16,7 +16,7 @@ export interface AppOptions {
   readonly clock: Clock;
 }
 
-/** Shows one page at a time on the whole terminal, and goes back and forth between pages. */
+/** Shows one full-screen page at a time, and navigates between pages. */
 export class App implements Navigation {
   readonly #options: AppOptions;
   readonly #screen: FullScreen;

@@ -7,7 +7,7 @@ import type { Line, Size } from './view/line.js';
 export interface ClusterPageOptions {
   readonly monitor: ClusterMonitor;
   readonly navigation: Navigation;
-  /** Opens the list of keys with a prefix, which is in Latin-1. */
+  /** Opens the list of the keys below `prefix`, which is a Latin-1 string. */
   readonly browse: (prefix: string) => void;
 }
 

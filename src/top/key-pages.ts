@@ -14,14 +14,14 @@ import { countText } from './view/numbers.js';
 /** For a file, only this many of the latest changes are shown. */
 const MAX_CHANGES = 1_000;
 
-/** What the pages about keys need. */
+/** The dependencies of the pages that show keys. */
 export interface KeyPagesContext {
   readonly navigation: Navigation;
   readonly source: KeySource;
-  /** Undefined for a source that does not change. */
+  /** The client for watches; undefined if the source never changes. */
   readonly watches: Pick<WatchClient, 'watch'> | undefined;
   readonly showSecrets: boolean;
-  /** Tells how much of a file has been read; undefined for a cluster. */
+  /** Reports how much of a file has been read; undefined for a cluster. */
   readonly progress: () => string | undefined;
 }
 
@@ -53,7 +53,7 @@ export function valuePage(context: KeyPagesContext, key: Buffer): Page {
   });
 }
 
-/** Describes a key, then its value. */
+/** Returns a line with the metadata of a key, followed by the lines of its value. */
 function valueText(keyValue: KeyValue, showSecrets: boolean): string[] {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
   const facts = [
@@ -66,7 +66,7 @@ function valueText(keyValue: KeyValue, showSecrets: boolean): string[] {
   return [facts.join(', '), '', ...shownValue(key, value, 'auto', { showSecrets }).split('\n')];
 }
 
-/** Shows the versions of a key with their differences, the newest first. */
+/** Shows the versions of a key, newest first, and the differences between them. */
 export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
   const { navigation, source, showSecrets, progress } = context;
   const versions = keyVersions(source, newest);
@@ -91,7 +91,7 @@ export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
 
 /**
  * Shows the changes in a range: live changes for a cluster, or the latest changes for a file.
- * @param name what the range contains, for the title
+ * @param name describes the range in the title
  */
 export function changesPage(context: KeyPagesContext, range: SourceRange, name: string): Page {
   const { navigation, source, watches, showSecrets, progress } = context;

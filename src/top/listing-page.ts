@@ -12,11 +12,11 @@ import { entryText, listingHeadings } from './view/listing-view.js';
 import { countText } from './view/numbers.js';
 import { Work } from './work.js';
 
-/** Lines of the page that are not entries: the title, the state and the headings. */
+/** Number of lines that do not show entries: the title, the state and the headings. */
 const HEADING_ROWS = 3;
 
 export interface ListingContext extends KeyPagesContext {
-  /** Separates the parts of a key; in Latin-1. */
+  /** The separator between the parts of a key, as a Latin-1 string. */
   readonly separator: string;
 }
 
@@ -29,9 +29,9 @@ export class ListingPage implements Page {
   readonly #work: Work;
   readonly #earlyWork = new Work(() => {});
   readonly #activity: KeyActivity | undefined;
-  /** The entries known while the source is read for the first time. */
+  /** The entries found so far during the first read of the source. */
   #early: readonly ListingEntry[] = [];
-  /** Aborts the reading that `#goToEnd` started. */
+  /** Aborts the read that `#goToEnd` started. */
   #hurry: AbortController | undefined;
   /** What the user types after `/`. */
   #typed: string | undefined;
@@ -112,7 +112,7 @@ export class ListingPage implements Page {
     return prefix === '' ? 'all keys' : shownKey(keyBytes(prefix));
   }
 
-  /** Whether the source is being read for the first time, and only some entries are known. */
+  /** Whether the first read of the source is still running, so that only some entries are known. */
   get #isEarly(): boolean {
     return this.#listing.length === 0 && !this.#listing.isComplete;
   }
@@ -152,7 +152,7 @@ export class ListingPage implements Page {
     return [{ text: length === 0 ? 'no keys' : isComplete ? place : `${place}+`, style: 'dim' }];
   }
 
-  /** Reads all entries, until another key is pressed. */
+  /** Moves to the end of the list and reads the remaining entries until another key is pressed. */
   #goToEnd(): void {
     const listing = this.#listing;
     const hurry = new AbortController();
@@ -183,7 +183,7 @@ export class ListingPage implements Page {
     this.#context.navigation.open(changesPage(this.#context, range, this.#name));
   }
 
-  /** Handles a key while the user types a prefix. */
+  /** Handles a key press while the user is typing a prefix. */
   #type(typed: string, key: string): void {
     if (key === 'return') {
       this.#typed = undefined;

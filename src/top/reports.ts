@@ -10,7 +10,7 @@ import { entryText, listingHeadings } from './view/listing-view.js';
 /** Number of entries that are printed at a time. */
 const CHUNK_ENTRIES = 1_000;
 
-/** Describes a cluster for an output that is not a terminal. */
+/** Describes a cluster as plain text, for output that does not go to a terminal. */
 export function clusterReport(state: ClusterState): string {
   const lines = [
     ...clusterLines(state, { columns: Number.POSITIVE_INFINITY }),
@@ -24,7 +24,7 @@ export function clusterReport(state: ClusterState): string {
 
 /**
  * Describes a cluster as one line of JSON. A member's unknown figures are omitted, but an unknown
- * rate of revisions is null.
+ * revision rate is written as null.
  */
 export function clusterRecord(state: ClusterState): string {
   const record = plainObject([

@@ -3,17 +3,20 @@ import type { Navigation, Page } from './page.js';
 import { type Line, type Size, wrapped } from './view/line.js';
 import { Work } from './work.js';
 
-/** Maximum number of lines of a text that grows at its end. */
+/** Maximum number of lines that are kept of a growing text. */
 const MAX_LINES = 10_000;
 const TAB_COLUMNS = 8;
-/** Lines of the page that are not text: the title and the line below it. */
+/** Number of lines above the text: the title and the line below it. */
 const HEADING_ROWS = 2;
 
 export interface TextPageOptions {
   readonly navigation: Navigation;
   readonly title: string;
   readonly help: string;
-  /** Returns what to show while there is no text yet; undefined: `reading...`. */
+  /**
+   * Returns what to show while there is no text yet. If it returns undefined, `reading...` is
+   * shown.
+   */
   readonly progress: () => string | undefined;
   /** Whether the end of the text stays on the screen until the user scrolls up. Default: false. */
   readonly follows?: boolean | undefined;

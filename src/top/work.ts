@@ -6,7 +6,7 @@ export class Work {
   #isRunning = false;
   #failure: string | undefined;
 
-  /** @param onEnd called when work has ended */
+  /** @param onEnd called whenever a task has ended */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd;
   }
@@ -15,12 +15,12 @@ export class Work {
     return this.#isRunning;
   }
 
-  /** Why the last work failed; undefined if it succeeded. */
+  /** Why the last task failed; undefined if it succeeded. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
-  /** Starts work, unless other work is running. */
+  /** Starts a task, unless another task is running. */
   start(work: () => Promise<void>): void {
     if (this.#isRunning) return;
     this.#isRunning = true;

@@ -32,7 +32,7 @@ function backUp(store: DirectoryStore, keys: number, day: number): Promise<Manif
 }
 
 describe('a store', () => {
-  it('gives backups of the same millisecond different names', async () => {
+  it('gives different names to backups made in the same millisecond', async () => {
     const store = storeAt(await tempDir());
     const made = await Promise.all([1, 2, 3].map((keys) => backUp(store, keys, 1)));
     const catalog = await readCatalog(store);

@@ -22,7 +22,7 @@ import { snapshotImage, sourceOf } from './support.js';
 /** Number of damaged backups in each test. */
 const COUNT = Number(process.env.ETCDKIT_DAMAGED_BACKUPS ?? 60);
 const TIMEOUT_MILLIS = 300_000;
-/** One file in this many is not damaged, but replaced by that of another backup. */
+/** One in this many files is replaced by another backup's file instead of being damaged. */
 const SWAPPED_ONE_IN = 5;
 const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
@@ -45,7 +45,7 @@ beforeAll(async () => {
     { passphrase: 'right', workFactor: 4 },
   ];
   for (const reader of readers) {
-    // The second backup has the data of the first one, and shares its file.
+    // The second backup has the same data as the first, so both share one file.
     for (const count of [300, 300, 301]) backups.push(await backUp(count, reader));
   }
   for (const { name } of await store.list()) {
@@ -73,7 +73,7 @@ async function contentOf(path: string): Promise<Buffer> {
 
 /**
  * Checks a backup and returns its snapshot, or the error. `backup restore` unpacks a backup with
- * the same function, so what fails here is not restored either.
+ * the same function, so a backup that fails here is not restored either.
  */
 async function check(
   backup: Manifest,
@@ -111,7 +111,7 @@ async function spoil(target: string): Promise<string> {
   return `${kind}: ${target}`;
 }
 
-/** Some damage changes nothing, or only spaces in the manifest. */
+/** Some damage changes nothing, or changes only spaces in the manifest. */
 function isHarmless(target: string, damaged: Buffer, original: Buffer): boolean {
   if (damaged.equals(original)) return true;
   if (!target.endsWith('.json')) return false;
@@ -179,7 +179,7 @@ describe(`${COUNT} damaged backups`, () => {
   );
 });
 
-it('tells a wrong or missing key from damage', async () => {
+it('distinguishes a wrong or missing key from damage', async () => {
   for (const backup of backups) {
     expect(await check(backup, keys)).toBeInstanceOf(Buffer);
     const isEncrypted = backup.file.encodings.includes('age');

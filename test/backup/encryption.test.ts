@@ -94,7 +94,7 @@ describe('encryption with a passphrase', () => {
 });
 
 describe('key files', () => {
-  it('are read as age writes them', async () => {
+  it('are read in the format that age writes', async () => {
     const fs = new MemoryFs({ tracked: false });
     const text = `# created: today\n# public key: ${recipient}\n${identity}\n`;
     await putFile(fs, '/identity', Buffer.from(text));
@@ -112,7 +112,7 @@ describe('key files', () => {
     expect(await encryptionKeys(fs, NO_SETTINGS)).toBeUndefined();
   });
 
-  it('are refused without showing a secret', async () => {
+  it('are refused with an error that reveals no secret', async () => {
     const fs = new MemoryFs({ tracked: false });
     await putFile(fs, '/empty', Buffer.from('\n'));
     await putFile(fs, '/recipient', Buffer.from(recipient));

@@ -22,7 +22,7 @@ function rules(text: string): readonly KeepRule[] {
   return parseKeepRules(text) ?? [];
 }
 
-/** Returns the names of the backups that stay. */
+/** Returns the names of the backups that are kept. */
 function kept(catalog: readonly CatalogEntry[], text: string): string[] {
   const expired = new Set(expiredBackups(catalog, rules(text)).map(({ name }) => name));
   return catalog.map(({ name }) => name).filter((name) => !expired.has(name));
@@ -60,7 +60,7 @@ describe('expiredBackups', () => {
     expect(kept(days, '1d:4')).toHaveLength(4);
   });
 
-  it('keeps the last backup that was verified and the last that was drilled', () => {
+  it('keeps the last verified backup and the last drilled backup', () => {
     const verifiedAt = '2026-01-01T00:00:00.000Z';
     const catalog = [
       entry(START, { verifiedAt, drilledAt: verifiedAt }),

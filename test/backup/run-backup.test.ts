@@ -8,7 +8,7 @@ import { nodeRandom } from '../../src/platform/node-random.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 const OPERATIONS: readonly FsOperation[] = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
-/** More than the number of times that a backup uses each operation. */
+/** A backup calls each operation fewer times than this. */
 const MAX_SKIPPED = 50;
 
 let fs: MemoryFs;

@@ -6,7 +6,7 @@ const START = Date.UTC(2026, 0, 1, 12);
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** Runs a schedule on a simulated clock, and records the times of its work in minutes. */
+/** Runs a schedule on a simulated clock, and records when the work runs, in minutes. */
 class Run {
   readonly clock = new ManualClock(START + MINUTE);
   readonly times: number[] = [];

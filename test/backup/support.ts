@@ -11,7 +11,7 @@ export function snapshotImage(keys: number): Buffer {
   return Buffer.concat([image, createHash('sha256').update(image).digest()]);
 }
 
-/** A member that sends these bytes in pieces. */
+/** Returns a fake member that sends `snapshot` in pieces. */
 export function sourceOf(snapshot: Buffer, pieceBytes = 4096): SnapshotSource {
   return {
     clusterId: 0xcn,

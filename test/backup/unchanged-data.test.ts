@@ -67,14 +67,14 @@ describe('the file of a backup', () => {
     ['lease', { key: KEYS, lease: [[Buffer.alloc(8, 1), Buffer.of(8, 1, 16, 60)]] }],
     ['user', { key: KEYS, authUsers: [[Buffer.from('root'), Buffer.from('x')]] }],
     ['member', { key: KEYS, members: [[Buffer.from('a'), Buffer.from('{}')]] }],
-  ])('is a new one if a %s changed', async (_what, changed) => {
+  ])('is not shared if a %s changed', async (_what, changed) => {
     const first = await backUp({ key: KEYS });
     const second = await backUp(changed);
     expect(second.content).not.toBe(first.content);
     expect(second.file.sha256).not.toBe(first.file.sha256);
   });
 
-  it('is a new one if the file of the latest backup is damaged', async () => {
+  it('is not shared if the file of the latest backup is damaged', async () => {
     const first = await backUp({ key: KEYS });
     await putFile(fs, store.locate(first.file.name), Buffer.alloc(first.file.bytes));
     await check(await backUp({ key: KEYS }));
@@ -82,7 +82,7 @@ describe('the file of a backup', () => {
 });
 
 describe('an encrypted backup of unchanged data', () => {
-  it('is recognized only with the secret of the machine', async () => {
+  it('is recognized as unchanged only with the same machine secret', async () => {
     const recipients = [await identityToRecipient(await generateIdentity())];
     const secret = await machineSecret(fs, nodeRandom, '/home/state/secret');
     expect(await machineSecret(fs, nodeRandom, '/home/state/secret')).toEqual(secret);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CleanupStack } from '../../src/base/cleanup-stack.js';
 
 describe('CleanupStack', () => {
-  it('runs each clean-up once, the latest first, and waits for each before the next', async () => {
+  it('runs each clean-up once, in reverse order, and waits for it before starting the next', async () => {
     const cleanups = new CleanupStack();
     const done: string[] = [];
     cleanups.add(() => done.push('first'));
@@ -41,7 +41,7 @@ describe('CleanupStack', () => {
     expect(closed).toEqual(['part']);
   });
 
-  it('closes neither a resource that failed to open nor one that was released', async () => {
+  it('does not close a resource that failed to open or was released', async () => {
     const cleanups = new CleanupStack();
     const closed: string[] = [];
     cleanups.add(() => closed.push('released'));

@@ -17,7 +17,7 @@ describe('crc32c', () => {
     expect(crc32c(new Uint8Array(0))).toBe(0);
   });
 
-  it('returns the same running values as a fixture of etcd', () => {
+  it('returns the same running values as an etcd fixture', () => {
     const metadata = crc32c(Buffer.from('somedata'));
     expect(metadata).toBe(0x741f6a05);
     expect(crc32c(Buffer.from('08001000', 'hex'), metadata)).toBe(0x18206d80);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Deferred } from '../../src/base/deferred.js';
 
-/** Returns a receiver and the outcomes that it got. */
+/** Returns a receiver and the list of outcomes that it has received. */
 function newReceiver() {
   const outcomes: unknown[] = [];
   return {
@@ -39,7 +39,7 @@ describe('Deferred', () => {
     ]);
   });
 
-  it('follows a promise', async () => {
+  it('takes on the outcome of a promise', async () => {
     const [good, bad] = [new Deferred<number>(), new Deferred<number>()];
     good.resolve(Promise.resolve(2));
     bad.resolve(Promise.reject(new Error('late')));

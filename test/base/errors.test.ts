@@ -11,7 +11,7 @@ describe('thrown values', () => {
     expect(isError({ message: 'no error' })).toBe(false);
   });
 
-  it('errorMessage returns the message, or other values as text', () => {
+  it('errorMessage returns the message of an error, and converts other values to text', () => {
     expect(errorMessage(new Error('full'))).toBe('full');
     expect(errorMessage(foreign)).toBe('from another realm');
     expect(errorMessage('a string')).toBe('a string');

@@ -23,7 +23,7 @@ describe('parseGoFlags', () => {
       taken: ['index 1', 'index 2', 'raw true', 'raw false'],
       rest: ['DIR'],
     });
-    // A value may look like a flag, or be empty after =.
+    // A value may look like a flag, and a value after `=` may be empty.
     expect(parse('-index', '-raw', '-index=').taken).toEqual(['index -raw', 'index ']);
   });
 

@@ -106,7 +106,7 @@ describe('parseGoDuration', () => {
 });
 
 describe('durations', () => {
-  it('are parsed to the value that was formatted', () => {
+  it('survive a round trip through formatting and parsing', () => {
     fc.assert(
       fc.property(fc.maxSafeInteger(), (nanoseconds) => {
         expect(parseGoDuration(formatGoDuration(nanoseconds))).toBe(nanoseconds);

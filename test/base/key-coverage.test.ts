@@ -9,13 +9,13 @@ const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxL
 const anyRange = fc.record({ key, rangeEnd: fc.oneof(key, fc.constantFrom('', '\0')) });
 
 describe('coverage', () => {
-  it('returns the single range that covers everything', () => {
+  it('returns the single range that covers the whole request', () => {
     const granted = [range('a', 'c'), range('b'), range('b', '\0')];
     expect(coverage(granted, range('b'))).toEqual({ isCovered: true, ranges: [granted[0]] });
     expect(coverage(granted, range('x', 'z'))).toEqual({ isCovered: true, ranges: [granted[2]] });
   });
 
-  it('returns several ranges that cover everything together', () => {
+  it('returns several ranges that together cover the whole request', () => {
     const granted = [range('a', 'c'), range('c', 'e'), range('x')];
     expect(coverage(granted, range('b', 'd'))).toEqual({
       isCovered: true,
@@ -23,7 +23,7 @@ describe('coverage', () => {
     });
   });
 
-  it('returns the ranges that cover a part', () => {
+  it('returns the ranges that cover part of the request', () => {
     const granted = [range('a', 'c'), range('d'), range('e', 'g')];
     expect(coverage(granted, range('b', 'e'))).toEqual({
       isCovered: false,

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyRangeSet } from '../../src/base/key-range-set.js';
 
-/** Number of random sets of permissions that are compared with a brute-force check. */
+/** Number of random permission sets that are compared with a brute-force check. */
 const RUNS = Number(process.env.ETCDKIT_AUTH_RUNS ?? 20_000);
 
 const OPEN = '\0';
@@ -59,7 +59,8 @@ describe('KeyRangeSet', () => {
   });
 
   it(`agrees with a check of every single key (${RUNS} sets)`, () => {
-    // All keys of one to three letters from an alphabet of three: few enough to check each of them.
+    // Use all keys of one to three letters from a three-letter alphabet. These are few enough to
+    // check each key.
     const letters = ['\0', 'a', 'b'];
     const keys = letters.flatMap((first) => [
       first,
@@ -79,7 +80,7 @@ describe('KeyRangeSet', () => {
         const isEmpty =
           asked.rangeEnd !== '' && asked.rangeEnd !== OPEN && asked.rangeEnd <= asked.key;
         // A gap can begin only at the requested key, at the end of a range, or directly after a
-        // single key. A request without an end also needs a range without an end.
+        // single key. An open-ended request also needs an open-ended range.
         const candidates = [
           ...keys,
           ...keys.map((key) => `${key}\0`),

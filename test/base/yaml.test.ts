@@ -29,7 +29,7 @@ describe('YAML', () => {
     expect(toYaml(value)).toBe(text);
   });
 
-  it('can keep the order of the outermost names', () => {
+  it('can keep the order of the top-level keys', () => {
     expect(toYaml({ b: { d: 1, c: 2 }, a: 3 }, { keepOrder: true })).toBe(
       'b:\n  c: 2\n  d: 1\na: 3\n',
     );

@@ -15,7 +15,7 @@ const event = Event.create({
 });
 const header = ResponseHeader.create({ clusterId: 2n ** 64n - 1n, revision: 300, raftTerm: 2 });
 
-test('counts confirmations and events, whatever the chunks of the stream', () => {
+test('counts confirmations and events, however the stream is split into chunks', () => {
   const response = fc.oneof(
     fc.constant({ header, watchId: 3n, created: true }),
     fc.nat(5).map((count) => ({

@@ -7,7 +7,7 @@ import type { Figure } from '../../bench/results.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** The longest run starts three members twice and puts four workloads on them. */
+/** The longest run starts three members twice and runs four workloads against them. */
 const TIMEOUT_MILLIS = 120_000;
 const RUN = fileURLToPath(new URL('../../bench/run.js', import.meta.url));
 
@@ -62,7 +62,7 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     ).toThrow('--profile needs --server ours');
   });
 
-  test('names an unknown workload', () => {
+  test('reports an unknown workload by name', () => {
     expect(() =>
       execFileSync(process.execPath, [RUN, '--only', 'puts'], { stdio: 'pipe', encoding: 'utf8' }),
     ).toThrow('no workload puts');

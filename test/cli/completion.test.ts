@@ -70,7 +70,7 @@ afterAll(async () => {
   await directory.remove();
 });
 
-/** The tests of a shell that is not installed are skipped, except in CI. */
+/** If a shell is not installed, its tests are skipped, except in CI. */
 const SHELLS = (['bash', 'zsh'] as const).filter(
   (name) => process.env.ETCDKIT_REQUIRE_ETCD || spawnSync(name, ['--version']).status === 0,
 );
@@ -123,13 +123,14 @@ describe.each(SHELLS)('in %s', (name) => {
     await expect.poll(() => completed('etcdctl member remove ')).toBe(id);
   });
 
-  it('Tab completes the names of files', async () => {
+  it('Tab completes file names', async () => {
     expect((await shell.completed('etcdctl snapshot status etc')).toString()).toBe('etcdctl');
     expect((await shell.completed('etcdctl get --cacert=etc')).toString()).toBe('--cacert=etcdctl');
   });
 
   it('Tab executes nothing on the command line', async () => {
-    // No line has a finished substitution directly before the cursor: zsh itself executes those.
+    // No line has a complete substitution directly before the cursor, because zsh itself would
+    // execute it.
     await shell.pressTab("etcdctl get '$(touch executed)' \"`touch executed");
     await shell.pressTab('etcdctl get \\$(touch executed');
     await shell.pressTab('etcdctl get `touch executed` "$(touch executed)" ');
@@ -158,7 +159,7 @@ describe.each(SHELLS)('in %s', (name) => {
       await expect.poll(() => shell.completed('etcdctl get -- ')).toEqual(key);
     });
 
-    it('Tab completes only what all keys have in common, even if there are many', async () => {
+    it('Tab completes only the common prefix of all keys, even if there are many keys', async () => {
       await use(second.endpoint);
       const names = Array.from({ length: 250 }, (_, at) => `many-a${at + 100}`);
       for (const name of [...names, 'many-b']) await other.kv.put({ key: Buffer.from(name) });
@@ -190,7 +191,7 @@ describe('the hidden command __complete', () => {
     return (await runBinary(program, words, { environment })).stdout.toString();
   };
 
-  it('prints only keys that the completion scripts of cobra can insert without quotes', async () => {
+  it('prints only keys that the cobra completion scripts can insert without quotes', async () => {
     await expect
       .poll(() => complete('etcdctl', '__complete', 'get', ''))
       .toBe('/app/\nk:colon:x\nl=equals=x\n:6\n');
@@ -248,7 +249,7 @@ describe('the hidden command __complete', () => {
     );
   });
 
-  it('leaves the names of files to the shell', async () => {
+  it('leaves the completion of file names to the shell', async () => {
     expect(await complete('etcd-dump-logs', '__complete', '')).toBe(':0\n');
     expect(await complete('etcdutl', '__complete', 'hashkv', '')).toBe(':0\n');
   });

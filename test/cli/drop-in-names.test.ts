@@ -14,7 +14,7 @@ import { DROP_IN_NAMES, keepNames } from '../../src/cli/drop-in-names.js';
 import { binaryPath } from '../support/binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** Creates an npm prefix with the installed package, whose programs are empty files. */
+/** Creates an npm prefix in which the package is installed. Its programs are empty files. */
 async function installation(...parts: string[]) {
   const prefix = await tempDir();
   const root = join(prefix, ...parts, 'node_modules/etcdkit');
@@ -38,7 +38,7 @@ it('keeps the names that an earlier release had installed globally', async () =>
   expect(existsSync(join(bin, 'etcdutl'))).toBe(false);
 });
 
-it('links all unused names when it is installed in a project', async () => {
+it('links all unused names when the package is installed in a project', async () => {
   const { prefix, root } = await installation();
   const bin = join(prefix, 'node_modules/.bin');
   mkdirSync(bin);

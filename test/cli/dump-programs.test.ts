@@ -4,7 +4,7 @@ import { unpackRealEtcd } from '../support/recorded-directory.js';
 import { runBinary } from '../support/run-binary.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
-/** The prefix of a line of Go's `log` package. */
+/** The timestamp with which Go's `log` package starts each line. */
 const TIME = /^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /gm;
 
 /** Runs a program and returns its output. `TIME` replaces the time at the start of log lines. */
@@ -67,7 +67,7 @@ describe('etcd-dump-db', () => {
     );
   });
 
-  it('also prints errors in the command line to stdout', async () => {
+  it('prints command-line errors to stdout as well as stderr', async () => {
     expect(await run('etcd-dump-db', 'bogus')).toEqual({
       stdout: 'unknown command "bogus" for "etcd-dump-db"\n',
       stderr:

@@ -77,7 +77,7 @@ describe('ETCDCTL_ variables', () => {
 });
 
 describe('--debug', () => {
-  it('prints every flag as its variable', () => {
+  it('prints every flag as an environment variable', () => {
     const values = { endpoints: ['a', 'b'], 'command-timeout': 90_000, cert: '', hex: true };
     expect(debugLines(values, FLAGS)).toBe(
       'ETCDCTL_CERT=\nETCDCTL_COMMAND_TIMEOUT=1m30s\nETCDCTL_ENDPOINTS=[a,b]\nETCDCTL_HEX=true\n',

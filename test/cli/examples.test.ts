@@ -31,7 +31,7 @@ const EXAMPLES: readonly Example[] = commands.flatMap((command) =>
   ),
 );
 
-/** Commands whose examples succeed with the server and the files below, in this order. */
+/** Commands whose examples succeed when they run in this order with the server and files below. */
 const RUN = [
   ...['put', 'get', 'txn', 'compaction', 'del', 'lease:grant', 'lease:list', 'lease:timetolive'],
   ...['lease:revoke', 'role:add', 'role:grant-permission', 'role:get', 'role:list', 'user:list'],
@@ -52,9 +52,9 @@ beforeAll(async () => {
 });
 afterAll(() => directory.remove());
 
-/** Runs an example in bash, and returns the arguments of each call of the program, and its input. */
+/** Runs an example in bash, and returns the arguments and stdin of each call of the program. */
 function calls({ program, line }: Example): { argv: string[]; stdin: string }[] {
-  // Keeps stdin apart from the arguments, which contain no zero byte.
+  // Zero bytes separate stdin and the arguments, because no argument contains a zero byte.
   const record = `${program}() { local input; [[ -t 0 ]] || IFS= read -r -d '' -t 1 input; printf '%s\\0' "$input" "$#" "$@" >&3; }`;
   const { output } = spawnSync('bash', ['--norc', '-c', `${record}\n${line}`], {
     cwd: directory.path,

@@ -62,7 +62,7 @@ describe('oclif.manifest.json', () => {
 });
 
 describe('the version', () => {
-  it('equals that of the package', () => {
+  it('equals the package version', () => {
     const { version } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'));
     expect(PACKAGE_VERSION).toBe(version);
   });

@@ -12,7 +12,7 @@ const clock: Pick<Clock, 'setTimer'> = {
   },
 };
 
-/** Returns a mirror of one key whose destination answers writes with these errors first. */
+/** Returns a mirror of one key. Its destination answers the first writes with `errors`. */
 function mirrorWith(errors: Error[]) {
   const written: string[] = [];
   const kvs = [KeyValue.create({ key: Buffer.from('a/1'), value: Buffer.from('one') })];

@@ -86,7 +86,7 @@ Use "etcdctl options" for a list of global command-line options (applies to all 
 `);
   });
 
-  it('of etcdutl is the usage alone, with the global flags', async () => {
+  it('of etcdutl consists of the usage only, including the global flags', async () => {
     const { stdout } = await output('etcdutl', 'hashkv', '--help');
     expect(stdout).toBe(`Usage:
   etcdutl hashkv <filename> [flags]

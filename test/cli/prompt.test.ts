@@ -21,7 +21,7 @@ function terminalWith(stdin: Readable): { terminal: Terminal; said: () => string
 }
 
 describe('a prompt', () => {
-  it('leaves the input after its line for the next prompt', async () => {
+  it('reads one line and leaves the remaining input for the next prompt', async () => {
     const { terminal, said } = terminalWith(Readable.from(['one\r\n  two  \nthree']));
     expect(await askSecret(terminal, 'First: ')).toBe('one');
     expect(await askSecret(terminal, 'Second: ')).toBe('two');

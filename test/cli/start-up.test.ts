@@ -20,7 +20,7 @@ import { binaryPath } from '../support/binary.js';
 
 const built = (name: string): string => join(dirname(binaryPath('etcdkit')), '../dist/cli', name);
 
-describe('the files with the frequent commands', () => {
+describe('the files that contain the frequently used commands', () => {
   it('are small, because Node.js reads the first one at each start', () => {
     const frequent = readFileSync(built('frequent.cjs'));
     expect(frequent.length).toBeGreaterThan(100 * 1024);
@@ -34,7 +34,7 @@ describe('the files with the frequent commands', () => {
     }
   });
 
-  it('load only the modules of Node.js that a plain connection needs', () => {
+  it('load only the Node.js modules that a plain connection needs', () => {
     const code = readFileSync(built('frequent.cjs'), 'utf8');
     const loaded = new Set(
       [...code.matchAll(/require\("(node:[^"]+)"\)/g)].map(([, name]) => name),
@@ -120,7 +120,7 @@ describe('CodeLoader', () => {
   });
 
   it('works if the compiled code cannot be saved', () => {
-    // A directory takes the place of the file.
+    // Put a directory where the cache file should be.
     answer();
     const cache = join(directory, caches()[0] ?? '');
     rmSync(cache);

@@ -109,7 +109,7 @@ it('fits its transactions to the limits of the server', async () => {
   await world.close();
 });
 
-it('writes large values one at a time, and finds them unchanged when it is repeated', async () => {
+it('writes large values one at a time, and finds them unchanged on a second run', async () => {
   const world = await World.play([]);
   const sizes: number[] = [];
   const txn = (request: Partial<TxnRequest>) => {

@@ -136,7 +136,7 @@ describe.each(SERVERS)(
     it.skipIf(skip).each([
       ['no user', {}],
       ['an unknown user', { commonName: 'stranger' }],
-    ])('keeps its user although its certificate names %s', async (_whom, subject) => {
+    ])('stays logged in as its user although its certificate names %s', async (_whom, subject) => {
       const authority = new TestAuthority(await tempDir());
       const ca = readFileSync(authority.caFile);
       const { certFile, keyFile } = authority.issue('server');
@@ -151,7 +151,7 @@ describe.each(SERVERS)(
         '--client-cert-auth',
       ];
       await start(flags, { ports });
-      // 3.4 refuses a snapshot with an internal error, from which clients cannot see the reason.
+      // 3.4 refuses a snapshot with an internal error that does not tell clients the reason.
       const isVague = name === 'a real etcd' && isRealBefore(5);
       const calls = isVague ? CALLS : [...CALLS, SNAPSHOT];
       const early = calls.map(() => {

@@ -72,7 +72,7 @@ describe('the proxy of an endpoint', () => {
     expect(proxied([endpoint], { ...PROXY, NO_PROXY })).toEqual([expected]);
   });
 
-  it('is not used at all if the first endpoint needs none, as in grpc-go', () => {
+  it('is not used at all if the first endpoint needs no proxy, as in grpc-go', () => {
     expect(proxied(['127.0.0.1:1', 'h:1'], PROXY)).toEqual([false, false]);
     expect(proxied(['h:1', '127.0.0.1:1'], PROXY)).toEqual([true, false]);
   });

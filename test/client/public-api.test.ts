@@ -137,10 +137,10 @@ describe('watches', () => {
     }
   });
 
-  it('follow a range, and start anew after a compaction', async () => {
+  it('follow a range, and start over after a compaction', async () => {
     await client.put('follow/a', '1');
     let watches = 0;
-    // The first watch begins too late: its events are gone.
+    // The first watch begins too late: its events have been compacted.
     const interrupted: Pick<Client, 'kv' | 'watch'> = {
       kv: client.kv,
       watch: Object.create(client.watch, {
@@ -165,7 +165,7 @@ describe('watches', () => {
 });
 
 describe('sessions', () => {
-  it('tell whether their lease is lost', async () => {
+  it('report whether their lease is lost', async () => {
     const session = await Session.open(client, 1);
     expect(session.state).toBe('alive');
     await client.lease.revoke(session.lease);
@@ -174,7 +174,7 @@ describe('sessions', () => {
     expect(session.lost.reason).toBeInstanceOf(LeaseLostError);
   });
 
-  it('hold locks and elections with names in text', async () => {
+  it('hold locks and elections whose names are given as strings', async () => {
     const session = await Session.open(client);
     const lock = new Lock(session, 'locks/a');
     await lock.acquire();

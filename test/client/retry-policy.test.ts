@@ -37,7 +37,7 @@ describe('retry policy', () => {
 });
 
 describe('errorText', () => {
-  it("returns the message of known errors, and others in grpc's format", () => {
+  it("returns the message of known errors, and uses grpc's format for other errors", () => {
     expect(
       errorText(errorFromStatus(GrpcCode.NotFound, 'etcdserver: requested lease not found')),
     ).toBe('etcdserver: requested lease not found');

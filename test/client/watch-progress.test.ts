@@ -31,8 +31,8 @@ function hear(stream: ServerHttp2Stream, onRequest: (kind: string | undefined) =
   });
 }
 
-// etcd 3.7 may otherwise report progress before it reports that the watcher was created, and the
-// watcher would miss it.
+// If the request were sent earlier, etcd 3.7 might report progress before it confirms the new
+// watcher, and the watcher would miss that report.
 it('a progress request is sent only after the new watcher was created', async () => {
   const server = await startFakeServer((stream) => {
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' });

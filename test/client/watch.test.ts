@@ -6,7 +6,7 @@ import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
-/** Reads updates until there were `count` events, and returns their values. */
+/** Reads updates until `count` events have arrived, and returns their values. */
 async function values(watcher: Watcher, count: number): Promise<string[]> {
   const found: string[] = [];
   for await (const update of watcher) {
@@ -88,7 +88,7 @@ describe.skipIf(!hasRealEtcd)('watching a real etcd', () => {
     watcher.cancel();
   });
 
-  it('ends when the server rejects the watch, and names the revision of a compaction', async () => {
+  it('ends when the server rejects the watch, and reports the compact revision', async () => {
     const refused = client.watch.watch({ key: bytes('b'), rangeEnd: bytes('a') });
     const update = await nextUpdate(refused);
     expect(update.canceled).toBe(true);

@@ -13,7 +13,7 @@ import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { type CommandOptions, runCommand } from '../support/run-command.js';
 
 describe.skipIf(!hasRealEtcd)('auth can-i', () => {
-  it('works with a server of 3.4, which does not report whether authentication is enabled', async () => {
+  it('works with a 3.4 server, which does not report whether authentication is enabled', async () => {
     const real = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
     try {
       real.ctl(['user', 'add', 'alice:pw']);
@@ -79,7 +79,7 @@ describe('auth commands', () => {
     });
   });
 
-  it('explain what a grant covers only on a terminal', async () => {
+  it('explain what a grant covers, but only on a terminal', async () => {
     const argv = ['app', 'read', '/app', '--prefix'];
     expect(await grant(...argv)).toEqual({ stdout: 'Role app updated\n', stderr: '', exitCode: 0 });
     const seen = await run(RoleGrantPermission, ['empty', 'read', '/x', '--prefix', 'y'], {

@@ -50,7 +50,7 @@ it('lists backups with their last check', async () => {
   expect(table.stdout).toContain('│ REVISION │');
 });
 
-it('removes old backups with --keep, but not the last one that was verified', async () => {
+it('removes old backups with --keep, but not the last verified backup', async () => {
   const directory = await tempDir();
   await backUp(directory);
   await runCommand(BackupVerify, [directory]);

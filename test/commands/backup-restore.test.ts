@@ -39,7 +39,7 @@ async function valueIn(directory: string): Promise<string | undefined> {
   return kvs[0]?.value.toString();
 }
 
-it('restores the latest backup of a directory, or the one that a file names', async () => {
+it('restores the latest backup of a directory, or a specific backup given by its file', async () => {
   const root = await tempDir();
   const backups = join(root, 'backups');
   await backUp(backups, 'first');
@@ -66,7 +66,7 @@ it('restores nothing from a damaged backup', async () => {
   ] as const) {
     const content = await readFile(join(backups, name));
     const damaged = Buffer.from(content);
-    // In a gzip file, this byte says on which system it was made.
+    // In a gzip file, this byte identifies the operating system that created the file.
     damaged[9] = (damaged[9] ?? 0) ^ 1;
     await writeFile(join(backups, name), damaged);
     const { stderr, exitCode } = await runCommand(BackupRestore, [backups, `--data-dir=${target}`]);

@@ -91,7 +91,7 @@ describe('backup run', () => {
     expect(hash.equals(snapshot.subarray(-32))).toBe(true);
   });
 
-  it('uses an endpoint that answers if another one does not', async () => {
+  it('uses an endpoint that answers if another endpoint refuses connections', async () => {
     const refusing = await refusingAddress();
     const directory = await tempDir();
     const endpoints = `--endpoints=${refusing.text},${etcd.endpoint}`;

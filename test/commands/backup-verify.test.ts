@@ -53,7 +53,7 @@ it('checks a backup and records the result', async () => {
   expect(Object.keys(verification)).toEqual(['verifiedAt']);
 });
 
-it('restores a backup and uses a member that serves it', async () => {
+it('with --drill, restores a backup and tests a member that serves it', async () => {
   const directory = await backUp();
   const { stdout, stderr, exitCode } = await runCommand(BackupVerify, [directory, '--drill']);
   expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
@@ -64,7 +64,7 @@ it('restores a backup and uses a member that serves it', async () => {
   expect((await manifestIn(directory)).verification.drilledAt).toBe(verification.drilledAt);
 });
 
-it('drills a backup with authentication and without keys', async () => {
+it('drills a backup that has authentication enabled and contains no keys', async () => {
   const secured = await startEtcd();
   const admin = new Client({ endpoints: [secured.endpoint] });
   await admin.auth.userAdd({ name: 'root', password: 'secret' });
@@ -118,7 +118,7 @@ it('checks all backups of a directory with --all', async () => {
   expect(stdout.match(/: sound/g)).toHaveLength(2);
 });
 
-it('leaves out backups that are removed while it checks others', async () => {
+it('skips backups that are removed while it checks other backups', async () => {
   const directory = await backUp();
   await runCommand(BackupRun, [`--endpoints=${etcd.endpoint}`, `--to=${directory}`]);
   const files = (await readdir(directory)).sort();

@@ -60,7 +60,7 @@ describe('etcdutl bbolt surgery', () => {
     expect(after.slice(items)).toEqual(before.toSpliced(items + 1, 2).slice(items));
   });
 
-  it('removes the last elements of a page so that the file stays sound', async () => {
+  it('removes the last elements of a page so that the file stays valid', async () => {
     const page = await leafPage(4);
     const range = ['--from-index', '2', '--to-index', '-1'];
     const arguments_ = ['clear-page-elements', '--pageId', page, ...range];

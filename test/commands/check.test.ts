@@ -33,7 +33,7 @@ it('an interrupted check perf gives a verdict for the time that it ran, and dele
   await until('it writes', async () => (await countKeys('/etcdctl-check-perf/')) > 100);
   child.kill('SIGINT');
   const { stdout, exitCode } = await done;
-  // Whether it passes depends on what else the machine does.
+  // Whether it passes depends on the load on the machine.
   expect(stdout.toString()).toMatch(
     new RegExp(
       '^Compacting with revision (\\d+)\nCompacted with revision \\1\n' +
@@ -55,7 +55,7 @@ it('check datascale deletes its keys when it is interrupted', async () => {
   expect(await countKeys('/etcdctl-check-datascale/')).toBe(0);
 });
 
-it('check datascale cancels its timers if there are keys already', async () => {
+it('check datascale cancels its timers if keys with its prefix already exist', async () => {
   await client.kv.put({ key: Buffer.from('/taken/k') });
   const { setPeriodic } = nodeClock;
   const running = new Set<() => void>();

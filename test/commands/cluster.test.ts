@@ -52,7 +52,7 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
     expect(exitCode).toBe(1);
   });
 
-  it('print the status of endpoints that answer and then fail for the others', async () => {
+  it('print the status of the endpoints that answer, and then fail because of the unreachable endpoint', async () => {
     const { stdout, stderr, exitCode } = await run('endpoint', 'status');
     expect(stdout.split(', ')[0]).toBe(server.endpoint);
     expect(stdout.split('\n')).toHaveLength(2);
@@ -102,7 +102,7 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
     expect(exitCode).toBe(1);
   });
 
-  it('reject an unknown consistency for the list of members', async () => {
+  it('reject an unknown consistency level for the member list', async () => {
     const { stderr, exitCode } = await run('member', 'list', '--consistency=x');
     expect(stderr).toBe('Error: unknown consistency flag "l"\n');
     expect(exitCode).toBe(4);

@@ -58,7 +58,7 @@ describe('conformance', () => {
     expect((await client.auth.roleList()).roles).toEqual([]);
   });
 
-  it('keeps the history of other keys unless it may compact', async () => {
+  it('keeps the history of other keys unless it is allowed to compact', async () => {
     const { header } = await client.kv.put({ key: Buffer.from('mine') });
     const { stdout, exitCode } = await run(etcd.endpoint, '--area=compaction,keys', '-w=json');
     expect(exitCode).toBe(0);
@@ -75,7 +75,7 @@ describe('conformance', () => {
     const interrupt = new AbortController();
     const run = checkServer(etcd.endpoint, { signal: interrupt.signal });
     const watcher = client.watch.watch({ key: ALL, rangeEnd: ALL });
-    // Once the lock check has created its first key, it is in the middle of its work.
+    // Once the lock check has created its first key, the command is in the middle of its run.
     for await (const { events } of watcher) {
       if (events.some(({ kv }) => kv?.key.includes('/lock/'))) break;
     }

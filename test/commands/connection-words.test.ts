@@ -8,7 +8,7 @@ import { runBinary } from '../support/run-binary.js';
 const RANGE = RangeResponse.encode(RangeResponse.create()).finish();
 const STATUS = StatusResponse.encode(StatusResponse.create({ leader: 0n })).finish();
 
-/** A member without a leader: it answers status requests but no others. */
+/** A member without a leader: it answers only status requests. */
 let leaderless: FakeGrpcServer;
 let healthy: FakeGrpcServer;
 

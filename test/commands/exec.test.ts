@@ -37,7 +37,7 @@ describe('etcdkit exec', () => {
     expect(stdout.toString()).toMatch(/^https:\/\/127\.0\.0\.1:\d+ is healthy/);
   });
 
-  it('starts with JSON lines or with a snapshot', async () => {
+  it('seeds the server from JSON lines or from a snapshot', async () => {
     const directory = await tempDir();
     const keys = join(directory, 'keys.jsonl');
     const snapshot = join(directory, 'snapshot.db');

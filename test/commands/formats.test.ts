@@ -21,7 +21,7 @@ const run = (command: Parameters<typeof runCommand>[0], ...argv: string[]) =>
   runCommand(command, [`--endpoints=${etcd.endpoint}`, ...argv]);
 
 describe('get', () => {
-  it('prints the value alone with -w raw', async () => {
+  it('prints only the value with -w raw', async () => {
     expect(await run(Get, 'b', '-w', 'raw')).toEqual({
       stdout: '\x1b[2J',
       stderr: '',

@@ -42,7 +42,7 @@ async function revisionNow(): Promise<number> {
   return JSON.parse(stdout).header.revision;
 }
 
-it('history shows the changes of a key, and from which revision on they are known', async () => {
+it('history shows the changes of a key, and the earliest revision for which changes are known', async () => {
   const first = (await revisionNow()) + 1;
   await run(['put', 'h/a', 'one']);
   await run(['put', 'h/a', 'one\ntwo\u001b[31m']);
@@ -68,7 +68,8 @@ revision ${first + 2} h/ab: created, 5 bytes
 `;
   for (const source of [[], [join(directory.path, 'history.db')], [etcd.dataDirectory ?? '']]) {
     const known = await run(['history', 'h/a', '--summary', '--limit', '1', ...source]);
-    // Ignore the time of the change: it comes from the log, which only a data directory has.
+    // Ignore the time of the change: it comes from the log, which is available only in a data
+    // directory.
     expect(known.stdout.replace(/, not before .*/, '')).toBe(
       `revision ${first + 4}: created, 0 bytes
 3 changes up to revision ${first + 4}; those before revision ${first + 1} are compacted
@@ -189,7 +190,7 @@ it('del --save-to writes what it deletes, and import brings it back', async () =
   expect(forced.stdout).toBe('1 key written\nalready as wanted: 1 key\n');
 });
 
-it('import writes nothing from a file with a fault', async () => {
+it('import writes nothing if the file contains an error', async () => {
   const path = join(directory.path, 'fault.jsonl');
   await writeFile(path, '{"key":"i/1","value":"1"}\n{"key":"i/2","val');
   const { stderr, exitCode } = await run(['import', path]);
@@ -200,7 +201,7 @@ it('import writes nothing from a file with a fault', async () => {
   expect(missing).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('no such file') });
 });
 
-it('diff compares revisions and files, and import applies its lines', async () => {
+it('diff compares revisions and files, and import applies the output of diff', async () => {
   await run(['put', 'd/kept', '1']);
   await run(['put', 'd/changed', 'a\nb\nc']);
   await run(['put', 'd/removed', 'x']);
@@ -288,7 +289,7 @@ it('history reads what is left of a truncated snapshot, and refuses other files'
   expect(refused.stderr).toContain('invalid database');
 });
 
-it('history and diff print YAML with decoded objects, and hide Secrets unless asked', async () => {
+it('history and diff print YAML with decoded objects, and hide Secrets by default', async () => {
   const before = await revisionNow();
   const secret = { apiVersion: 'v1', kind: 'Secret', data: { password: 'aHVudGVyMg==' } };
   await run(['put', '/registry/secrets/a/b', JSON.stringify(secret)]);

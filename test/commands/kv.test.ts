@@ -38,7 +38,7 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
     expect(exitCode).toBe(141);
   });
 
-  it('warns and waits before it deletes a range that may be meant as two keys', async () => {
+  it('warns and waits before it deletes a range that the user may have meant as two keys', async () => {
     await ctl(['put', 'del1', 'x']);
     const started = performance.now();
     const { stdout, stderr } = await ctl(['del', 'del1', 'del2']);
@@ -66,7 +66,7 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
     await ctl(['lease', 'revoke', id]);
   });
 
-  it('prints the usage of a request with an invalid flag', async () => {
+  it('prints the usage if a request in a txn has an invalid flag', async () => {
     const { stderr, exitCode } = await ctl(['txn'], { stdin: '\nput k v --bogus\n\n\n' });
     expect(stderr).toMatch(
       /^Usage:\n {3}put \[options\] <key> <value>[\s\S]*Error: invalid txn request: put k v --bogus\n$/,

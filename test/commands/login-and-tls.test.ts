@@ -39,7 +39,7 @@ describe.skipIf(!hasRealEtcd)('logging in', () => {
     },
   );
 
-  it('works with variables', async () => {
+  it('works with environment variables', async () => {
     const environment = { ETCDCTL_USER: 'root:secret' };
     expect((await put([], { environment })).stdout.toString()).toBe('OK\n');
   });
@@ -96,7 +96,7 @@ describe.skipIf(!hasRealEtcd)('TLS', () => {
   /** A short timeout for calls that fail only at their deadline. */
   const SOON = '--command-timeout=1s';
 
-  it('trusts the given authority', async () => {
+  it('trusts the given CA', async () => {
     const { stdout, stderr } = await get(`--endpoints=${url}`, `--cacert=${certificate}`);
     expect(stderr).toBe('');
     expect(stdout.toString()).toContain('"cluster_id"');

@@ -4,7 +4,7 @@ import { hasRealEtcd } from '../support/real-etcd.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { runBinary } from '../support/run-binary.js';
 
-/** etcd accepts a new member only when the others have been connected for 5 s. */
+/** etcd accepts a new member only when the existing members have been connected for 5 s. */
 const HEALTHY_WITHIN_MILLIS = 15_000;
 
 describe.skipIf(!hasRealEtcd)('commands against a real cluster of three', () => {
@@ -171,7 +171,7 @@ describe.skipIf(!hasRealEtcd)('commands against a real cluster of three', () => 
     });
   }, 30_000);
 
-  it('apply a change even if its result cannot be printed in the format', async () => {
+  it('apply a change even if its result cannot be printed in the requested format', async () => {
     const url = `http://${await refusingEndpoint()}`;
     const words = ['member', 'add', 'x', '--learner', `--peer-urls=${url}`];
     const refused = await whenHealthy(...words, '-w', 'table');

@@ -87,7 +87,7 @@ describe('migrate of the data directory of a real etcd', () => {
     expect(await stored(data)).toBe('3.5');
   });
 
-  it('cannot determine the version of data of 3.4', async () => {
+  it('cannot determine the version of data that 3.4 wrote', async () => {
     const { stderr, exitCode } = await migrate(await dataOf('v3.4.23'), '3.6');
     expect(stderr).toMatch(
       /failed to detect storage version\. .*\nError: missing term information\n$/,
@@ -96,7 +96,7 @@ describe('migrate of the data directory of a real etcd', () => {
   });
 });
 
-describe('migrate of a data directory of etcdkit', () => {
+describe('migrate of an etcdkit data directory', () => {
   it('changes the version only while no server uses the directory', async () => {
     const data = await tempDir();
     const server = await startEtcdProcess(data, ['--unsafe-no-fsync']);

@@ -40,7 +40,7 @@ describe('make-mirror', () => {
     return Object.fromEntries(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
   };
 
-  it('copies more keys than one response has, then every change', async () => {
+  it('copies more keys than fit into one response, and then every change', async () => {
     const expected: Record<string, string> = {};
     for (let index = 0; index < 300; index++) {
       const key = `many/${String(index).padStart(3, '0')}`;
@@ -98,7 +98,7 @@ describe('make-mirror', () => {
     });
   });
 
-  it('says why it waits if the destination cannot be reached, and continues when it can', async () => {
+  it('says why it waits if the destination cannot be reached, and continues once it is reachable', async () => {
     await from.kv.put({ key: bytes('late/key'), value: bytes('v') });
     const probe = await startEtcd();
     await probe.stop();
@@ -127,7 +127,7 @@ describe('make-mirror', () => {
     await late.stop();
   });
 
-  it('logs in to a destination with TLS, with a certificate of its own', async () => {
+  it('logs in to a TLS destination with a separate certificate', async () => {
     const directory = await tempDir();
     const authority = new TestAuthority(directory);
     const own = authority.issue('server');
@@ -172,7 +172,7 @@ describe('make-mirror', () => {
     await secure.stop();
   });
 
-  it('ends with the error of a destination that refuses a write', async () => {
+  it('ends with the error from the destination if a write is refused', async () => {
     await from.kv.put({ key: bytes('big/key'), value: Buffer.alloc(100_000) });
     const small = await startEtcd({ flags: ['--max-request-bytes=1000'] });
     const { stderr, exitCode } = await runBinary('etcdctl', [

@@ -42,7 +42,7 @@ describe('etcdkit pick-survivor', () => {
     return { stdout: stdout.toString(), stderr, exitCode };
   };
 
-  it('names the member with the most entries, and the command that continues with it', async () => {
+  it('names the member with the most entries, and prints the command that starts a new cluster from it', async () => {
     const { stdout, stderr, exitCode } = await pick('early', 'late one');
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
     expect(stdout).toContain('late one has the most');

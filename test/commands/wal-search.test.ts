@@ -81,7 +81,7 @@ describe('the log of a running member', () => {
 
   it('is searched by revision', async () => {
     const wanted = ['--rev=4..6', '-w', 'json'];
-    // The database gets the last changes a little later than the log.
+    // The last changes reach the database a little later than they reach the log.
     await expect.poll(async () => (await grep(...wanted)).found).toHaveLength(3);
     const { found } = await grep(...wanted);
     const fields = found.map((line) => JSON.parse(line));

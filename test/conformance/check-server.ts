@@ -6,7 +6,10 @@ import { type CheckOptions, runChecks } from '../../src/conformance/run-checks.j
 import { nodeClock } from '../../src/platform/node-clock.js';
 import { nodeRandom } from '../../src/platform/node-random.js';
 
-/** Runs the conformance checks against a test server: all, unless `options` selects some. */
+/**
+ * Runs the conformance checks against a test server. All checks run unless `options` selects a
+ * subset.
+ */
 export async function checkServer(
   endpoint: string,
   options: Partial<CheckOptions> = {},

@@ -9,7 +9,7 @@ import {
 import type { RpcError } from '../../src/proto/errors.js';
 import { METHODS_BY_PATH, type RpcDefinition } from '../../src/proto/services.js';
 
-/** What a proxy does wrong in one method. The functions get encoded messages. */
+/** The fault that a proxy injects into one method. The functions receive encoded messages. */
 export interface Fault {
   readonly path: string;
   readonly request?: (message: Buffer) => Buffer;
@@ -34,7 +34,7 @@ export function faultyRequest<Request, Response>(
   };
 }
 
-/** Changes fields of the responses of a method, or drops those for which `change` returns `drop`. */
+/** Changes fields of the responses of a method, or drops a response if `change` returns `drop`. */
 export function faultyResponse<Request, Response>(
   { path, response }: RpcDefinition<Request, Response>,
   change: (message: Response) => unknown,
@@ -51,7 +51,10 @@ export function faultyResponse<Request, Response>(
 
 const bytes = (message: Buffer): Buffer => message;
 
-/** Starts a gRPC proxy on a free loopback port. It passes on all calls, except for its fault. */
+/**
+ * Starts a gRPC proxy on a free loopback port. It forwards all calls unchanged, apart from the
+ * injected fault.
+ */
 export async function startFaultProxy(
   target: string,
   fault?: Fault,

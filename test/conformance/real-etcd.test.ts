@@ -11,7 +11,7 @@ interface Server {
   stop(): Promise<void>;
 }
 
-/** Time limit of a check behind a faulty proxy, which may swallow responses. */
+/** Time limit of a check behind a faulty proxy, which may drop responses. */
 const FAULTY_LIMIT_MILLIS = 2_500;
 
 const [name, start] = hasRealEtcd

@@ -21,7 +21,10 @@ import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { type Feature, features, compatibilityRows as rows, SERVER_SECTIONS } from './features.js';
 import { ROOT, readDocument } from './markdown.js';
 
-/** Timeout of a call, ms. Some methods, such as Campaign, do not respond to an empty request. */
+/**
+ * Timeout of a call in milliseconds. Some methods, such as Campaign, do not respond to an empty
+ * request.
+ */
 const CALL_MILLIS = 2_000;
 
 const STATES = ['yes', 'partly', 'no', 'n/a'];
@@ -78,7 +81,7 @@ describe('the rows of commands', () => {
     const programs: readonly ProgramName[] = command.programs.filter(
       (program) => program !== 'etcdkit',
     );
-    // A command that etcd does not have belongs only to the program etcdkit.
+    // A command that etcd does not have exists only in the `etcdkit` program.
     for (const program of programs.length > 0 ? programs : (['etcdkit'] as const)) {
       existing.set([program, ...commandWords(program, command.id)].join(' '), command);
     }
@@ -131,7 +134,7 @@ describe('compared with a running server', () => {
     }
   });
 
-  it('HTTP paths have the state "no" exactly if they return 404', async () => {
+  it('HTTP paths have the state "no" if and only if they return 404', async () => {
     const paths = features('path');
     expect(paths.length).toBeGreaterThan(5);
     for (const { name, state } of paths) {
@@ -224,7 +227,7 @@ async function useTheServer(etcd: TestEtcd): Promise<void> {
   }
 }
 
-/** Parses the text format of metrics. Returns the sum of the samples of each metric. */
+/** Parses metrics in the Prometheus text format. Returns the sum of the samples of each metric. */
 function scrape(text: string): Map<string, number> {
   const families = new Map<string, number>();
   let family = '';

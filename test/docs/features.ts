@@ -12,8 +12,8 @@ export interface Feature {
 export const compatibilityRows = tableRows(readDocument('docs/compatibility.md'));
 
 /**
- * Returns the rows of all tables that have a column with this heading. The column contains the
- * names of the features.
+ * Returns the rows of all tables that have a column with the heading `column`. That column contains
+ * the names of the features.
  *
  * @param section matches the headings of the sections to search; default: all
  */

@@ -16,7 +16,7 @@ const WITHOUT_SETTING = new Set([
   'socket-reuse-address',
 ]);
 
-/** Values other than the default, for flags that do not accept the value of {@link KIND_VALUES}. */
+/** Non-default values for the flags that do not accept the value in {@link KIND_VALUES}. */
 const VALUES: Readonly<Record<string, string>> = {
   'heartbeat-interval': '110',
   'election-timeout': '1010',
@@ -36,7 +36,7 @@ const VALUES: Readonly<Record<string, string>> = {
 
 const WITH_DISCOVERY = ['--discovery-token=token', '--discovery-endpoints=http://127.0.0.1:7'];
 
-/** Other flags that a flag needs to be valid or to have an effect. */
+/** Maps a flag to the other flags that it needs in order to be valid or to have an effect. */
 const TOGETHER_WITH: Readonly<Record<string, readonly string[]>> = {
   'listen-client-urls': ['--advertise-client-urls=http://127.0.0.1:7'],
   'enable-log-rotation': ['--log-outputs=/log'],
@@ -64,7 +64,7 @@ const KIND_VALUES: Partial<Record<FlagKind, string>> = {
   featureGates: 'AllAlpha=true',
 };
 
-/** Returns a valid value of the flag that is not its default. */
+/** Returns a valid, non-default value for the flag. */
 function otherValue({ name, kind, defaultText, choices }: FlagSpec): string {
   if (kind === 'bool') return defaultText === 'true' ? 'false' : 'true';
   return VALUES[name] ?? choices.at(-1) ?? KIND_VALUES[kind] ?? '7';
@@ -97,7 +97,7 @@ const serverCode = sourceFiles()
   .map(({ code }) => code)
   .join('\n');
 
-/** Whether the server's code, apart from the parser of the configuration, reads a field. */
+/** Whether any server code other than the configuration parser reads a field. */
 function isRead(field: string): boolean {
   return new RegExp(`[cC]onfig\\.${field}\\b`).test(serverCode);
 }

@@ -13,7 +13,7 @@ export function readDocument(path: string): string {
 export interface TableRow {
   /** The nearest heading above the table. */
   readonly section: string;
-  /** The texts of the cells, by the heading of their column. */
+  /** Maps each column heading to the text of the cell. */
   readonly cells: Readonly<Record<string, string>>;
 }
 

@@ -12,7 +12,7 @@ import {
 const DAY_MILLIS = 24 * 3600 * 1000;
 
 /**
- * Writes `ca.crt` and `ca.key`, and `server.crt` and `server.key` with a certificate that expired
+ * Writes `ca.crt`, `ca.key`, `server.crt` and `server.key`. The server certificate expired
  * yesterday.
  */
 export function writeExpiredCertificate(directory: string): void {

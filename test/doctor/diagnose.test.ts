@@ -39,7 +39,7 @@ describe('a healthy cluster', () => {
     expect(ids(cluster([busy, server(2), server(3)]))).toEqual([]);
   });
 
-  it('may be backed up', () => {
+  it('may be sending a backup', () => {
     const sent = { etcd_network_client_grpc_sent_bytes_total: 900 * MIB };
     const messages = { 'grpc_server_msg_sent_total{grpc_method="Snapshot"}': 90 };
     expect(ids(cluster([server(1, { last: { ...sent, ...messages } })]))).toEqual([]);
@@ -58,13 +58,13 @@ describe('a healthy cluster', () => {
     expect(ids(cluster([server(1, { first, last })]))).toEqual([]);
   });
 
-  it('may be upgraded', () => {
+  it('may be in the middle of an upgrade', () => {
     expect(ids(cluster([server(1), server(2, { status: { version: '3.6.9' } })]))).toEqual([]);
   });
 });
 
-describe('members that do not run', () => {
-  it('are named, with what happens if another one fails', () => {
+describe('members that are down', () => {
+  it('are named, along with the consequence of another failure', () => {
     const [verdict] = diagnose(cluster([server(1), server(2), silentServer(3)]));
     expect(verdict?.title).toBe('m3 does not run');
     expect(verdict?.evidence).toContain('if another member fails, the cluster accepts no writes');
@@ -94,7 +94,7 @@ describe('members that do not run', () => {
     expect(ids(facts)).toEqual(['member-down', 'quota-full']);
   });
 
-  it('do not count for the majority if they are learners', () => {
+  it('do not count towards the majority if they are learners', () => {
     const members = [member(1), member(2, { isLearner: true })];
     expect(ids(cluster([server(1), silentServer(2)], { members }))).toEqual(['member-down']);
   });
@@ -157,7 +157,7 @@ describe('the directory of a removed member', () => {
   const facts = (servers: readonly ServerFacts[], members: readonly MemberFacts[]): Facts =>
     cluster(servers, { members, directories: [directory()] });
 
-  it('is moved aside, and the member is added unless that has been done', () => {
+  it('is moved aside, and the member is added again unless it has already been added', () => {
     const servers = [server(1), server(2)];
     const removed = commands(facts(servers, [member(1), member(2)]));
     expect(removed).toEqual([
@@ -207,7 +207,7 @@ describe('keys that differ', () => {
 });
 
 describe('the database', () => {
-  it('is reported with its ranges if it is nearly full of current keys', () => {
+  it('is reported with its key ranges if it is nearly full of current keys', () => {
     const full = server(1, { status: { databaseBytes: 2e9, usedBytes: 1.9e9 } });
     const ranges = [{ prefix: '/events/', keys: 9, bytes: 1.8e9 }];
     const [verdict] = diagnose(cluster([full], { ranges }));

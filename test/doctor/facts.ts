@@ -28,7 +28,7 @@ export interface ServerOptions {
   readonly more?: Partial<ServerFacts>;
 }
 
-/** A server that answers. The first member leads. */
+/** A server that answers. The first member is the leader. */
 export function server(number: number, options: ServerOptions = {}): ServerFacts {
   const { first = {}, last = {}, status = {}, more = {} } = options;
   return {
@@ -64,7 +64,7 @@ export function silentServer(number: number, more: Partial<ServerFacts> = {}): S
   return { ...server(number), failure, ...nothing, ...more };
 }
 
-/** Returns the facts about a cluster with as many members as servers. */
+/** Returns the facts about a cluster that has one member for each server. */
 export function cluster(servers: readonly ServerFacts[], more: Partial<Facts> = {}): Facts {
   return {
     atMillis: 0,

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
 
-/** Without Debian's package faketime, the test that needs it is skipped, except in CI. */
+/** If Debian's faketime package is missing, the test that needs it is skipped, except in CI. */
 export const hasFaketime: boolean =
   spawnSync('faketime', ['--version']).status === 0 || process.env.CI === 'true';
 
 /**
  * Returns the environment variables that shift the clock of a process by the offset in `file`, such
- * as `+90s`. The file may change while the process runs. Programs in Go ignore these variables.
+ * as `+90s`. The file may change while the process runs. Go programs ignore these variables.
  */
 export function fakeClock(file: string): Readonly<Record<string, string>> {
   return {

@@ -1,13 +1,13 @@
 import { Client } from '../../src/client/client.js';
 
 /**
- * A client that misbehaves until it is killed: `read` reads the range /big/ again and again, `watch`
- * opens ever more watches.
+ * A client that misbehaves until it is killed. In `read` mode, it reads the range /big/ repeatedly.
+ * In `watch` mode, it keeps opening new watches.
  */
 const [, , endpoint = '', habit] = process.argv;
 const client = new Client({ endpoints: [endpoint] });
 
-/** About 1000 watches per second. */
+/** Batch size that results in about 1000 new watches per second. */
 const WATCHES_AT_ONCE = 20;
 const PAUSE_MILLIS = 20;
 

@@ -61,7 +61,7 @@ function ssOutput(received: number): string {
 `;
 }
 
-it('clients are found in the output of ss, and local clients have their process', () => {
+it('clients are found in the output of ss, and local clients are listed with their process', () => {
   const [before, after] = [137, 1137].map((bytes) => parseConnections(ssOutput(bytes), ['2379']));
   expect(before && after && busiestClients('2379', before, after)).toEqual([
     {

@@ -15,7 +15,7 @@ export interface Diagnosis {
   readonly exitCode: number;
 }
 
-/** Runs commands as a user pastes them. `etcdkit` and `etcd` are on its path. */
+/** Runs commands as if a user had pasted them. `etcdkit` and `etcd` are on the shell's PATH. */
 export class Shell {
   readonly directory: string;
   readonly #children: ChildProcess[] = [];
@@ -24,7 +24,7 @@ export class Shell {
     this.directory = directory;
   }
 
-  /** Puts a program on the path that runs `line` with `sh`. */
+  /** Creates a program that runs `line` with `sh`, and puts it on the PATH. */
   async install(name: string, line: string): Promise<void> {
     const path = join(this.directory, 'bin', name);
     await writeFile(path, `#!/bin/sh\n${line}\n`);

@@ -10,7 +10,7 @@ etcd_network_known_peers{Local="a1",Remote="a3"} 1
 etcd_mvcc_db_total_size_in_bytes 20480
 `;
 
-it('metrics say enough about a member without a leader', () => {
+it('the metrics provide the status of a member that has no leader', () => {
   const samples = parseMetrics(METRICS);
   expect(leaderlessStatus(samples)).toMatchObject({
     memberId: 'a1',

@@ -65,7 +65,7 @@ describe('an invalid request', () => {
     expect(await stream.status).toBe(String(INTERNAL));
   });
 
-  it('is refused if it is too large for the log, and before decoding if it exceeds the gRPC limit', async () => {
+  it('is refused if it is too large for the log, and is not even decoded if it exceeds the gRPC limit', async () => {
     const put = (size: number) =>
       grpc.unary(kv.put, { key: bytes('k'), value: Buffer.alloc(size) });
     expect(await failureOf(put(1536 * KIB))).toEqual({
@@ -102,8 +102,8 @@ describe('an invalid request', () => {
 });
 
 /**
- * Starts a server that must fail, and returns its exit code and its error. It must log exactly one
- * line above `warn`.
+ * Starts a server that must fail, and returns its exit code and its error. The server must log
+ * exactly one line with a level above `warn`.
  */
 async function refusal(
   directory: string,
@@ -149,7 +149,7 @@ describe("a server that can't start", () => {
     expect(error).toContain('in use');
   });
 
-  it('names a data directory that is a file or lies below one', async () => {
+  it('names a data directory that is a file or has a file as its parent', async () => {
     const directory = await tempDir();
     const file = join(directory, 'file');
     await writeFile(file, 'x');

@@ -32,7 +32,7 @@ const peerFlags = (port: number) => [
   `--initial-advertise-peer-urls=http://127.0.0.1:${port}`,
 ];
 
-/** Starts a member again in the data directory of a stopped one. */
+/** Restarts a stopped member in its data directory. */
 async function restart({ dataDir, ports }: RealEtcd, ...flags: readonly string[]) {
   const etcd = spawn(dataDir, [...peerFlags(ports.peer), ...flags]);
   return { etcd, outcome: await etcd.ready };

@@ -4,7 +4,7 @@ import { logLines, startEtcdProcess } from '../support/etcd-process.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** Fields that every line has, and those that differ from run to run. */
+/** Fields that every line has, and fields that differ from run to run. */
 const LEFT_OUT = ['level', 'ts', 'caller', 'logger', 'cluster-id', 'local-member-id'];
 
 it('the log has a line for each administrative change, with the texts and fields of etcd', async () => {

@@ -11,9 +11,9 @@ import { tempDir } from '../support/temp-dir.js';
 const ROUNDS = Number(process.env.ETCDKIT_CRASH_ROUNDS ?? 10);
 const SEED = Number(process.env.ETCDKIT_CRASH_SEED ?? 1);
 const CLIENTS = 12;
-/** The kill of a round is triggered after at most this many acknowledged writes. */
+/** In each round, the server is killed after at most this many acknowledged writes. */
 const MAX_ACKNOWLEDGEMENTS = 400;
-/** Low enough for several snapshots during the test. */
+/** The snapshot count is low enough to cause several snapshots during the test. */
 const FLAGS = ['--snapshot-count=700', '--backend-batch-interval=20ms'];
 /** On average, one in this many starts is killed, at the latest when the server is ready. */
 const KILLED_START_EVERY = 8;
@@ -21,10 +21,7 @@ const START_MILLIS = 150;
 /** Longest time for each part of a round, even on a busy machine. */
 const STAGE_MILLIS = 20_000;
 
-/**
- * Starts the server. Sometimes it first starts the server one or more times and kills it during
- * startup.
- */
+/** Starts the server. At random, one or more start attempts are first killed during startup. */
 async function start(directory: string, random: Random): Promise<EtcdProcess> {
   while (random.integer(KILLED_START_EVERY) === 0) {
     const early = spawnEtcd(directory, FLAGS);

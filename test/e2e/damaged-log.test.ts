@@ -19,7 +19,7 @@ import {
 import { tempDir } from '../support/temp-dir.js';
 
 const WRITES = 30;
-/** Spans several disk sectors. */
+/** A value of this size spans several disk sectors. */
 const LARGE_BYTES = 4000;
 const SECTOR_BYTES = 512;
 const SEGMENT = '0000000000000000-0000000000000000.wal';
@@ -69,7 +69,7 @@ async function killedMember(): Promise<{ directory: string; log: string; frames:
 }
 
 interface Served {
-  /** For each of `k0`, `k1`, ...: whether it exists. */
+  /** Whether each of the keys `k0`, `k1`, ... exists. */
   readonly found: readonly boolean[];
   readonly lines: readonly LogLine[];
   readonly brokenCopies: number;
@@ -102,7 +102,7 @@ function expectRefusal({ code, stderr }: EtcdExit, offset: number | undefined): 
 }
 
 describe('a log that is damaged after a kill', () => {
-  it('is read completely if only unused space at its end is cut off', async () => {
+  it('is read completely if only unused space at its end is truncated', async () => {
     const { directory, log, frames } = await killedMember();
     const end = frames.at(-1)?.end ?? 0;
     await truncate(log, end + 1000);

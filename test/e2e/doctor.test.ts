@@ -40,7 +40,7 @@ function remedy({ verdicts, exitCode }: Diagnosis, id: string): readonly string[
 
 const HEALTHY = { healthy: true, verdicts: [], omissions: [], exitCode: 0 };
 
-/** @param key `#` stands for the number of the put */
+/** @param key pattern of the keys; `#` is replaced by the sequence number of the put */
 async function fill(client: Client, key: string, count: number, bytes: number): Promise<void> {
   const value = Buffer.alloc(bytes, 'x');
   let started = 0;
@@ -165,7 +165,7 @@ describe('a cluster of three', () => {
     return output;
   }
 
-  /** Starts a member anew with the settings that `member add` prints. */
+  /** Starts a member from scratch with the settings that `member add` prints. */
   async function rejoin(member: ClusterMember, add: string): Promise<void> {
     const settings = [...(await addMember(add)).matchAll(/^(ETCD_\w+)="(.*)"$/gm)];
     await rm(member.dataDir, { recursive: true });
@@ -237,7 +237,7 @@ describe('a greedy client', () => {
     if (habit === 'read') await fill(cluster.client(), '/big/#', 100, 1_000_000);
     const child = shell.start(`'${process.execPath}' ${program.path} ${endpoint} ${habit}`);
     let diagnosis = await shell.diagnose(endpoint);
-    // On a busy machine, the client needs some time to get greedy.
+    // On a busy machine, the client needs some time to build up its load.
     await until('the doctor finds something', async () => {
       if (diagnosis.verdicts.length === 0) diagnosis = await shell.diagnose(endpoint);
       return diagnosis.verdicts.length > 0;

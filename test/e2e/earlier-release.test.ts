@@ -47,7 +47,7 @@ describe('everything that release 0.1.0 had still exists:', () => {
   });
 });
 
-it('a server serves all data from a data directory of release 0.1.0', async () => {
+it('a server serves all data from a data directory that release 0.1.0 wrote', async () => {
   const directory = await tempDir();
   execFileSync('tar', ['-xzf', fixturePath('etcdkit-0.1.0.data-dir.tar.gz'), '-C', directory]);
   const etcd = await testing.startEtcd({

@@ -42,7 +42,7 @@ describe('etcd gateway start', () => {
     expect(await ctl('get', 'real')).toBe('real\nv');
   });
 
-  it.runIf(hasRealEtcd)('serves HTTP and gRPC of a real etcd', async () => {
+  it.runIf(hasRealEtcd)('forwards HTTP and gRPC to a real etcd', async () => {
     const real: RealEtcd = await startRealEtcd();
     const proxy = await startProxy([...start, '--endpoints', real.endpoint]);
     try {

@@ -69,7 +69,7 @@ describe('etcd grpc-proxy start', () => {
     expect([exitCode, stderr]).toEqual([1, 'invalid resolver-ttl 0\n']);
   });
 
-  it('passes the identity of users on', async () => {
+  it('forwards the identity of users', async () => {
     for (const command of [
       'user add root:r --interactive=false',
       'user grant-role root root',

@@ -14,7 +14,7 @@ import { runCommand } from '../support/run-command.js';
 
 const VALUE_BYTES = 100_000;
 
-/** What `top -w json` prints about a member, in part. */
+/** Some of the fields that `top -w json` prints for a member. */
 interface MemberRecord {
   readonly name: string;
   readonly failure?: string;

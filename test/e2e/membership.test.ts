@@ -5,11 +5,11 @@ import { type RealCluster, startRealCluster } from '../support/real-cluster.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { runBinary } from '../support/run-binary.js';
 
-/** How long an operation is retried that depends on other members, ms. */
+/** How long to retry an operation that depends on other members, in ms. */
 const PATIENCE_MILLIS = 20_000;
 const TEST_MILLIS = 60_000;
 
-/** The tests share one cluster; each continues from the state that the previous one left. */
+/** The tests share one cluster; each continues from the state that the previous test left. */
 describe('a cluster of three members', () => {
   let cluster: RealCluster;
   let joiner: RealEtcd | undefined;

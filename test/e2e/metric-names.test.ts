@@ -11,7 +11,10 @@ const ROOT = join(import.meta.dirname, '../..');
 /** Metrics of Go's runtime, which etcdkit replaces with metrics of Node.js. */
 const OF_GO = /^go_/;
 
-/** Returns the metrics in a file of `scripts/record-metrics.js`, except those of Go. */
+/**
+ * Returns the metrics in a file that `scripts/record-metrics.js` wrote, except Go's runtime
+ * metrics.
+ */
 function metricsIn(path: string): string[] {
   return readFileSync(path, 'utf8')
     .split('\n')
@@ -19,7 +22,7 @@ function metricsIn(path: string): string[] {
     .sort();
 }
 
-it('clusters of one and of three members show the metrics of etcd 3.7.1, with its types, labels and buckets', async () => {
+it('clusters of one and of three members show the same metrics as etcd 3.7.1, with the same types, labels and buckets', async () => {
   const directory = await tempDir();
   symlinkSync(binaryPath('etcd'), join(directory, 'etcd'));
   const output = join(directory, 'metrics.txt');

@@ -23,15 +23,18 @@ const isInstalled = async (shell: string): Promise<boolean> =>
 const SHELLS = ['bash', 'zsh'];
 const installed = await Promise.all(SHELLS.map(isInstalled));
 
-/** Runs commands in a temporary directory, with `clone` set to this clone. */
+/**
+ * Runs commands in a temporary directory, with the shell variable `clone` set to the path of this
+ * repository.
+ */
 async function paste(shell: string, commands: string, environment: Record<string, string> = {}) {
   const script = commands.replace('clone=$PWD;', `clone='${CLONE}';`);
   return execa(shell, ['-s'], { input: script, env: environment, cwd: await tempDir() });
 }
 
 /**
- * Finds four digits `dddd` such that the ports 1dddd, 2dddd and 3dddd are free. They are below the
- * range of ports for outgoing connections.
+ * Finds four digits `dddd` such that the ports 1dddd, 2dddd and 3dddd are free. These ports are
+ * below the range that is used for outgoing connections.
  */
 async function freeSuffix(): Promise<string> {
   for (;;) {

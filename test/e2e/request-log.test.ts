@@ -44,7 +44,7 @@ describe('the log of a server for which every request is slow', () => {
     lines = logLines(text);
   });
 
-  it('has a line with the statistics of each request, under the names of etcd', () => {
+  it('has a line with the statistics of each request, with the same field names as etcd', () => {
     const stats = named('request stats').map((line) => [
       String(line['response type']).replace(/.*\//, ''),
       line['request count'],
@@ -104,7 +104,7 @@ describe('the log of a server for which every request is slow', () => {
   });
 });
 
-it('the log has statistics only of slow requests by default, and of all at the level debug', async () => {
+it('the log has statistics only for slow requests by default, and for all requests at debug level', async () => {
   const [normal, debug] = await Promise.all([logOf(), logOf('--log-level=debug')]);
   expect(logLines(normal).filter(({ msg }) => msg === 'request stats')).toEqual([]);
   const all = logLines(debug).filter(({ msg }) => msg === 'request stats');

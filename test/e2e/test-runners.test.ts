@@ -6,15 +6,15 @@ import { ROOT, readDocument } from '../docs/markdown.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 const MODULES = join(ROOT, 'node_modules');
-/** The example of the README; other runners differ only in the module of the first import. */
+/** The example from the README. For other runners, only the module in the first import differs. */
 const EXAMPLE = [...readDocument('README.md').matchAll(/```js\n([\s\S]*?)```/g)]
   .map(([, code = '']) => code)
   .find((code) => code.includes('useEtcd'));
 let project: TempDir;
 
 /**
- * Creates a project with the packed package. It needs no other package, because the data is in
- * memory.
+ * Creates a project with the packed package. The project needs no other package, because the data
+ * is in memory.
  */
 beforeAll(async () => {
   expect(inject('buildFailure')).toBe('');

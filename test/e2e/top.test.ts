@@ -14,8 +14,9 @@ import { hasTmux, Tmux } from '../support/tmux.js';
 const MILLION = 1_000_000;
 
 /**
- * Starts `top` in a terminal. Writes the settings of the terminal before and after it to two files.
- * @param options further options of Node.js
+ * Starts `top` in a terminal. Writes the terminal settings to two files, one before and one after
+ * `top` runs.
+ * @param options additional Node.js options
  */
 async function startTop(argv: string, options = ''): Promise<{ tmux: Tmux; directory: string }> {
   const directory = await tempDir();
@@ -28,7 +29,7 @@ async function startTop(argv: string, options = ''): Promise<{ tmux: Tmux; direc
   return { tmux, directory };
 }
 
-/** Checks that the terminal is as it was before the program. */
+/** Checks that the terminal is as it was before the program started. */
 async function expectRestored(tmux: Tmux, directory: string): Promise<void> {
   const screen = await tmux.until(/the script has ended/);
   expect(screen[0]).toBe('text before');
@@ -40,7 +41,7 @@ async function expectRestored(tmux: Tmux, directory: string): Promise<void> {
 const key = (text: string) => ({ key: Buffer.from(text) });
 
 describe.skipIf(!hasTmux)('top in a terminal', () => {
-  it('shows a cluster and its keys, also while the connection is lost', async () => {
+  it('shows a cluster and its keys, even while the connection is lost', async () => {
     const port = await stablePort();
     const url = `http://127.0.0.1:${port}`;
     const settings = {

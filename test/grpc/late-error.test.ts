@@ -4,7 +4,7 @@ import { METHODS_BY_PATH, SERVICES } from '../../src/proto/services.js';
 
 const { kv, lease, cluster, maintenance, auth, lock, election, health } = SERVICES;
 
-/** Methods that a client may call again without a second effect. */
+/** Methods that a client may call again without repeating a side effect. */
 const REPEATABLE = [
   kv.range,
   lease.leaseTimeToLive,

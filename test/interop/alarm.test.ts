@@ -24,9 +24,9 @@ describe.skipIf(!isComparable)('under a quota', () => {
     await servers?.stop();
   });
 
-  // Each test continues from the state that the previous one left, so `level`, which empties the
-  // servers, is not called. Their revisions differ, because the file format decides how much fits
-  // into the quota.
+  // Each test continues from the state that the previous test left, so the tests do not call
+  // `level`, which would empty the servers. The revisions of the servers differ, because the file
+  // format decides how much fits into the quota.
   it.each(QUOTA)('$name', async (invocation) => {
     await compareInvocation(runners, invocation);
   });

@@ -11,7 +11,7 @@ export interface Difference {
   readonly because: string;
   /** Set if etcdkit also differs from 3.7. */
   readonly isOurOwn?: true;
-  /** Changes the outcome of the real programs into the expected one. */
+  /** Converts the outcome of the real programs into the outcome expected from etcdkit. */
   readonly oracle?: (outcome: Outcome) => Outcome;
   /** Removes parts of etcdkit's outcome that are not compared. */
   readonly actual?: (outcome: Outcome) => Outcome;
@@ -245,7 +245,7 @@ export const oneRaftTerm: Difference = {
   oracle: stdout((text) => text.replace(/("RaftIndex" : .*\n)"RaftTerm" : \d+\n/, '$1')),
 };
 
-/** @param outcome what the command does where the flag exists */
+/** @param outcome the outcome of the command in a program that has the flag */
 export const newFlag = (outcome: Partial<Outcome>): Difference => ({
   because: 'the flag is newer than 3.4',
   oracle: () => ({ stdout: '', stderr: '', exit: 0, ...outcome }),

@@ -20,7 +20,7 @@ import { REAL_ENVIRONMENT, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../support/r
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** Returns the data that a restore keeps. */
+/** Returns the data that a restore must preserve. */
 async function keptOf(endpoint: string) {
   const { hash, revision, users, roles, leases } = await contentsOf(endpoint);
   return { hash, revision, users, roles, leases };

@@ -54,7 +54,7 @@ const VARIATIONS: Readonly<Record<Variation, (text: string) => string>> = {
       .replace(/[^\n]*\d+ \/ \d+ [^\n]*%[^\n]*\n?/g, '')
       .replace(/^writing: .*\n/gm, '')
       .replace(/-?\d+\.\d\d MB/, '<size> MB'),
-  // Whether a server is fast enough depends on what else the machine does.
+  // Whether a server is fast enough depends on the load on the machine.
   verdict: (text) =>
     text
       .replace(
@@ -66,8 +66,8 @@ const VARIATIONS: Readonly<Record<Variation, (text: string) => string>> = {
 };
 
 /**
- * Sorts members. They are listed by id, and the id of an added member depends on the time of the
- * request.
+ * Sorts members, because their order varies: they are listed by id, and the id of an added member
+ * depends on the time of the request.
  */
 function membersInOrder(text: string): string {
   const inJson = text.replace(
@@ -111,8 +111,8 @@ export function cleanOutcome(
 }
 
 /**
- * Removes log lines, because they contain times, addresses and file names. Also removes the errors
- * of `stty`, which etcdctl runs to turn off the echo, and which fails if stdin is not a terminal.
+ * Removes log lines, because they contain times, addresses and file names. Also removes errors from
+ * `stty`: etcdctl runs it to turn off the echo, and it fails if stdin is not a terminal.
  */
 function withoutLogLines(text: string): string {
   const noise = /^\{"level":|^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+ [A-Z] \| |^stty: /;

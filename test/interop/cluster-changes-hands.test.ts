@@ -97,7 +97,7 @@ describe.skipIf(!hasRealEtcd)('a cluster of real etcds', () => {
     let contents = await agreed(members);
     for (const [index, site] of sites.entries()) {
       await members[index]?.kill();
-      // This member's log lacks what the others write in the meantime.
+      // This member's log lacks the entries that the other members write in the meantime.
       const other = members[(index + 1) % sites.length];
       if (other !== undefined) await put(other, `without-${index}`);
       members[index] = await startOurs(sites, site, directory(site));

@@ -5,7 +5,7 @@ import type { Invocation } from './invocation.js';
 import { RawClient } from './raw-client.js';
 import { advanceTo, currentRevision, learnerId } from './steps.js';
 
-/** A program with the command line of etcdctl. */
+/** A program that accepts the command line of etcdctl. */
 export interface Program {
   readonly command: readonly [string, ...string[]];
   /** Variables that make the program use version 3 of the API. */
@@ -23,7 +23,7 @@ export interface Outcome {
 }
 
 const LIMIT_MILLIS = 60_000;
-/** Time for further output after the expected text, ms. */
+/** How long to wait for further output after the expected text, in ms. */
 const GRACE_MILLIS = 50;
 
 /**

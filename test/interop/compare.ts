@@ -14,8 +14,7 @@ const REAL_PROGRAM: Program = {
 };
 
 /**
- * The ids of the cluster and the member are computed from these flags, so all servers have the same
- * ids.
+ * The cluster id and the member id are computed from these flags, so all servers have the same ids.
  */
 export const SAME_IDS: readonly string[] = [
   '--initial-advertise-peer-urls=http://127.0.0.1:2380',
@@ -86,7 +85,10 @@ export function openRunners({ real, second, ours }: Servers): Runners {
   return { oracle, server, program, all, close };
 }
 
-/** Runs an invocation with all three pairs and compares the outcomes with the reference. */
+/**
+ * Runs an invocation with all three pairs of client and server, and compares the outcomes with the
+ * reference.
+ */
 export async function compareInvocation(runners: Runners, invocation: Invocation): Promise<void> {
   const [oracle, server, program] = await Promise.all([
     runners.oracle.run(invocation),

@@ -63,7 +63,7 @@ async function expectSame(endpoint: string, before: EtcdContents): Promise<void>
   expect(await contentsOf(endpoint)).toEqual(before);
 }
 
-/** Checks that a user with the role `readers` can log in, only with the password, and only read. */
+/** Checks that a user with the role `readers` needs the password to log in, and can only read. */
 async function expectReader(
   endpoint: string,
   { name: user, password }: { readonly name: string; readonly password: string },
@@ -197,7 +197,7 @@ describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use
     const dataDir = join(root, 'theirs');
     const first = await real(dataDir);
     await fillEtcd(first.endpoint, 200);
-    // Learners have no vote, so one that never starts does not affect the quorum.
+    // Learners have no vote, so a learner that never starts does not affect the quorum.
     const url = `http://127.0.0.1:${await freePort()}`;
     first.ctl(['member', 'add', 'absent', '--learner', `--peer-urls=${url}`]);
     const before = await contentsOf(first.endpoint);
@@ -222,7 +222,7 @@ describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use
         await kv.put({ key: Buffer.from(`acknowledged-${at}`), value: Buffer.from('1') });
       }
     });
-    // The database may be up to 100 ms behind the log, which alone holds the last puts.
+    // The database may be up to 100 ms behind the log, so the last puts are only in the log.
     await child.kill('SIGKILL');
     await exportData(dataDir, join(root, 'exported'));
     const second = await real(join(root, 'exported'));

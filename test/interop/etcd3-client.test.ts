@@ -148,7 +148,7 @@ describe('the etcd3 client', () => {
     expect(changes.seen.length).toBe(3);
   });
 
-  it('receives past events from a given revision on', async () => {
+  it('receives past events starting at a given revision', async () => {
     const { header } = await client.put('past').value('1');
     await client.put('past').value('2');
     const watcher = await client.watch().key('past').startRevision(header.revision).create();
@@ -171,7 +171,7 @@ describe('the etcd3 client', () => {
     await expect(lease.put('leased').value('2').exec()).rejects.toThrow(EtcdLeaseInvalidError);
   });
 
-  it('renews a lease automatically beyond its TTL, and sees another one expire', async () => {
+  it('renews a lease automatically beyond its TTL, and sees another lease expire', async () => {
     const kept = client.lease(2);
     await kept.put('kept').value('1');
     const dropped = client.lease(2, { autoKeepAlive: false });

@@ -26,7 +26,7 @@ const LEASES = [1n, 2n];
 
 /**
  * If several checks of a transaction fail, etcd before 3.6 may report a different failure than
- * etcdkit, because it checked all puts before all ranges.
+ * etcdkit, because it checks all puts before all ranges.
  */
 const CHECKS_IN_ANOTHER_ORDER: readonly string[] = [
   'etcdserver: key not found',

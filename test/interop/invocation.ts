@@ -2,9 +2,10 @@ import type { Difference } from './allowed-differences.js';
 import type { Step } from './steps.js';
 
 /**
- * A command line of etcdctl with its input and expected differences. Three pairs run it: the real
- * etcdctl with a real server, which is the reference; the real etcdctl with our server; and our
- * etcdctl with a real server. All outcomes must be equal, except for the differences listed here.
+ * A command line of etcdctl with its input and expected differences. It is run by three pairs of
+ * client and server: the real etcdctl with a real server, which is the reference; the real etcdctl
+ * with our server; and our etcdctl with a real server. All outcomes must be equal, except for the
+ * differences listed here.
  */
 export interface Invocation {
   /** The title of the test; must be unique. */
@@ -12,11 +13,12 @@ export interface Invocation {
   /** Steps that prepare the empty server. */
   readonly setup?: readonly Step[];
   /**
-   * The command line. These placeholders are replaced in it, in stdin and in variables: `{rev}` by
-   * the revision after the setup, `{rev-1}` and the like by revisions around it, `{endpoint}` by
-   * the server's address, `{learner}` by the id of the learner that the setup added, and
-   * `{refusing}` by an address that refuses connections; `{refusing3}` and the like stand for
-   * further such addresses. `--endpoints` is added unless the flag or its variable is given.
+   * The command line. Placeholders are replaced in the command line, in stdin and in environment
+   * variables. `{rev}` is the revision after the setup, and `{rev-1}` and the like are relative to
+   * that revision. `{endpoint}` is the server's address. `{learner}` is the id of the learner that
+   * the setup added. `{refusing}` is an address that refuses connections, and `{refusing3}` and the
+   * like are further such addresses. `--endpoints` is added unless the flag or its variable is
+   * given.
    */
   readonly argv: readonly string[];
   /**
@@ -33,10 +35,10 @@ export interface Invocation {
   readonly meanwhile?: {
     readonly when?: RegExp;
     readonly steps: readonly Step[];
-    /** Sends the signal `endWith` after the steps. */
+    /** If set, the signal `endWith` is sent after the steps. */
     readonly thenEnd?: true;
   };
-  /** Sends a signal to a program that does not end by itself, as soon as its output matches. */
+  /** For a program that does not end by itself: `endWith` is sent as soon as the output matches. */
   readonly endWhen?: RegExp;
   /** The signal to send. Default: SIGINT. */
   readonly endWith?: NodeJS.Signals;

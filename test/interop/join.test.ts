@@ -17,7 +17,7 @@ afterEach(async () => {
 
 /**
  * Retries while the cluster is unhealthy: members must have been connected for some time before
- * another one can be added.
+ * another member can be added.
  */
 async function untilHealthy(attempt: () => Buffer): Promise<string> {
   const end = performance.now() + PATIENCE_MILLIS;
@@ -32,8 +32,8 @@ async function untilHealthy(attempt: () => Buffer): Promise<string> {
 }
 
 /**
- * Adds a member to a cluster and starts it. Its flags override those that `startRealEtcd` sets,
- * because the last value of a flag counts.
+ * Adds a member to a cluster and starts it. The member's flags override the flags that
+ * `startRealEtcd` sets, because the last value of a flag counts.
  */
 async function join(
   first: RealEtcd,

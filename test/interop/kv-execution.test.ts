@@ -45,7 +45,8 @@ type Answer = string;
 
 /**
  * Before 3.6, etcd checked all puts of a transaction before its ranges, and the key of a put before
- * its lease. If several checks fail, it may therefore report another failure than etcdkit.
+ * its lease. If several checks fail, those releases may therefore report a different failure than
+ * etcdkit.
  */
 const CHECKS_IN_ANOTHER_ORDER = [
   'etcdserver: key not found',
@@ -193,7 +194,7 @@ describe.skipIf(!hasRealEtcd)('request execution compared with a real etcd', () 
     }
   }
 
-  // All seeds use the same stores, so later ones start with a history.
+  // All seeds use the same stores, so later seeds start with a history.
   it.each(SEEDS)(
     'returns the same bytes and hashes (seed %i)',
     async (seed) => {

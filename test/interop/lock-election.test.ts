@@ -103,7 +103,7 @@ describe.each([
         expect(second.header?.revision).toBe(first.header?.revision);
       });
 
-      it('creates a lease of 60 s for a request without one', async () => {
+      it('creates a lease of 60 s if the request names no lease', async () => {
         const { key } = await acquire('leaseless', 0n);
         const [row] = (await client.kv.range({ key })).kvs;
         expect(key.toString()).toBe(`leaseless/${row?.lease.toString(16)}`);
@@ -161,7 +161,7 @@ describe.each([
         expect(await failureOf(grpc.unary(lock.unlock, {}))).toEqual(
           unknown('etcdserver: key is not provided'),
         );
-        // Unlocking a key that is not locked is no error.
+        // Unlocking a key that is not locked is not an error.
         const { header } = await grpc.unary(lock.unlock, { key: bytes('nothing/1') });
         expect(header?.revision).toBeGreaterThan(0);
       });
@@ -265,7 +265,7 @@ describe.each([
         await closed;
       });
 
-      it('reports a leader that is older than the compacted revision', async () => {
+      it('reports a leader whose key is older than the compacted revision', async () => {
         await campaign('old', 'still here', await newLease());
         await client.kv.put({ key: bytes('x') });
         const { header } = await client.kv.put({ key: bytes('x') });

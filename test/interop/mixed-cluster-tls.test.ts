@@ -24,8 +24,8 @@ const pair = (
 };
 
 /**
- * Lets each member lead once and writes through all members. Checks that all of them have all
- * writes.
+ * Makes each member the leader once and writes through all members. Checks that every member has
+ * every write.
  */
 async function requireWorking(cluster: ClusterProcesses): Promise<void> {
   for (const member of cluster.members) {

@@ -18,14 +18,15 @@ const CLIENTS = 24;
 const SNAPSHOT_COUNT = 500;
 /**
  * Number of writes that a stopped member misses, so that it needs a snapshot. A real 3.4 keeps 5000
- * entries for lagging members, in addition to those of its snapshot interval.
+ * entries for lagging members, in addition to the entries of its snapshot interval.
  */
 const BEHIND = 7000;
 const FLAGS = ['--unsafe-no-fsync', `--snapshot-count=${SNAPSHOT_COUNT}`];
 
 /**
- * Lets each member lead, kills it and starts it again. If the members are connected through
- * proxies, also isolates each one while it leads. The others must accept writes meanwhile.
+ * Makes each member the leader in turn, then kills and restarts it. If the members are connected
+ * through proxies, also isolates each member while it is the leader. The other members must accept
+ * writes meanwhile.
  */
 async function leadAndDie(cluster: ClusterProcesses): Promise<string> {
   const load = testLoad(cluster);
@@ -70,7 +71,9 @@ async function fallBehind(
   await cluster.requireEqualHashes();
 }
 
-/** Sends the operations to the members in turn, and rejects all after the given number. */
+/**
+ * Sends the operations to the members in turn, and rejects every operation after the first `count`.
+ */
 function roundRobin(members: readonly ClusterMember[], count: number): Destination {
   const destinations = members.map(({ client }) => clientDestination(client));
   let sent = 0;

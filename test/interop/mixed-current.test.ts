@@ -12,7 +12,7 @@ const TEST_MILLIS = 120_000;
 const CHECKS = 4;
 const CURRENT = `3.${realMinor}`;
 const BEFORE = `3.${realMinor - 1}`;
-/** 3.6 reports the target with a patch number, 3.7 as it was requested. */
+/** 3.6 reports the target version with a patch number; 3.7 reports it as it was requested. */
 const isBefore = (version: string | undefined): boolean =>
   version === BEFORE || version === `${BEFORE}.0`;
 

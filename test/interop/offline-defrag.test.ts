@@ -52,7 +52,7 @@ async function fileHash(path: string) {
 const snapNames = (data: string) => readdirSync(join(data, 'member/snap')).sort();
 
 describe.skipIf(!hasRealEtcd)('defrag of the directory of a real etcd', () => {
-  it('fails while etcd is running, shrinks the file afterwards, and etcd can use it again', async () => {
+  it('fails while etcd is running, and afterwards produces a smaller file that etcd can use', async () => {
     const first = await startRealEtcd({ flags: ['--unsafe-no-fsync'] });
     const { dataDir, ports, endpoint } = first;
     await churn(endpoint);

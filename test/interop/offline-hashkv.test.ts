@@ -100,7 +100,7 @@ describe.skipIf(!hasRealEtcd)('hashkv of a directory', () => {
       for (const { hash, hashRevision } of found) {
         expect((await client.maintenance.hashKv(hashRevision)).hash).toBe(hash);
       }
-      // etcdkit's database keeps pages while they are being read, so every attempt succeeds.
+      // etcdkit's database keeps pages as long as they are being read, so every attempt succeeds.
       if (start === startOwn) expect(found.length).toBe(6);
       expect(revision).toBeGreaterThan(ROUNDS);
       client.close();

@@ -38,8 +38,8 @@ export function tableCells(table: string): string[] {
 }
 
 /**
- * Converts a line of `endpoint status` to the columns of 3.6, and fills the new columns with the
- * values shown for a 3.4 server.
+ * Converts a line of `endpoint status` to the column layout of 3.6, and fills the new columns with
+ * the values shown for a 3.4 server.
  */
 export function statusTableRow(line: string): string {
   const [endpoint, id, version, size, ...raft] = line.replace(/\n$/, '').split(', ');

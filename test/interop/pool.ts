@@ -1,4 +1,4 @@
-/** A pool of items, each of which has one user at a time. Further users wait in order. */
+/** A pool of items. Each item is lent to one caller at a time; other callers wait in order. */
 export class Pool<Item> {
   readonly #free: Item[];
   readonly #waiting: ((item: Item) => void)[] = [];

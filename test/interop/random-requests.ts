@@ -26,14 +26,16 @@ const VALUES = ['', 'x', 'y', 'zz'];
 const LEASES = [0n, 0n, 0n, 0n, 1n, 2n, 3n];
 const MAX_DEPTH = 3;
 
-/** Generates requests for few keys and recent revisions, so that they affect each other. */
+/**
+ * Generates requests for a few keys and recent revisions, so that the requests affect each other.
+ */
 export class RequestGenerator {
   readonly #random: Random;
   readonly #store: { readonly currentRevision: number };
   /**
-   * Whether the current request may contain an open-ended delete (all keys from a given key on). If
-   * so, it contains no puts with ignore_value or ignore_lease, because etcd panics if such a put
-   * follows an open-ended delete of its key.
+   * Whether the current request may contain an open-ended delete (all keys from a given key
+   * onwards). If so, the request contains no puts with ignore_value or ignore_lease, because etcd
+   * panics if such a put follows an open-ended delete of its key.
    */
   #deletesFromKey = false;
 

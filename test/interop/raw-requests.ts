@@ -28,14 +28,14 @@ import { HealthCheckRequest } from '../../src/proto/gen/health/v1/health.js';
 import type { Encoder } from './raw-client.js';
 import { compact, del, grant, put, putLeased, type Step } from './steps.js';
 
-/** A unary call with any bytes, including requests that a client would refuse to send. */
+/** A unary call with arbitrary bytes, including requests that a client would refuse to send. */
 export interface RawRequest {
   readonly name: string;
   /** `<package>.<Service>/<Method>` */
   readonly method: string;
   readonly bytes: Uint8Array;
   readonly setup: readonly Step[];
-  /** The response of 3.7 if it differs from that of 3.4, and why. */
+  /** If 3.7 responds differently from 3.4: the reason, and the response of 3.7. */
   readonly differs?: { readonly because: string; readonly answer: string };
   /** The part of the response that is compared; default: all of it. */
   readonly compare?: 'status';
@@ -111,7 +111,7 @@ const RANGES = [
   range('values in falling order', sorted(2, 4, 2), { setup: LETTERS }),
   range('versions', sorted(1, 1, 3), { setup: LETTERS }),
   range('an unknown order', sorted(9, 0), { setup: LETTERS, differs: INVALID_SORT }),
-  // An unknown sort target makes a real 3.4 panic.
+  // An unknown sort target is not tested, because it makes a real 3.4 panic.
 ];
 
 const putCall = requests('KV/Put', PutRequest);

@@ -14,7 +14,7 @@ export interface RawStream {
   /** Called with the revision after the setup. */
   readonly requests: (revision: number) => readonly Uint8Array[];
   readonly answers: number;
-  /** The responses of 3.7 if they differ from those of 3.4, and why. */
+  /** If 3.7 responds differently from 3.4: the reason, and the responses of 3.7. */
   readonly differs?: {
     readonly because: string;
     readonly answers: readonly Partial<WatchResponse>[];
@@ -25,7 +25,7 @@ const A = Buffer.from('a');
 const Z = Buffer.from('z');
 const FROM_KEY = Buffer.from([0]);
 const HISTORY = [grant(), put('a', '1'), putLeased('a', '2'), put('b', '3'), del('a')];
-/** The last revision of the history minus the first one. */
+/** Difference between the last and the first revision of the history. */
 const SPAN = 3;
 
 const create = (fields: Partial<WatchCreateRequest>): Uint8Array =>

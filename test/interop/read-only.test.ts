@@ -35,7 +35,7 @@ async function serveReadOnly(...argv: string[]): Promise<{ running: Running; end
   }
 }
 
-/** Returns the answer to a call without what differs between clusters, or the text of the error. */
+/** Returns a call's response without the fields that differ between clusters, or its error text. */
 async function answerOf(call: Promise<object>): Promise<unknown> {
   try {
     const answer = await call;
@@ -130,7 +130,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
     expect(actual?.compactRevision).toBe(theirs?.compactRevision);
   });
 
-  it('has a source that rebuilds all revisions from a log, also the compacted ones', async () => {
+  it('has a source that rebuilds all revisions from a log, including compacted revisions', async () => {
     const log = join(directory.path, 'wal');
     await cp(join(source.dataDir, 'member', 'wal'), log, { recursive: true });
     const temporary = join(directory.path, 'temporary');
@@ -162,7 +162,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
     }
   });
 
-  it('sends the events of the past, and refuses every write with the reason', async () => {
+  it('sends past events, and refuses every write with an explanation', async () => {
     const [theirs, actual] = await Promise.all(
       [oracle, client].map(async (each) => {
         const events = [];

@@ -29,7 +29,7 @@ async function restored(from: string, to: string, ...flags: string[]): Promise<s
   return to;
 }
 
-/** Returns the data that a restore keeps. */
+/** Returns the data that a restore must preserve. */
 async function keptOf(endpoint: string) {
   const { hash, revision, users, roles, leases } = await contentsOf(endpoint);
   return { hash, revision, users, roles, leases };

@@ -55,7 +55,7 @@ function inOneForm(entries: readonly Entry[]): Entry[] {
 }
 
 describe.skipIf(!hasRealEtcd)('the members of a restored cluster', () => {
-  it.each(VERSIONS)('get the same log and snapshot as from etcdctl (%s)', async (version) => {
+  it.each(VERSIONS)('get the log and snapshot that etcdctl writes (%s)', async (version) => {
     const directory = await tempDir();
     const path = await unpackSnapshot(version, directory);
     for (const { name, flags } of await threeMembers()) {

@@ -129,7 +129,7 @@ describe.skipIf(!hasRealEtcd)('a restore that etcdctl refuses', () => {
     },
   );
 
-  it('requires both flags for a bump of the revision', async () => {
+  it('requires both flags to bump the revision', async () => {
     for (const flag of ['--bump-revision=1', '--mark-compacted']) {
       const argv = ['snapshot', 'restore', 'x.db', flag];
       expect(await runBinary('etcdutl', argv)).toMatchObject({

@@ -27,8 +27,8 @@ export type Server = (typeof SERVERS)[number];
 export const ROOT = { user: 'root', password: 'rootpw' };
 
 /**
- * Whether the installed etcd refuses our database. Only etcd 3.6 does: it refuses every database of
- * a 3.7 cluster, including one that a real etcd 3.7 wrote.
+ * Whether the installed etcd refuses our database. This is true only for etcd 3.6, which refuses
+ * every database of a 3.7 cluster, even if a real etcd 3.7 wrote it.
  */
 export const refusesOurs = isRealSince(6) && isRealBefore(7);
 

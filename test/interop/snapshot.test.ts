@@ -71,7 +71,7 @@ async function allKeys(client: Client): Promise<KeyValue[]> {
   return (await client.kv.range({ key: ALL, rangeEnd: ALL })).kvs;
 }
 
-/** Returns a text for each key that covers its value, revisions, version and lease. */
+/** Returns one string per key, which summarizes the key's value, revisions, version and lease. */
 function digest(keys: readonly KeyValue[]): string[] {
   return keys.map((keyValue) => {
     const hash = createHash('sha256').update(KeyValue.encode(keyValue).finish()).digest('hex');
@@ -195,7 +195,7 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
 });
 
 describe.skipIf(!hasRealEtcd)('a snapshot of a real etcd', () => {
-  it('is saved as by etcdctl, also to standard output', async () => {
+  it('is saved as etcdctl saves it, to a file or to standard output', async () => {
     const real = await startRealEtcd();
     try {
       const client = new Client({ endpoints: [real.endpoint] });
@@ -205,7 +205,7 @@ describe.skipIf(!hasRealEtcd)('a snapshot of a real etcd', () => {
       const path = join(await tempDir(), 'real.db');
       const argv = [`--endpoints=${real.endpoint}`, 'snapshot', 'save'];
       const saved = await runBinary('etcdctl', [...argv, path]);
-      // Since 3.6 the server reports its version, and the database contains one.
+      // Since 3.6 the server reports its version, and the database contains a version.
       const version = isRealSince(6) ? `3.${realMinor}.0` : '';
       const told = version === '' ? '' : `Server version ${version}\n`;
       expect(saved.stdout.toString()).toBe(`Snapshot saved at ${path}\n${told}`);

@@ -31,10 +31,10 @@ import { type RefusingAddress, refusingAddress } from '../support/loopback.js';
 import { until } from '../support/until.js';
 import type { RawClient } from './raw-client.js';
 
-/** Prepares a server for an invocation, or changes it while one is running. */
+/** Prepares a server for an invocation, or changes the server while the invocation is running. */
 export type Step = (client: RawClient) => Promise<unknown>;
 
-/** The id of the lease that setups use, as in command lines and output. */
+/** The id of the lease that setups use, formatted as in command lines and output. */
 export const LEASE = '00000000000004d2';
 const LEASE_ID = 1234n;
 /** The member id that results from `http://127.0.0.1:2380` and the default token. */
@@ -66,21 +66,21 @@ export function del(key: Bytes): Step {
     client.send('KV/DeleteRange', DeleteRangeRequest, request, DeleteRangeResponse);
 }
 
-/** Grants the lease `LEASE`, or one with the given id. */
+/** Grants a lease. The id defaults to `LEASE`. */
 export function grant(ttl = DEFAULT_TTL_SECONDS, id = LEASE_ID): Step {
   const request = LeaseGrantRequest.create({ ID: id, TTL: ttl });
   return (client) =>
     client.send('Lease/LeaseGrant', LeaseGrantRequest, request, LeaseGrantResponse);
 }
 
-/** Revokes the lease `LEASE`, or the one with the given id. */
+/** Revokes a lease. The id defaults to `LEASE`. */
 export function revoke(id = LEASE_ID): Step {
   const request = LeaseRevokeRequest.create({ ID: id });
   return (client) =>
     client.send('Lease/LeaseRevoke', LeaseRevokeRequest, request, LeaseRevokeResponse);
 }
 
-/** Compacts `back` revisions before the current one, and waits until the compaction is done. */
+/** Compacts at the current revision minus `back`, and waits until the compaction is done. */
 export function compact(back = 0): Step {
   return async (client) => {
     const revision = (await currentRevision(client)) - back;
@@ -97,12 +97,14 @@ export function raise(alarm: AlarmType, memberID = MEMBER_ID): Step {
 
 /** Number of learners that were added to each server so far. */
 const learnerCounts = new WeakMap<RawClient, number>();
-/** The addresses of learners in the order in which they are added, the same for all servers. */
+/**
+ * The addresses of learners in the order in which they are added. All servers use these addresses.
+ */
 const learnerAddresses: Promise<RefusingAddress>[] = [];
 
 /**
- * Adds a learner that never starts. Each one has a different URL. A learner that is added again
- * with the same URL within a second would get the id of the removed one, which can't be used again.
+ * Adds a learner that never starts. Each learner has a different URL. If a URL were reused within a
+ * second, the new learner would get the id of the removed learner, and that id can't be used again.
  */
 export const addLearner: Step = async (client) => {
   const count = learnerCounts.get(client) ?? 0;
@@ -121,7 +123,7 @@ const removeLearners: Step = async (client) => {
   }
 };
 
-/** Returns the id of the learner that the setup added, as in command lines. */
+/** Returns the id of the learner that the setup added, formatted as in command lines. */
 export async function learnerId(client: RawClient): Promise<string> {
   const [learner] = await unstarted(client);
   return (learner?.ID ?? 0n).toString(16);
@@ -177,7 +179,7 @@ export function awaitKeys(prefix: string, count: number): Step {
     });
 }
 
-/** Returns the current revision. Works under any alarm. */
+/** Returns the current revision. Works even while an alarm is active. */
 export async function currentRevision(client: RawClient): Promise<number> {
   const request = RangeRequest.create({ key: Buffer.from('no such key') });
   const { header } = await client.send('KV/Range', RangeRequest, request, RangeResponse);

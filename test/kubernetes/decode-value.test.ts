@@ -12,7 +12,10 @@ function stored(kind: string): Buffer {
   return Buffer.from(fixture?.value ?? '', 'base64');
 }
 
-/** Encodes an object as an API server stores it: an envelope with the type around the message. */
+/**
+ * Encodes an object as an API server stores it: the message is wrapped in an envelope that names
+ * the type.
+ */
 function envelope(apiVersion: string, kind: string, raw: Uint8Array): Buffer {
   const meta = new BinaryWriter().uint32(10).string(apiVersion).uint32(18).string(kind).finish();
   const body = new BinaryWriter().uint32(10).bytes(meta).uint32(18).bytes(raw).finish();
@@ -29,7 +32,7 @@ describe('an object that Kubernetes stored', () => {
     },
   );
 
-  it('comes with its API version and kind', () => {
+  it('is shown with its API version and kind', () => {
     const { storage, apiVersion, kind } = decodeValue(KEY, stored('apps/v1 Deployment')) ?? {};
     expect({ storage, apiVersion, kind }).toEqual({
       storage: 'protobuf',
@@ -98,7 +101,7 @@ it('an encrypted value shows its provider and the name of its encryption key', (
 });
 
 describe('damaged values', () => {
-  it('are decoded up to the damage, whose position is reported', () => {
+  it('are decoded up to the damage, and the position of the damage is reported', () => {
     const value = stored('v1 Pod');
     const whole = Object.keys(decodeValue(KEY, value)?.object ?? {}).length;
     for (let length = 30; length < value.length; length += 7) {
@@ -141,7 +144,7 @@ describe('a Secret', () => {
     return yaml.includes(password) || yaml.includes(copy.slice(21, 40));
   };
 
-  it('shows sizes instead of its contents, also in the copies in its annotations', () => {
+  it('shows sizes instead of its contents, including the copies in its annotations', () => {
     expect(decodeValue(KEY, Buffer.from(json('Secret')))?.object).toEqual({
       kind: 'Secret',
       apiVersion: 'v1',
@@ -163,7 +166,7 @@ describe('a Secret', () => {
     expect(object?.stringData).toEqual({ user: password });
   });
 
-  it('hides its contents also if it is cut off or its type cannot be read', () => {
+  it('hides its contents even if it is truncated or its type cannot be read', () => {
     const entry = new BinaryWriter().uint32(10).string('password').uint32(18).string(password);
     const value = envelope(
       'v1',

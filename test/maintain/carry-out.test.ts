@@ -4,11 +4,14 @@ import type { ConnectedMember } from '../../src/maintain/members.js';
 import type { Step } from '../../src/maintain/plan.js';
 import { AlarmType } from '../../src/proto/gen/etcdserverpb/rpc.js';
 
-/** Three members that only answer the calls of a defragmentation. Tests change their answers. */
+/**
+ * Three members that answer only the calls needed for a defragmentation. Tests change their
+ * answers.
+ */
 class FakeCluster {
   leader = 1n;
   readonly alarms: { memberID: bigint; alarm: AlarmType }[] = [];
-  /** Number of entries that each member has not applied. */
+  /** Maps a member id to the number of entries that the member has not applied yet. */
   readonly behind = new Map<bigint, number>();
   readonly defragmented: bigint[] = [];
   onDefragment = (_id: bigint): void => {};

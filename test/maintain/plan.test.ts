@@ -45,7 +45,7 @@ describe('the defragmentation of a cluster', () => {
     expect(defragmentationSteps(state, 0.9)).toEqual([]);
   });
 
-  it('does not move the leadership of a single member', () => {
+  it('does not move the leadership in a single-member cluster', () => {
     expect(defragmentationSteps(cluster([{}]), 0)).toEqual([defragment('m1', 80 * MB)]);
   });
 });
@@ -53,7 +53,7 @@ describe('the defragmentation of a cluster', () => {
 describe('the recovery of space', () => {
   const usage = { compactRevision: 40, usedBytes: 60 * MB, compactedBytes: 15 * MB };
 
-  it('compacts, defragments and then disarms', () => {
+  it('compacts, defragments and then disarms the alarm', () => {
     const state = cluster([{ usedBytes: 80 * MB }], ['m1']);
     expect(recoverySteps(state, usage)).toEqual({
       needsDeletion: false,
@@ -65,7 +65,7 @@ describe('the recovery of space', () => {
     });
   });
 
-  it('does not disarm if the current values alone fill the database', () => {
+  it('does not disarm the alarm if the current values alone fill the database', () => {
     const state = cluster([{ usedBytes: 80 * MB, quotaBytes: 20 * MB }], ['m1']);
     const { steps, needsDeletion } = recoverySteps(state, usage);
     expect(needsDeletion).toBe(true);

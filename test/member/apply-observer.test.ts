@@ -37,7 +37,7 @@ function traces<Kind extends AppliedKind>(
   return lines;
 }
 
-it('logs the long steps of a write that takes over 100 ms', () => {
+it('logs the slow steps of a write that takes over 100 ms', () => {
   const request = PutRequest.create({ key, value: Buffer.from('secret') });
   const result = { revision: 9, previous: undefined };
   expect(traces('put', request, result, [90, 10])).toEqual([]);

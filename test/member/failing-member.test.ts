@@ -96,7 +96,7 @@ describe('a member that fails or stops', () => {
 
   it('rejects its start with the cause', async () => {
     const { platform, failFromNowOn } = failingPlatform();
-    // The first segment is written before the log is used; everything after it fails.
+    // The first segment is written before the log is used; every later write fails.
     const rename = platform.fs.rename.bind(platform.fs);
     const fs = new Proxy(platform.fs, {
       get(target, name) {

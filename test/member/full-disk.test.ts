@@ -10,7 +10,7 @@ import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 
 const ANY_PORT = 'http://127.0.0.1:0';
 const VALUE_BYTES = 10_000;
-/** Enough for about a hundred values. */
+/** Enough free space for about a hundred values. */
 const FREE_BYTES = 1_000_000;
 const CLIENTS = 8;
 const PATIENCE_MILLIS = 2000;

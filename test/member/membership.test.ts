@@ -19,7 +19,7 @@ function unreachableTransport(): PeerTransport {
   return { ...lonelyTransport(), send() {}, sendSnapshot: (_, database) => database.close() };
 }
 
-/** Peer calls that only report a release. */
+/** Returns peer calls that report `server` as the version of each peer. */
 function callsTo(server: string): PeerCalls {
   return { ...lonelyCalls, version: async () => ({ server, cluster: '3.4.0', storage: '' }) };
 }
@@ -55,7 +55,7 @@ describe('a member of a changing cluster', () => {
     expect(await admin.remove(added.id)).toHaveLength(1);
     await expect(admin.remove(added.id)).rejects.toThrow('member not found');
     const again = await admin.add(['http://127.0.0.1:3'], true).catch((error: Error) => error);
-    // If it is added within the same second, the new member gets the id of the removed member, and
+    // If the new member is added within the same second, it gets the id of the removed member, and
     // that id is refused.
     if (again instanceof Error) expect(again.message).toBe('etcdserver: member not found');
     else expect(again.member.id).not.toBe(added.id);

@@ -16,8 +16,7 @@ export interface NewWal {
 }
 
 /**
- * Temporary name of the first segment until it is complete. Names that end in `.tmp` are ignored by
- * readers.
+ * The first segment has this name until it is complete. Readers ignore names that end in `.tmp`.
  */
 const TEMPORARY_NAME = 'first.tmp';
 

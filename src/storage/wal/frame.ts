@@ -10,7 +10,7 @@ const TWO_POW_32 = 0x1_0000_0000;
 /** Set in the high word if bits 24 to 26 contain the number of padding bytes. */
 const PADDED_FLAG = 0x8000_0000;
 
-/** Returns the number of zeros that follow a record. */
+/** Returns the number of padding bytes that follow a record. */
 export function paddingOf(recordBytes: number): number {
   return -recordBytes & 7;
 }
@@ -25,7 +25,7 @@ export function writeLengthField(buffer: Buffer, offset: number, recordBytes: nu
 
 /**
  * Reads the length of the record, without padding, from a length field. The field is read as two
- * words, because the flags in the top byte would make it exceed 2^53.
+ * words, because with the flags in its top byte its value would exceed 2^53.
  */
 export function recordBytesAt(buffer: Buffer, offset: number): number {
   return (buffer.readUInt32LE(offset + 4) & 0xff_ffff) * TWO_POW_32 + buffer.readUInt32LE(offset);
@@ -43,8 +43,8 @@ export function isEndMark(buffer: Buffer, offset: number): boolean {
 }
 
 /**
- * Whether an invalid record was only partly written before a power failure. That is assumed if one
- * of its sectors contains only zeros.
+ * Whether an invalid record was only partly written before a power failure. A record counts as
+ * partly written if one of its sectors contains only zeros.
  */
 export function isTorn(recordAndPadding: Uint8Array, fileOffset: number): boolean {
   for (let at = 0; at < recordAndPadding.length; ) {

@@ -14,7 +14,7 @@ export interface NextSegmentOptions {
 
 /**
  * Keeps one empty segment ready, so that switching to a new segment does not wait for its creation.
- * The files are named `0.tmp` and `1.tmp` in turn.
+ * The file name alternates between `0.tmp` and `1.tmp`.
  *
  * The file is extended without allocating disk blocks. Filling it with zeros would write every byte
  * of the log twice and would not make small appends faster. The disadvantage is that a full disk is
@@ -34,8 +34,8 @@ export class NextSegment {
   }
 
   /**
-   * Starts to create a segment unless there is one already. If that fails, {@link take} throws the
-   * error.
+   * Starts creating a segment unless one is already prepared. If the creation fails, {@link take}
+   * throws the error.
    */
   prepare(): void {
     if (this.#pending !== undefined) return;
@@ -52,7 +52,7 @@ export class NextSegment {
     return pending;
   }
 
-  /** Removes the prepared segment if nobody took it. */
+  /** Removes the prepared segment if it has not been taken. */
   async discard(): Promise<void> {
     const pending = this.#pending;
     this.#pending = undefined;

@@ -4,18 +4,21 @@ import { isErrno } from '../../platform/errno.js';
 import type { Fs } from '../../platform/fs.js';
 
 export interface PurgeOptions {
-  /** The end of the names of the files to consider: `.wal`, `.snap` or `.snap.db`. */
+  /** Name suffix of the files to purge: `.wal`, `.snap` or `.snap.db`. */
   readonly suffix: string;
   /** How many files to keep. 0 keeps all. */
   readonly max: number;
-  /** Whether a file is still in use. The purge stops at the first such file. Default: none is. */
+  /**
+   * Whether a file is still in use. The purge stops at the first such file. By default, no file is
+   * in use.
+   */
   readonly isHeld?: (name: string) => boolean;
   readonly logger?: Logger;
 }
 
 /**
- * Deletes the oldest files with a suffix, in the order of their names, until `max` of them are
- * left. Returns the deleted names.
+ * Deletes the oldest files with the given suffix, in name order, until `max` such files are left.
+ * Returns the deleted names.
  *
  * When purging `.wal` files, pass `WalWriter.holds` as `isHeld`. (etcd uses file locks to find out
  * which segments are in use.)
@@ -42,8 +45,8 @@ export async function purgeOldest(
 const SNAPSHOT_DATABASE = /^([0-9a-f]{1,16})\.snap\.db$/;
 
 /**
- * Returns the snapshot index from the name of a database that a leader sent, or undefined for other
- * names.
+ * Parses the snapshot index from the file name of a database that a leader sent. Returns undefined
+ * for any other name.
  */
 export function snapshotDatabaseIndex(name: string): number | undefined {
   const hex = SNAPSHOT_DATABASE.exec(name)?.[1];
@@ -51,7 +54,8 @@ export function snapshotDatabaseIndex(name: string): number | undefined {
 }
 
 /**
- * Deletes databases that leaders sent with snapshots older than `index`. Returns the deleted names.
+ * Deletes each database received from a leader if its snapshot index is below `index`. Returns the
+ * deleted names.
  */
 export async function removeSnapshotDatabasesBefore(
   fs: Fs,
@@ -70,7 +74,7 @@ export async function removeSnapshotDatabasesBefore(
   return removed;
 }
 
-/** Returns false if the file did not exist any more. */
+/** Removes a file. Returns false if it no longer existed. */
 async function removeIfThere(fs: Fs, path: string): Promise<boolean> {
   try {
     await fs.remove(path);

@@ -16,7 +16,7 @@ import { type SegmentName, segmentsFrom } from './segment-name.js';
 import { listSegments } from './segments.js';
 import { WalError } from './wal-error.js';
 
-/** The snapshot after which reading starts. (0, 0) reads the whole log. */
+/** The snapshot after which reading starts. With index 0 and term 0, the whole log is read. */
 export interface WalStart {
   readonly index: number;
   readonly term: number;
@@ -27,7 +27,7 @@ export const WAL_BEGINNING: WalStart = { index: 0, term: 0 };
 /** The state that a writer needs to continue after the last record. */
 export interface WalTail {
   readonly metadata: Buffer;
-  /** The segments from the start snapshot on. New records are appended to the last one. */
+  /** The segments from the start snapshot onwards. New records are appended to the last segment. */
   readonly segments: readonly SegmentName[];
   /** Length of the last segment in bytes. */
   readonly fileBytes: number;
@@ -52,8 +52,8 @@ export interface WalContents {
   /** Whether the log contains a record of the start snapshot. */
   readonly snapshotFound: boolean;
   /**
-   * Set if the log ends within a record. The log must then be repaired before a writer can
-   * continue.
+   * Set if the log ends in the middle of a record. The log must then be repaired before a writer
+   * can continue.
    */
   readonly torn: WalError | undefined;
   readonly tail: WalTail;
@@ -65,8 +65,8 @@ export interface WalReadOptions {
 
 export interface WalContentsOptions extends WalReadOptions {
   /**
-   * Reject a log without a record of the start snapshot. Default false, because etcd accepts such a
-   * log when a member starts; tools that only read should set it.
+   * Whether to reject a log that has no record of the start snapshot. The default is false, because
+   * etcd accepts such a log when a member starts. Read-only tools should set this option.
    */
   readonly requireSnapshot?: boolean;
   /** Entries up to this index are returned without their data, to save memory. Default 0. */
@@ -74,8 +74,8 @@ export interface WalContentsOptions extends WalReadOptions {
 }
 
 /**
- * Reads a log from `start` on. A later entry replaces an earlier one with the same index and all
- * entries after that. Changes nothing on disk.
+ * Reads a log from `start` onwards. If an index occurs again, the new entry replaces the old entry
+ * at that index and all entries after it. Changes nothing on disk.
  *
  * @throws {WalError} any fault except unexpected-eof, which is returned in `torn`
  */
@@ -129,11 +129,12 @@ export async function verifyWal(
 }
 
 /**
- * Returns the snapshots that a member may start from: those recorded in the log up to the committed
- * index, in ascending order. The first one is (0, 0) as long as the first segment exists.
+ * Returns the snapshots that a member may start from, in ascending order. These are the snapshots
+ * in the log whose index is at most the commit index. As long as the first segment exists, the list
+ * begins with the empty snapshot (index 0, term 0).
  *
- * The records are not always in this order. A snapshot of the member's own state may be finished
- * after a newer one from the leader was recorded.
+ * The log does not always record them in this order: the member may finish a snapshot of its own
+ * state after it has recorded a newer snapshot from the leader.
  */
 export async function validSnapshots(
   fs: Fs,
@@ -148,8 +149,8 @@ export async function validSnapshots(
 }
 
 /**
- * Returns the last one of the {@link validSnapshots}. Reads the segments from the end of the log
- * and stops as soon as the result is certain, usually after one segment.
+ * Returns the last snapshot that {@link validSnapshots} would return. Reads the segments from the
+ * end of the log and stops as soon as the result is certain, usually after one segment.
  */
 export async function newestSnapshot(
   fs: Fs,
@@ -173,7 +174,7 @@ export async function newestSnapshot(
   return (await validSnapshots(fs, directory, options)).at(-1);
 }
 
-/** Returns the snapshots that segments record, and the commit index of the last hard state. */
+/** Returns the snapshots recorded in the segments, and the commit index of the last hard state. */
 async function readSnapshots(
   fs: Fs,
   directory: string,
@@ -246,7 +247,7 @@ class EntryCollector {
   readonly #entries: EntryFields[] = [];
   readonly #dataAfter: number;
   #lastIndex: number;
-  /** Term of the entry at the index of the start snapshot, if the log contains it. */
+  /** Term of the entry at the start snapshot's index, if the log contains that entry. */
   #termAtStart: number | undefined;
 
   constructor(start: WalStart, dataAfter: number) {
@@ -285,9 +286,9 @@ class EntryCollector {
   }
 
   /**
-   * Handles an entry at or before the index of the start snapshot. It still replaces all entries
-   * with higher indexes. If those entries were kept, they would follow entries of a later term, and
-   * the member could vote for a leader without all committed entries.
+   * Handles an entry at or before the index of the start snapshot. Such an entry still replaces all
+   * entries with higher indexes. If those entries were kept, they would follow entries of a later
+   * term, and the member could vote for a leader that lacks committed entries.
    */
   #takeBeforeStart({ index, term }: EntryFields): void {
     this.#clear();

@@ -10,16 +10,16 @@ const INITIAL_CAPACITY = 64 * 1024;
 /** After a large batch, a buffer bigger than this is replaced by a small one. */
 const MAX_IDLE_CAPACITY = 4 * 1024 * 1024;
 
-/** Entry data of at least this length are written from their own buffer, without a copy. */
+/** Entry data of at least this length is written from its own buffer, without a copy. */
 const REFERENCE_BYTES = 64 * 1024;
 
 const TYPE_TAG = 0x08;
 const CRC_TAG = 0x10;
 const DATA_TAG = 0x1a;
-/** Number of the field `data` of raftpb.Entry. */
+/** Field number of `data` in raftpb.Entry. */
 const ENTRY_DATA_FIELD = 4;
 const TYPE_FIELD_BYTES = 2;
-/** Maximum length of the crc field with its tag. Most CRCs need all of it. */
+/** Maximum length of the crc field, including its tag. Most CRCs have this length. */
 const MAX_CRC_FIELD_BYTES = 6;
 const MAX_PADDING = 7;
 
@@ -30,9 +30,9 @@ interface Reference {
 }
 
 /**
- * Encodes the records of a batch with their frames into one buffer, which is reused for the next
- * batch. The data of large entries is referenced instead of copied. Also computes the CRC, which
- * runs over all records of the log.
+ * Encodes a batch of framed records into one buffer, which is reused for the next batch. The data
+ * of large entries is referenced instead of copied. Also computes the running CRC over all records
+ * of the log.
  */
 export class RecordEncoder {
   #buffer = Buffer.allocUnsafe(INITIAL_CAPACITY);
@@ -58,7 +58,10 @@ export class RecordEncoder {
     return this.#length;
   }
 
-  /** Returns the encoded bytes in parts. Valid until the next record or {@link clear}. */
+  /**
+   * Returns the encoded bytes in parts. They are valid until the next record is added or
+   * {@link clear} is called.
+   */
   parts(): Buffer[] {
     const parts: Buffer[] = [];
     let start = 0;
@@ -133,7 +136,7 @@ export class RecordEncoder {
 
   /**
    * Reserves space for a record and returns the offset for its data. The CRC precedes the data but
-   * is known only afterwards, so the offset allows for the longest CRC.
+   * is known only after the data is written, so the offset leaves room for the longest CRC.
    * @param bytes how many of the `size` bytes of data are written to the buffer
    */
   #reserve(bytes: number, size = bytes): number {
@@ -144,7 +147,7 @@ export class RecordEncoder {
   }
 
   /**
-   * Completes the record whose data were written at `dataAt`.
+   * Completes the record whose data was written at `dataAt`.
    * @param referred the last bytes of the data, if they are not in the buffer
    */
   #finish(type: number, dataAt: number, size: number, referred = EMPTY_BYTES): void {

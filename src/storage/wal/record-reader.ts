@@ -31,7 +31,7 @@ export type SegmentFiles = Pick<Fs, 'open'>;
 
 /** The position at which reading ended. */
 export interface WalEnd {
-  /** Set if the log ends within a record, as it may after a power failure. */
+  /** Set if the log ends in the middle of a record, as it may after a power failure. */
   readonly torn: WalError | undefined;
   readonly segment: SegmentName;
   /** Length of the segment in bytes. */
@@ -48,11 +48,11 @@ export type WalStart = Pick<WalEnd, 'offset' | 'crc'>;
 export const SEGMENT_START: WalStart = { offset: 0, crc: 0 };
 
 /**
- * Reads the records of `segments` in order and checks the CRC that runs through them. Uses memory
- * for one chunk, plus what the visitor keeps.
+ * Reads the records of `segments` in order and checks their running CRC. Keeps only one chunk of a
+ * file in memory, apart from what the visitor retains.
  *
- * @param reusesMemory whether to read all chunks into the same memory; the visitor must then keep
- *   no views of records
+ * @param reusesMemory whether to read all chunks into the same memory; the visitor must then not
+ *   keep views of records
  * @throws {WalError} crc-mismatch, undecodable; file-not-found if `segments` is empty
  * @throws any error of the visitor
  */
@@ -164,8 +164,8 @@ class RecordChecker {
     const { name } = this.#segment;
     const { offset } = this.#decoder;
     if (record.type === RecordType.Crc) {
-      // A reader that starts at a later segment does not know the running CRC yet, so it cannot
-      // compare.
+      // A reader that starts at a later segment does not know the running CRC yet, so it skips the
+      // comparison.
       if (this.#crc !== 0 && record.crc !== this.#crc) {
         throw new WalError('crc-mismatch', 'walpb: crc mismatch', { file: name, offset });
       }

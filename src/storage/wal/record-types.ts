@@ -6,7 +6,7 @@ import { decodeEntry, type EntryFields } from '../../proto/hot/entry.js';
 import { bigintVarintSize, varintSize } from '../../proto/wire/varint.js';
 import { type ConfState, confStateFromWire, confStateToWire } from '../conf-state.js';
 
-/** Types of records, with their numbers on disk (etcd: server/storage/wal/wal.go). */
+/** Record types, with the numbers that represent them on disk (etcd: server/storage/wal/wal.go). */
 export const RecordType = { Metadata: 1, Entry: 2, State: 3, Crc: 4, Snapshot: 5 } as const;
 
 /** The highest entry type: 0 is Normal, 1 ConfChange, 2 ConfChangeV2. */
@@ -51,8 +51,8 @@ export function hardStateBytes(state: HardState): number {
 }
 
 /**
- * Decodes a hard state and rejects data that cannot be one. The CRC of a record does not cover its
- * type, so a record with a damaged type would otherwise be misread.
+ * Decodes a hard state and rejects data that is not a valid hard state. The CRC of a record does
+ * not cover its type, so a record with a damaged type would otherwise be misread.
  *
  * @throws DecodeError
  */

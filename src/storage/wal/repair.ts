@@ -16,9 +16,9 @@ const COPY_CHUNK_BYTES = 64 * 1024;
 const ZEROS = Buffer.alloc(COPY_CHUNK_BYTES);
 
 /**
- * Truncates the last segment after its last valid record if the record after it was only partly
- * written. The original is kept as `<name>.broken` if there is enough disk space. Returns whether
- * anything was truncated.
+ * If the last segment ends with a partly written record, truncates the segment after its last valid
+ * record. The original file is kept as `<name>.broken` if there is enough disk space. Returns
+ * whether anything was truncated.
  *
  * @throws {WalError} if the segment has a fault that cannot be repaired, or if the log has no segment
  */
@@ -48,10 +48,11 @@ export async function repairWal(
 }
 
 /**
- * Reads a log in order to continue writing it. Like {@link readWal}, but a log that ends within a
- * record is repaired once. Pass `tail` to WalWriter.resume.
+ * Reads a log in order to continue writing it. Works like {@link readWal}, but makes one attempt to
+ * repair a log that ends in the middle of a record. Pass `tail` to WalWriter.resume.
  *
- * Like etcd this accepts a log without a record of the start snapshot; check `snapshotFound`.
+ * Like etcd, this function accepts a log that has no record of the start snapshot. Check
+ * `snapshotFound` to detect that case.
  *
  * @throws {WalError}
  */
@@ -73,8 +74,8 @@ export async function readWalWithRepair(
 }
 
 /**
- * Copies the damaged segment for later analysis. If the disk is too full for it, the member must
- * start anyway: the truncated records were never acknowledged.
+ * Copies the damaged segment for later analysis. If the disk is too full for the copy, the member
+ * must start without it. That is safe because the truncated records were never acknowledged.
  */
 async function keepCopy(fs: Fs, source: FileHandle, path: string, logger: Logger): Promise<void> {
   const free = (await fs.availableBytes?.(dirname(path))) ?? Number.POSITIVE_INFINITY;
@@ -91,8 +92,8 @@ async function keepCopy(fs: Fs, source: FileHandle, path: string, logger: Logger
 }
 
 /**
- * Copies a file but skips zeros, so that they take no disk space. Most of a segment that was
- * extended in advance is zeros.
+ * Copies a file but skips zeros, so that they take no disk space. A segment that was extended in
+ * advance consists mostly of zeros.
  */
 async function copyTo(fs: Fs, source: FileHandle, path: string): Promise<void> {
   const target = await fs.open(path, { write: true, create: true, truncate: true });

@@ -34,7 +34,7 @@ export class SegmentDecoder {
     this.#reusesMemory = reusesMemory;
   }
 
-  /** Offset of the current frame, which is the end of the last accepted one. */
+  /** Offset of the current frame, which is where the last accepted frame ends. */
   get offset(): number {
     return this.#offset;
   }
@@ -64,8 +64,8 @@ export class SegmentDecoder {
   }
 
   /**
-   * Reads a chunk that starts with the current frame. It contains the whole frame if the length is
-   * already known; otherwise {@link next} may ask for more again.
+   * Reads a chunk that starts with the current frame. The chunk contains the whole frame if the
+   * frame's length is already known; otherwise {@link next} may return `more` again.
    *
    * A running member truncates the unused end of a segment when it starts the next one. If the file
    * is shorter than before, `#size` is corrected, and {@link next} decides whether the frame is
@@ -83,7 +83,7 @@ export class SegmentDecoder {
 
   /**
    * Returns the record of the current frame as a view of the chunk. The chunk's memory is reused
-   * only with `reusesMemory`.
+   * only if `reusesMemory` is set.
    */
   record(): Buffer {
     const start = this.#offset - this.#chunkStart + LENGTH_FIELD_BYTES;

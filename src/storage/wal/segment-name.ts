@@ -3,7 +3,7 @@ import { WalError } from './wal-error.js';
 /** The name of a WAL file: `<sequence>-<index>.wal`, both as 16 hexadecimal digits. */
 export interface SegmentName {
   readonly name: string;
-  /** Number of the segment in the log, from 0. */
+  /** Sequence number of the segment in the log, starting at 0. */
   readonly sequence: number;
   /** Index of the first entry that the segment may contain. */
   readonly index: number;

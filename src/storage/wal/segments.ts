@@ -4,7 +4,8 @@ import { parseSegmentName, type SegmentName } from './segment-name.js';
 
 /**
  * Returns the segments of a WAL directory in order. Ignores prepared segments (`.tmp`) and logs a
- * warning for other names. Returns an empty list if the directory does not exist.
+ * warning for any other file that is not a segment. Returns an empty list if the directory does not
+ * exist.
  */
 export async function listSegments(
   fs: Fs,

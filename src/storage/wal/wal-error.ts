@@ -24,8 +24,8 @@ export interface WalErrorDetails {
 }
 
 /**
- * A WAL cannot be read, or can no longer be written. `message` is etcd's text if etcd has one for
- * the fault.
+ * Thrown if a WAL cannot be read or can no longer be written. If etcd has an error text for the
+ * fault, `message` is that text.
  */
 export class WalError extends Error {
   override readonly name = 'WalError';

@@ -21,7 +21,10 @@ import {
 import { type SegmentName, segmentName } from './segment-name.js';
 import { WalError } from './wal-error.js';
 
-/** Length at which a new segment is started. As in etcd, it is 64,000,000 bytes, not 64 MiB. */
+/**
+ * A new segment is started when the current segment reaches this length. As in etcd, it is
+ * 64,000,000 bytes, not 64 MiB.
+ */
 export const SEGMENT_BYTES = 64_000_000;
 /** Records that need no sync are kept in memory up to this many bytes. */
 const MAX_UNWRITTEN_BYTES = 128 * 1024;
@@ -33,7 +36,10 @@ export interface WalWriterOptions {
   readonly logger?: Logger;
   /** Default {@link SEGMENT_BYTES}. */
   readonly segmentBytes?: number | undefined;
-  /** Never wait for the disk. A power failure may then lose acknowledged writes. Default false. */
+  /**
+   * If true, writes never wait for the disk. A power failure may then lose acknowledged writes.
+   * Default false.
+   */
   readonly unsafeNoFsync?: boolean;
   readonly metrics?: WalMetrics | undefined;
 }
@@ -81,8 +87,8 @@ export class WalWriter {
   #offset: number;
   #lastIndex: number;
   /**
-   * The hard state saved last. It starts empty even for an existing log, so that the first save
-   * syncs.
+   * The most recently saved hard state. It is initially empty even for an existing log, so that the
+   * first `save` causes a sync.
    */
   #savedState: HardState = EMPTY_HARD_STATE;
   #queue: Promise<void> = Promise.resolve();
@@ -121,8 +127,8 @@ export class WalWriter {
   }
 
   /**
-   * Creates a new log. Its first segment contains `metadata` and the snapshot record (0, 0). Other
-   * files in the directory are kept.
+   * Creates a new log. Its first segment contains `metadata` and a snapshot record with index 0 and
+   * term 0. Other files in the directory are kept.
    *
    * @throws {WalError} file-exists if the directory contains a segment
    */
@@ -139,8 +145,8 @@ export class WalWriter {
   }
 
   /**
-   * Continues an existing log. First removes any bytes after the last valid record, which an
-   * unfinished write may have left, so that they cannot follow a new record.
+   * Continues an existing log. An unfinished write may have left bytes after the last valid record.
+   * They are removed first, so that they cannot end up after a new record.
    *
    * @throws {WalError} write-failed
    */
@@ -163,9 +169,9 @@ export class WalWriter {
   }
 
   /**
-   * Appends entries and the hard state. Resolves when entries, a new term and a new vote are on
-   * disk. A change of only the commit index may stay in memory, because Raft can recover it.
-   * Without entries and without a hard state nothing is written.
+   * Appends entries and the hard state. Resolves when the entries and any new term or vote are on
+   * disk. If only the commit index changed, the change may stay in memory, because Raft can recover
+   * it. If there are no entries and no hard state, nothing is written.
    *
    * @throws {WalError} the first failure of this writer
    */
@@ -209,8 +215,8 @@ export class WalWriter {
   }
 
   /**
-   * Releases the segments that are not needed for a replay from a snapshot at `index`. Of the
-   * segments that start below `index`, only the last one is kept.
+   * Releases the segments that are not needed for a replay from a snapshot at `index`. These are
+   * all segments that start below `index`, except the last such segment.
    */
   releaseTo(index: number): void {
     const found = this.#held.findIndex((segment) => segment.index >= index);
@@ -229,8 +235,8 @@ export class WalWriter {
   }
 
   /**
-   * Makes everything durable and closes the files. They are closed even if the promise rejects.
-   * Further calls return the same promise.
+   * Makes everything durable and closes the files. The files are closed even if the promise
+   * rejects. Further calls return the same promise.
    *
    * @throws {WalError} the first failure of this writer
    */
@@ -304,7 +310,7 @@ export class WalWriter {
 
   /**
    * Writes the encoded records. Unless `unsafeNoFsync` is set, the file was opened with
-   * `durableWrites`, so they are on disk when the write returns.
+   * `durableWrites`, so the records are on disk when the write returns.
    */
   async #write(options?: WriteOptions): Promise<void> {
     this.#throwIfFailed();
@@ -328,7 +334,7 @@ export class WalWriter {
     }
   }
 
-  /** Finishes the current segment and continues in the prepared one. */
+  /** Finishes the current segment and switches to the prepared segment. */
   async #cut(): Promise<void> {
     const old = this.#file;
     await this.#write();

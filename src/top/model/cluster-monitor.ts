@@ -8,12 +8,12 @@ import type { ClusterState, MemberState } from './cluster-state.js';
 import { KeyActivity } from './key-activity.js';
 import { type ConnectMember, failureText, MemberProbe } from './member-probe.js';
 
-/** Number of key parts by which changes are grouped. */
+/** Changes are grouped by this many leading parts of their keys. */
 const PREFIX_DEPTH = 2;
 const RATE_MILLIS = 10_000;
 
 export interface ClusterMonitorOptions {
-  /** A client of all endpoints. */
+  /** A client that uses all endpoints. */
   readonly client: Client;
   /** The endpoints that the user named. */
   readonly endpoints: readonly string[];
@@ -21,7 +21,7 @@ export interface ClusterMonitorOptions {
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
   readonly clock: Clock;
-  /** Separates the parts of a key; in Latin-1. */
+  /** The separator between the parts of a key, as a Latin-1 string. */
   readonly separator: string;
 }
 
@@ -51,7 +51,10 @@ export class ClusterMonitor {
     });
   }
 
-  /** Asks all members. Resolves when they have answered or failed; {@link state} does not wait. */
+  /**
+   * Queries all members, and resolves when each has answered or failed. {@link state} does not wait
+   * for the answers.
+   */
   async sample(): Promise<void> {
     this.#activity.next();
     const named = this.#named.filter((probe) => !this.#isReplaced(probe));
@@ -81,7 +84,7 @@ export class ClusterMonitor {
   }
 
   /**
-   * Returns the probe at the URL that a member advertises. Undefined if the member has never been
+   * Returns the probe for a member's advertised URL. Returns undefined if the member has never been
    * started, or if it is known to be reachable at an endpoint that the user named.
    */
   #ownProbeOf({ ID: id, clientURLs: [url] }: Member): MemberProbe | undefined {

@@ -1,4 +1,4 @@
-/** What is known of a member. Rates and latencies cover the last few seconds. */
+/** The known state of a member. Rates and latencies cover the last few seconds. */
 export interface MemberState {
   readonly id: bigint;
   readonly name: string;
@@ -15,7 +15,9 @@ export interface MemberState {
   readonly figures: MemberFigures;
 }
 
-/** Sizes are in bytes, durations in milliseconds. Undefined: not known. */
+/**
+ * A member's figures. Sizes are in bytes, durations in milliseconds. Unknown values are undefined.
+ */
 export interface MemberFigures {
   readonly version?: string | undefined;
   readonly revision?: number | undefined;
@@ -26,12 +28,12 @@ export interface MemberFigures {
   readonly keys?: number | undefined;
   readonly watchers?: number | undefined;
   readonly readsPerSecond?: number | undefined;
-  /** Puts, deletions and transactions. */
+  /** Rate of puts, deletions and transactions. */
   readonly writesPerSecond?: number | undefined;
   readonly receivedPerSecond?: number | undefined;
   readonly sentPerSecond?: number | undefined;
   readonly memoryBytes?: number | undefined;
-  /** Time until the member answered the last request for its status. */
+  /** Response time of the last status request. */
   readonly answerMillis?: number | undefined;
   /** 99th percentile of the time to write the log to disk. */
   readonly fsyncMillis?: number | undefined;
@@ -39,23 +41,23 @@ export interface MemberFigures {
   readonly commitMillis?: number | undefined;
 }
 
-/** Changes of a key, or of all keys with a prefix. */
+/** The rate of changes to one key, or to all keys with a prefix. */
 export interface Activity {
-  /** In Latin-1. */
+  /** The key or prefix, as a Latin-1 string. */
   readonly name: string;
   readonly changesPerSecond: number;
   readonly bytesPerSecond: number;
 }
 
 export interface ClusterState {
-  /** Time of day in milliseconds since the Unix epoch. */
+  /** Wall-clock time in milliseconds since the Unix epoch. */
   readonly time: number;
   readonly members: readonly MemberState[];
-  /** Why the list of members may be outdated; undefined if it is not. */
+  /** Why the list of members may be outdated; undefined if the list is up to date. */
   readonly failure: string | undefined;
   readonly revisionsPerSecond: number | undefined;
-  /** The busiest prefixes first. */
+  /** The activity of each prefix, busiest first. */
   readonly prefixes: readonly Activity[];
-  /** Why the busiest prefixes are not known; undefined if they are. */
+  /** Why the busiest prefixes could not be determined; undefined if there was no failure. */
   readonly prefixesFailure: string | undefined;
 }

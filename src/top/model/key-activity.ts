@@ -43,14 +43,16 @@ export interface KeyActivityOptions {
 }
 
 /**
- * Counts the changes of keys with a watch. On a busy cluster it watches for only part of each
- * period, so that the cluster sends at most about a thousand events or a megabyte per period.
+ * Uses a watch to count changes to keys. On a busy cluster it watches for only part of each period,
+ * so that the cluster sends at most about a thousand events or a megabyte per period.
  */
 export class KeyActivity {
   readonly #options: KeyActivityOptions;
   readonly #periods: Period[] = [];
   #watcher: Watcher | undefined;
-  /** The time at which the watch began to observe the current period; undefined without a watch. */
+  /**
+   * The time at which the watch began to observe the current period; undefined if no watch is open.
+   */
   #since: number | undefined;
   #failure: string | undefined;
 
@@ -58,7 +60,7 @@ export class KeyActivity {
     this.#options = options;
   }
 
-  /** Why the changes are not known; undefined if they are. */
+  /** Why the changes could not be observed; undefined if there was no failure. */
   get failure(): string | undefined {
     return this.#failure;
   }
@@ -108,7 +110,7 @@ export class KeyActivity {
     this.#since = undefined;
   }
 
-  /** Returns the rates of all names that were changed, the most frequent first. */
+  /** Returns the rate of changes for each name that had changes, highest rate first. */
   rates(): Activity[] {
     const sums = new Map<KeyText, { count: number; bytes: number }>();
     const now = this.#options.clock.monotonicMillis();

@@ -10,7 +10,7 @@ import {
 
 /**
  * Number of keys requested by the first read, and by the first read after a skipped directory.
- * Other reads request more.
+ * Other reads request more keys.
  */
 const FIRST_KEYS = 50;
 const MAX_KEYS = 5_000;
@@ -20,7 +20,9 @@ const BLOCK_READS = 30;
 /** Number of blocks whose entries are kept. */
 const KEPT_BLOCKS = 8;
 
-/** A key, or a directory: all keys with the same part before the next separator. */
+/**
+ * A key or a directory. A directory stands for all keys that are equal up to the next separator.
+ */
 export interface ListingEntry {
   /** The key, or the prefix of a directory, in Latin-1. */
   readonly name: KeyText;
@@ -30,7 +32,7 @@ export interface ListingEntry {
 
 /** Consecutive entries of a listing. */
 interface Block {
-  /** The range that begins with the first entry. */
+  /** The key range that begins with the block's first entry. */
   readonly range: SourceRange;
   /** Number of entries. */
   size: number;
@@ -42,14 +44,14 @@ export interface KeyListingOptions {
   readonly source: KeySource;
   /** The common prefix of all entries, in Latin-1. */
   readonly prefix: KeyText;
-  /** In Latin-1, not empty. */
+  /** The separator between the parts of a key, as a non-empty Latin-1 string. */
   readonly separator: string;
 }
 
 /**
  * The directories and keys below a prefix. They are read on demand, and the keys inside a directory
  * are skipped. Only a few thousand entries are kept in memory. For the other entries read so far,
- * it keeps one start key per block of about a thousand.
+ * the listing keeps only the start key of each block of about a thousand entries.
  */
 export class KeyListing {
   readonly prefix: KeyText;
@@ -58,7 +60,7 @@ export class KeyListing {
   readonly #blocks: Block[] = [];
   /** The blocks whose entries are kept, least recently used first. */
   #recent: Block[] = [];
-  /** Number of keys of the next read. */
+  /** Number of keys that the next read requests. */
   #limit = FIRST_KEYS;
   #rest: SourceRange | undefined;
 
@@ -100,7 +102,7 @@ export class KeyListing {
     return end < 0 ? key : key.slice(0, end + this.#separator.length);
   }
 
-  /** Reads the entries at `start` to `end` if they are not in memory. */
+  /** Reads the entries from position `start` to `end` if they are not in memory. */
   async load(start: number, end: number): Promise<void> {
     for (let position = start; position < end; ) {
       const found = this.#find(position);
@@ -118,8 +120,8 @@ export class KeyListing {
   }
 
   /**
-   * Reads the entries at `start` to `end` again, because keys may have changed. Only entries in the
-   * same block as the entry at `start` are read.
+   * Reads the entries from position `start` to `end` again, because keys may have changed. Only
+   * entries in the same block as the entry at `start` are read.
    */
   async refresh(start: number, end: number): Promise<void> {
     const found = this.#find(start);
@@ -136,7 +138,9 @@ export class KeyListing {
     block.size = block.entries.length;
   }
 
-  /** Returns the first entries that are known while the source is read for the first time. */
+  /**
+   * Returns the first entries found so far, while the first read of the source is still running.
+   */
   async soFar(): Promise<readonly ListingEntry[]> {
     const { pageSoFar } = this.#source;
     if (pageSoFar === undefined) return [];
@@ -161,7 +165,7 @@ export class KeyListing {
     this.#keep(block);
   }
 
-  /** Returns the end of the range of a block. */
+  /** Returns the end of a block's key range. */
   #endOf(index: number): Buffer {
     const next = this.#blocks[index + 1]?.range ?? this.#rest;
     return next?.key ?? prefixRange(keyBytes(this.prefix)).rangeEnd;
@@ -213,7 +217,10 @@ export class KeyListing {
   }
 }
 
-/** Returns the part of a range after the keys with a prefix, or undefined if there is none. */
+/**
+ * Returns the part of a range that follows all keys with `prefix`, or undefined if that part is
+ * empty.
+ */
 function rangeAfterPrefix(prefix: KeyText, { rangeEnd }: SourceRange): SourceRange | undefined {
   const key = prefixEnd(keyBytes(prefix));
   if (key === FROM_KEY_END) return undefined;

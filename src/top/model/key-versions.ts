@@ -7,8 +7,9 @@ import { type KeySource, keyAt } from '../../sources/source.js';
 export type VersionsEnd = 'created' | 'compacted';
 
 /**
- * Yields the versions of a key, the newest first, each with the one before. Every step is one read
- * of one key, so it also suits a busy cluster. Versions before a deletion are not found.
+ * Yields the versions of a key, newest first, each together with its previous version. Each step
+ * reads only one key, so this is cheap enough for a busy cluster. Versions from before a deletion
+ * of the key are not found.
  */
 export async function* keyVersions(
   source: Pick<KeySource, 'page'>,
@@ -23,7 +24,7 @@ export async function* keyVersions(
   }
 }
 
-/** Returns undefined if the version before is compacted. */
+/** Returns the previous version of a key, or undefined if that version has been compacted. */
 async function versionBefore(
   source: Pick<KeySource, 'page'>,
   { key, modRevision }: KeyValue,

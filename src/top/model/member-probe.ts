@@ -8,12 +8,12 @@ import type { StatusResponse } from '../../proto/gen/etcdserverpb/rpc.js';
 import type { MemberFigures, MemberState } from './cluster-state.js';
 import { quantileBetween, ratePerSecond, type TimedSamples } from './rates.js';
 
-/** Rates and latencies are computed over this time at most. */
+/** Longest time window over which rates and latencies are computed. */
 const WINDOW_MILLIS = 10_000;
 /** How long a member may take to answer. */
 const ANSWER_MILLIS = 3_000;
 
-/** Calls that read and write keys. */
+/** The gRPC methods that count as reads and as writes. */
 const READS = ['Range', 'RangeStream'];
 const WRITES = ['Put', 'DeleteRange', 'Txn'];
 
@@ -51,7 +51,7 @@ export class MemberProbe {
     return this.#status !== undefined && this.#failure === undefined;
   }
 
-  /** Whether `url` is the member's endpoint; a scheme does not matter. */
+  /** Whether `url` is the member's endpoint; the scheme is ignored. */
   isAt(url: string | undefined): boolean {
     return url !== undefined && addressOf(url) === addressOf(this.endpoint);
   }
@@ -176,7 +176,7 @@ function roleOf({ header, leader, isLearner }: StatusResponse): MemberState['rol
 }
 
 /**
- * Returns the diagnosis of the connection if there is one, or else the error message without its
+ * Returns the error's connection diagnosis if it has one, or else the error message without its
  * status code.
  */
 export function failureText(error: unknown): string {

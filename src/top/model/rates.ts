@@ -7,9 +7,9 @@ export interface TimedSamples {
 }
 
 /**
- * Returns how much a counter grew per second. Undefined if no time passed, if the server has no
- * such counter, or if it restarted meanwhile.
- * @param label only samples with this label, such as `grpc_method="Range"`
+ * Returns how much a counter grew per second. Returns undefined if no time passed, if the server
+ * has no such counter, or if the server restarted between the samples.
+ * @param label restricts the count to samples with this label, such as `grpc_method="Range"`
  */
 export function ratePerSecond(
   older: TimedSamples,
@@ -25,8 +25,8 @@ export function ratePerSecond(
 }
 
 /**
- * Returns a quantile of what a histogram observed between two samples, with linear interpolation
- * inside of a bucket as in Prometheus. Undefined if there were no observations.
+ * Returns a quantile of the values that a histogram observed between two samples. Like Prometheus,
+ * it interpolates linearly within a bucket. Returns undefined if there were no observations.
  */
 export function quantileBetween(
   older: TimedSamples,

@@ -9,11 +9,11 @@ const CODES: Readonly<Record<Style, string>> = {
 };
 const USUAL = '\x1b[m';
 
-/** Control characters and others that are not visible. A terminal could interpret them. */
+/** Matches control characters and other invisible characters, which a terminal could interpret. */
 const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu;
 
 /**
- * Returns a line as it is written to the terminal, cut to `columns`. Control characters are
+ * Returns a line as it is written to the terminal, truncated to `columns`. Control characters are
  * always replaced.
  * @param hasColour whether styles are used
  */
@@ -29,7 +29,7 @@ export function ansiLine(line: Line, columns: number, hasColour: boolean): strin
   return shown;
 }
 
-/** Returns a line for an output that is not a terminal. */
+/** Returns a line as plain text, for output that does not go to a terminal. */
 export function plainLine(line: Line): string {
   return lineText(line).replace(UNPRINTABLE, '\ufffd').trimEnd();
 }

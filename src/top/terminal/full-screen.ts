@@ -22,7 +22,7 @@ export interface FullScreenOptions {
   readonly output: WriteStream;
   readonly hasColour: boolean;
   /**
-   * Called with a key: a character, or a name such as `up`, `return` and `ctrl-c`.
+   * Called for each key press with a character, or with a name such as `up`, `return` or `ctrl-c`.
    */
   readonly onKey: (key: string) => void;
   readonly onResize: () => void;
@@ -39,7 +39,7 @@ export class FullScreen {
   };
   readonly #onResize = (): void => this.#redrawAll();
   readonly #onExit = (): void => this.#release();
-  /** Ends the process in a way that lets the listeners of `exit` clean up. */
+  /** Ends the process in a way that lets the `exit` listeners clean up. */
   readonly #onHangUp = (): void => process.exit(EXIT_BY_HANG_UP);
   /**
    * Takes over the terminal again when the suspended process resumes, because the shell has changed
@@ -49,7 +49,7 @@ export class FullScreen {
 
   constructor(options: FullScreenOptions) {
     this.#options = options;
-    // `emitKeypressEvents` expects a readline interface, but needs only this option of it.
+    // `emitKeypressEvents` expects a readline interface, but reads only this option from it.
     const timing = { escapeCodeTimeout: ESCAPE_MILLIS } as unknown as Interface;
     emitKeypressEvents(options.input, timing);
   }
@@ -81,8 +81,8 @@ export class FullScreen {
   }
 
   /**
-   * Stops the process group, as Ctrl-Z does for other programs, until the shell continues it.
-   * Without a shell that could do that, the system ignores the signal.
+   * Stops the process group, as Ctrl-Z does for other programs, until the shell resumes it. If
+   * there is no shell that could resume it, the system ignores the signal.
    */
   suspend(): void {
     this.#release();
@@ -133,7 +133,7 @@ function keyName(character: string | undefined, { name, ctrl, meta, sequence }: 
   if (ctrl === true) return `ctrl-${name}`;
   // Node sets `meta` for the Esc key too, because escape sequences begin with the same byte.
   if (name === 'escape') return name;
-  // Characters are passed on as typed: `name` is always in lower case.
+  // Return the character as it was typed, because `name` is always in lower case.
   if (character !== undefined && /^[^\p{C}]+$/u.test(character)) return character;
   return meta === true || name === undefined ? (sequence ?? '') : name;
 }

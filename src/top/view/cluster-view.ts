@@ -32,7 +32,7 @@ const COLUMNS: readonly Column[] = [
 ];
 /** Space between two columns. */
 const GAP = 2;
-/** Names of members are cut to this width. */
+/** Member names are truncated to this width. */
 const MAX_NAME = 16;
 
 /** Draws the members of a cluster, and what is wrong with them. */
@@ -43,7 +43,7 @@ export function clusterLines(state: ClusterState, { columns }: Pick<Size, 'colum
   const { revision, keys, databaseBytes, inUseBytes, quotaBytes, term } = best?.figures ?? {};
   const down = members.filter(({ failure }) => failure !== undefined).length;
   const time = new Date(state.time).toTimeString().slice(0, 8);
-  // Without the list of members, the leader may be one that is not shown.
+  // If the member list could not be read, the leader may be a member that is not shown.
   const unknown = state.failure === undefined ? 'no leader' : 'leader unknown';
   const leaderText =
     leader === undefined ? unknown : `leader ${memberName(leader)}, term ${countText(term)}`;
@@ -53,7 +53,7 @@ export function clusterLines(state: ClusterState, { columns }: Pick<Size, 'colum
   const quota = quotaBytes === undefined ? '' : `, quota ${bytesText(quotaBytes)}`;
   const counters = `revision ${countText(revision)}, ${rateText(state.revisionsPerSecond)}/s`;
   const stored = `database ${bytesText(databaseBytes)}`;
-  // Shorter and shorter variants, because large numbers may not fit on a narrow terminal.
+  // Prepare increasingly short variants, because large numbers may not fit on a narrow terminal.
   const sizes = [
     `${counters}    ${countText(keys)} keys    ${stored}${used}${quota}`,
     `${counters}  ${countText(keys)} keys  ${stored}${used}${quota}`,
@@ -107,7 +107,7 @@ function problemLines({ members, failure }: ClusterState): Line[] {
   return problems.map((text): Line => [{ text, style: 'bad' }]);
 }
 
-/** Returns the heading of the busiest prefixes, or why they are not known. */
+/** Returns the heading above the busiest prefixes, or the reason why they are unknown. */
 export function activityHeading({ prefixesFailure }: ClusterState): Span {
   return prefixesFailure === undefined
     ? { text: 'CHANGES/S     SIZE/S  BUSIEST PREFIXES', style: 'dim' }

@@ -91,7 +91,7 @@ export function lineText(line: Line): string {
   return typeof line === 'string' ? line : line.map(({ text }) => text).join('');
 }
 
-/** Puts texts at the two ends of a line. The left one is shortened if they do not fit. */
+/** Puts one text at each end of a line. The left text is shortened if both do not fit. */
 export function spread(left: string, right: string, columns: number): string {
   // A line of unlimited width has no right edge to align to.
   if (!Number.isFinite(columns)) return `${left}   ${right}`;

@@ -4,7 +4,7 @@ import type { ListingEntry } from '../model/key-listing.js';
 import { padded } from './line.js';
 import { countText, rateText } from './numbers.js';
 
-/** Changes per second by the names of entries; undefined if there is no such column. */
+/** Maps an entry's name to its changes per second; undefined if the rate column is not shown. */
 export type ChangeRates = ReadonlyMap<KeyText, number> | undefined;
 
 export function listingHeadings(rates?: ChangeRates): string {
@@ -12,7 +12,7 @@ export function listingHeadings(rates?: ChangeRates): string {
 }
 
 /**
- * Returns a line about a key or directory.
+ * Returns the line that describes a key or directory.
  * @param directory the prefix that is omitted from the entry's name
  */
 export function entryText(

@@ -8,7 +8,7 @@ export function countText(count: number | undefined): string {
   return count === undefined ? UNKNOWN : Math.round(count).toLocaleString('en-US');
 }
 
-/** Formats events per second, small rates with one decimal. */
+/** Formats a rate in events per second. Small rates get one decimal. */
 export function rateText(perSecond: number | undefined): string {
   if (perSecond === undefined) return UNKNOWN;
   return perSecond > 0 && perSecond < 9.95 ? perSecond.toFixed(1) : countText(perSecond);

@@ -46,7 +46,10 @@ async function contentOf(store: BackupStore, name: string): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** Forwards connections to the server, and cuts each after a number of bytes in one direction. */
+/**
+ * Forwards connections to the server, and breaks each connection after it has carried a given
+ * number of bytes in one direction.
+ */
 async function cuttingProxy(server: S3Server, limits: readonly number[]): Promise<string> {
   let count = 0;
   const proxy = createServer((client) => {
@@ -154,7 +157,7 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
       { ...S3_KEYS, AWS_SECRET_ACCESS_KEY: 'x' },
       'the secret key for the access key writer is wrong',
     ],
-  ])('reports wrong keys %o', async (environment, message) => {
+  ])('reports wrong credentials %o', async (environment, message) => {
     const store = await open(server.location('p'), { environment });
     await expect(store.prepare()).rejects.toThrow(`s3://${S3_BUCKET}: ${message}`);
   });

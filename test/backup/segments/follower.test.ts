@@ -61,7 +61,7 @@ it('does not extend the backups of a cluster that went back to an earlier state'
   await cluster.start();
   for (let count = 0; count < 5; count++) await cluster.stored(await put());
   await cluster.stop();
-  // Another cluster with the same id, as after a restore.
+  // Start another cluster with the same id, as a restore would.
   const restored = await startEtcd();
   const other = new Client({ endpoints: [restored.endpoint] });
   await cluster.start(other);

@@ -24,7 +24,7 @@ interface ModelRow {
   readonly row: Row;
 }
 
-/** Writes to a cluster, and remembers the rows that etcd must have stored for it. */
+/** Writes to a cluster, and remembers the rows that etcd must have stored for these writes. */
 export class Model {
   readonly #client: Client;
   readonly #random: Random;

@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 
 /**
- * Stores a segment in which each revision was received a second after the one before.
+ * Stores a segment in which each revision was received one second after the previous revision.
  * @param missedSeconds length of the gap before this segment, during which no follower was running
  */
 async function segment(
@@ -92,7 +92,7 @@ describe('planRecovery', () => {
     expect((await plan({ revision: 12 })).segments).toHaveLength(1);
   });
 
-  it('finds the revision at a time, unless no follower was running at that time', async () => {
+  it('finds the revision at a given time, unless no follower was running at that time', async () => {
     await segment(11, 13, 1);
     await segment(14, 16, 100, { missedSeconds: 90 });
     expect((await plan(at(0))).revision).toBe(10);
@@ -111,7 +111,7 @@ describe('planRecovery', () => {
     await expect(plan(at(51))).rejects.toThrow('the clock was set back');
   });
 
-  it('can return to revisions before a full backup, as far back as its compaction', async () => {
+  it('can restore revisions older than a full backup, down to its compact revision', async () => {
     expect(await plan({ revision: 5 })).toMatchObject({ revision: 5, segments: [] });
     await expect(plan({ revision: 4 })).rejects.toThrow('the backups do not have revision 4');
   });

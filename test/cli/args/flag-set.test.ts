@@ -73,7 +73,7 @@ describe('parseArguments', () => {
     expect(parse('-', '').positionals).toEqual(['-', '']);
   });
 
-  it('keeps the last value of a repeated flag and appends lists', () => {
+  it('keeps the last value of a repeated flag, but appends to list flags', () => {
     expect(parse('--rev=1', '--rev=2').flags.rev).toBe(2);
     expect(parse('--endpoints=a,b', '--endpoints', 'c').flags.endpoints).toEqual(['a', 'b', 'c']);
     expect(parse('--endpoints=').flags.endpoints).toEqual([]);

@@ -21,7 +21,7 @@ afterAll(async () => {
 
 /**
  * Runs `etcdctl batch`.
- * @param lines the lines of stdin, or a function that yields them and can look at what was printed
+ * @param lines the lines of stdin, or a function that yields them and can inspect the output so far
  */
 async function batch(
   lines: readonly string[] | ((printed: () => string) => AsyncIterable<string>),
@@ -48,7 +48,7 @@ async function batch(
 }
 
 describe('batch', () => {
-  it('runs the commands in order, with the output that each has alone', async () => {
+  it('runs the commands in order, and each prints what it would print on its own', async () => {
     const lines = ['# comment', '', "put a 'x y'", 'etcdctl get a', 'del a  # again', 'get a'];
     expect(await batch(lines)).toEqual({ stdout: 'OK\na\nx y\n1\n', stderr: '', exitCode: 0 });
   });
@@ -62,7 +62,7 @@ describe('batch', () => {
     expect((await batch(['get b'])).stdout).toBe('b\n1\n');
   });
 
-  it('continues with --keep-going, and exits with the first exit code', async () => {
+  it('continues with --keep-going, and exits with the code of the first failure', async () => {
     const lines = ['get', 'nonsense', 'put c 1'];
     const { stdout, stderr, exitCode } = await batch(lines, '--keep-going');
     expect(stdout).toBe('OK\n');

@@ -29,7 +29,7 @@ describe('splitLine', () => {
     );
   });
 
-  it('reads what the program itself prints as shell words', () => {
+  it('reads the shell words that the program itself prints', () => {
     for (const bytes of ['plain', "it's", 'two words', 'a\nb\t\x01', 'é', '\\', '#', '$x']) {
       expect(splitLine(`put ${shellWord(bytes)}`)).toEqual(['put', bytes]);
     }

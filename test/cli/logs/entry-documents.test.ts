@@ -19,7 +19,7 @@ function entryOf(fields: Partial<InternalRaftRequest>) {
   return [entry, decodeEntryContent(entry)] as const;
 }
 
-/** A write of an API server, which is always a transaction. */
+/** A write by a Kubernetes API server. Such writes are always transactions. */
 const secret = entryOf({
   txn: TxnRequest.create({
     success: [

@@ -160,7 +160,7 @@ describe('members', () => {
     );
   });
 
-  it('are described as learner and unstarted', () => {
+  it('are marked if they are learners or have not started', () => {
     const learner = Member.create({ ID: 2n, isLearner: true, peerURLs: ['a', 'b'] });
     const added = { header, member: learner, members: [learner] };
     const [sentence] = text(simple.memberAdd(added, { name: 'l', peerUrls: 'a,b' })).split('\n');
@@ -196,7 +196,7 @@ describe('endpoint health', () => {
     { endpoint: 'b:1', health: false, took: '5s', error: 'context deadline exceeded' },
   ];
 
-  it('prints healthy endpoints to stdout and others to stderr in the simple format', () => {
+  it('in the simple format, prints healthy endpoints to stdout and unhealthy ones to stderr', () => {
     const { stdout, stderr } = simple.endpointHealth(entries);
     expect(text(stdout)).toBe('a:1 is healthy: successfully committed proposal: took = 1.5ms\n');
     expect(text(stderr)).toBe(

@@ -19,7 +19,7 @@ import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 
 const FORMATS: readonly OutputFormat[] = ['simple', 'json', 'fields', 'protobuf'];
 
-/** Removes the field that the JSON output of a watch contains only since 3.7. */
+/** Removes the field that 3.7 added to the JSON output of a watch. */
 const asWatched = (text: string): string =>
   isRealBefore(7) ? text.replace(',"CancelReason":""', '') : text;
 
@@ -143,9 +143,9 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
       ],
     });
     const input = 'ver("k/1") = "2"\n\nget k/1\ndel absent --prev-kv\n\n\n';
-    // 3.4 names the operations like Go's fields, 3.5 and later like the .proto file. Otherwise 3.4
-    // and 3.7 print transactions alike, except for a revision of 0 in the header of the fields
-    // format.
+    // 3.4 names the operations after the Go fields; 3.5 and later use the names in the .proto file.
+    // Otherwise 3.4 and 3.7 print transactions alike, except for a revision of 0 in the header of
+    // the fields format.
     for (const format of FORMATS) {
       const printer = await createPrinter(format, false);
       const theirs = comparable(etcd.ctl(['txn', '-w', format], input), format)
@@ -260,7 +260,7 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
     const added = await client.cluster.memberAdd({ peerURLs: url, isLearner: true });
     const learner = added.member?.ID ?? 0n;
     const removed = await client.cluster.memberRemove(learner);
-    // Use other URLs: the same ones would give the same id within the same second.
+    // Use different URLs, because identical URLs would produce the same id within one second.
     const theirUrls = peerUrls.replaceAll('127.0.0.2', '127.0.0.3');
     const text = etcd.ctl(['member', 'add', 'l', '--learner', `--peer-urls=${theirUrls}`]);
     const theirId = /^Member +([0-9a-f]+) added/.exec(text.toString())?.[1] ?? '';
@@ -286,8 +286,8 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
     const ask = async () => [
       { endpoint: etcd.endpoint, status: await client.maintenance.status() },
     ];
-    // A commit of the backend between two requests changes the sizes, so repeat until no commit
-    // falls between them.
+    // A commit of the backend between two requests changes the sizes, so repeat the requests until
+    // there is no commit between them.
     await expect
       .poll(async () => {
         const before = await ask();
@@ -372,7 +372,7 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
   });
 });
 
-/** Converts a table of 3.7 to the form of 3.4 to 3.6. */
+/** Converts a table from the 3.7 layout to the layout that 3.4 through 3.6 use. */
 function asciiTable(box: string): string {
   return box
     .replace(/[┌┬┐├┼┤└┴┘]/g, '+')

@@ -133,7 +133,7 @@ describe('yaml', () => {
     expect(parseAllDocuments(text).map((document) => document.toJS().key)).toEqual(['a', 'b']);
   });
 
-  it('has decoded values of Kubernetes', async () => {
+  it('has decoded Kubernetes values', async () => {
     const [{ value, yaml } = { value: '', yaml: '' }] = kubernetesObjects();
     const text = await shown('yaml', [stored('/registry/x', Buffer.from(value, 'base64'))]);
     expect(parse(text).value).toEqual(parse(yaml));
@@ -209,7 +209,7 @@ it('the simple format prints bytes unchanged, except to a terminal', async () =>
 describe('k8s', () => {
   const widget = '{"kind":"Widget","apiVersion":"example.com/v1"}';
 
-  it('has the objects alone, and comments for other values', async () => {
+  it('has only the objects, and a comment for each value that is not an object', async () => {
     expect(await shown('k8s', [stored('a', widget), stored('b\n', 'text')])).toBe(
       'apiVersion: example.com/v1\nkind: Widget\n---\n# "b\\n" has no Kubernetes object (4 B)\n',
     );

@@ -25,12 +25,12 @@ describe('a shown value', () => {
     expect(shownValue(key, Buffer.from('a\n\tb'))).toBe('a\n\tb');
   });
 
-  it('is base64, or quoted on request, if it is not text', () => {
+  it('that is not text is shown as base64, or quoted on request', () => {
     expect(shownValue(key, Buffer.from('\x1b[2J'))).toBe('G1sySg==');
     expect(shownValue(key, Buffer.from('\x1b[2J'), 'text')).toBe('"\\x1b[2J"');
   });
 
-  it('is YAML for an object of Kubernetes', () => {
+  it('is YAML for a Kubernetes object', () => {
     const value = Buffer.from(
       '{"kind":"Widget","apiVersion":"example.com/v1","size":9007199254740993}',
     );
@@ -40,7 +40,7 @@ describe('a shown value', () => {
     expect(shownValue(key, value, 'text')).toBe(value.toString());
   });
 
-  it('has no contents of a Secret unless they are asked for', () => {
+  it('hides the contents of a Secret unless they are requested', () => {
     const value = Buffer.from(
       '{"kind":"Secret","apiVersion":"v1","data":{"password":"aHVudGVyMg=="}}',
     );

@@ -103,7 +103,7 @@ describe('the diagnosis of a connection', () => {
     });
   });
 
-  it('reports servers with another protocol', async () => {
+  it('reports servers that speak another protocol', async () => {
     expect(await failure(await rawServer('HTTP/1.1 400 Bad Request\r\n\r\n'))).toMatchObject({
       layer: 'http2',
       problem: 'the server speaks HTTP/1 and not gRPC',

@@ -166,7 +166,7 @@ describe('endpoints', () => {
     expect(servers.map(({ calls }, index) => calls() - (before[index] ?? 0))).toEqual([3, 3]);
   });
 
-  it('are connected again only when a call needs it', async () => {
+  it('are reconnected only when a call needs a connection', async () => {
     const server = await serve(ok);
     const changes: string[] = [];
     const client = newClient(server.endpoint, {

@@ -18,8 +18,8 @@ afterEach(async () => {
 });
 
 /**
- * Forwards connections to `endpoint` until they are frozen. Then data is dropped while the
- * connections stay open.
+ * Forwards connections to `endpoint` until `freeze` is called. After that, the connections stay
+ * open but all data is dropped.
  */
 async function startFreezer(endpoint: string): Promise<{ endpoint: string; freeze: () => void }> {
   const sockets: Socket[] = [];

@@ -33,7 +33,7 @@ describe('retries', () => {
     expect(calls()).toBe(1);
   });
 
-  it('repeat even writes that the server did not process', async () => {
+  it('repeat even a write if the server did not process it', async () => {
     const refused: FakeHandler = (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM);
     const { server, calls } = await serveInTurn(refused, (stream) => answer(stream, [PUT]));
     await newClient(server.endpoint).kv.put({ key });

@@ -88,7 +88,7 @@ describe('dump-db of the data directory of a real etcd', () => {
     const scan = async () => lines((await runCommand(ScanKeys, [path, '0'])).stdout);
     await writeFile(path, bytes);
     const before = await scan();
-    // Damage all branch pages, so that nothing leads to the leaves any more.
+    // Damage all branch pages, so that the leaves are no longer reachable.
     for (let at = 2 * 4096; at < bytes.length; at += 4096) {
       if (bytes.readUInt16LE(at + 8) === 1) bytes.fill(0xff, at + 16, at + 4096);
     }
@@ -125,7 +125,7 @@ describe('dump-db of the data directory of a real etcd', () => {
   });
 });
 
-describe('dump-db of a data directory of etcdkit', () => {
+describe('dump-db of an etcdkit data directory', () => {
   it('prints the same formats, including large values and empty buckets', async () => {
     const directory = await tempDir();
     const backend = await LmdbBackend.open({ directory, clock: nodeClock });

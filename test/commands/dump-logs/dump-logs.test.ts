@@ -47,7 +47,7 @@ describe('dump-logs', () => {
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
   });
 
-  it('starts and ends at the given indexes, with flags of one dash or two', async () => {
+  it('starts and ends at the given indexes, with single-dash or double-dash flags', async () => {
     const expected = (from: number, to: number) => {
       const totals = `WAL entries: ${to - from}\n${to > from ? `lastIndex=${to - 1}\n` : ''}`;
       const shown = rows((index) => index >= from && index < to);
@@ -269,7 +269,7 @@ lines.on('close', () => process.stderr.write('done'));
     expect(decoded.stderr).toBe('Error: --stream-decoder cannot be used with -w yaml\n');
   });
 
-  it('rejects contradicting arguments with the messages of etcd-dump-logs', async () => {
+  it('rejects contradictory arguments with the messages of etcd-dump-logs', async () => {
     const errors = [
       await run(),
       await run(data, 'more'),

@@ -39,7 +39,7 @@ function change(type: number, nodeId: bigint, context = ''): Buffer {
   return ConfChange.encode(ConfChange.create(message)).finish();
 }
 
-/** Encodes a request to the v2 store like etcd up to 3.5, which also writes some empty fields. */
+/** Encodes a request to the v2 store as etcd 3.5 and earlier do, including some empty fields. */
 function stored(fields: Partial<Request>): Buffer {
   const flags = { ID: 1n, Dir: false, Recursive: false, Time: 0n };
   return Request.encode(Request.create({ Path: '', Val: '', ...flags, ...fields })).finish();
@@ -172,7 +172,7 @@ export const ENTRIES: readonly EntryFields[] = KINDS.map(([type, data], at) => (
   data,
 }));
 
-/** Returns the rows of those {@link ENTRIES} whose index `passes` accepts. */
+/** Returns the printed rows of the {@link ENTRIES} for which `passes(index)` is true. */
 export function rows(passes: (index: number) => boolean = () => true): string {
   return ENTRIES.map(({ term, index }, at) => [term, index, KINDS[at]?.[2] ?? ''] as const)
     .filter(([, index, text]) => text !== '' && passes(index))

@@ -3,7 +3,7 @@ import { clientWriter, writeMany } from '../../support/acknowledged-load.js';
 import { finishLoad, testCluster, testLoad, untilWritten } from '../../support/cluster-test.js';
 
 const TEST_MILLIS = 120_000;
-/** Acknowledged writes between two changes. */
+/** Number of acknowledged writes between two membership changes. */
 const WRITES = 50;
 /** Number of entries that the follower misses. */
 const BEHIND = Number(process.env.ETCDKIT_CLUSTER_ENTRIES ?? 50_000);
@@ -11,8 +11,8 @@ const BEHIND = Number(process.env.ETCDKIT_CLUSTER_ENTRIES ?? 50_000);
 it(
   'grows from one to five members through learners, and shrinks to three, under load',
   async () => {
-    // The strict check would refuse each change until all members have been connected for five
-    // seconds.
+    // Disable the strict check, which would refuse each change until all members have been
+    // connected for five seconds.
     const flags = ['--strict-reconfig-check=false'];
     const cluster = await testCluster({ kinds: 'o', flags });
     const load = testLoad(cluster);

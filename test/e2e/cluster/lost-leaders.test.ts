@@ -16,11 +16,17 @@ import { RecordedWatch } from '../../support/recorded-watch.js';
 
 const ROUNDS = Number(process.env.ETCDKIT_CLUSTER_ROUNDS ?? 20);
 const CUTS = Math.ceil((2 * ROUNDS) / 5);
-/** Longest time until there is a new leader if the first election has a winner, ms. */
+/** Longest time in ms until there is a new leader, if the first election has a winner. */
 const ELECTION_BOUND = 3 * ELECTION_MILLIS;
-/** Longest additional time for each election without a winner, which raises the term by one, ms. */
+/**
+ * Longest additional time in ms for each election without a winner. Each such election raises the
+ * term by one.
+ */
 const LOST_ELECTION_BOUND = 2 * ELECTION_MILLIS;
-/** Acknowledged writes that each round waits for, both before and after it loses the leader. */
+/**
+ * Number of acknowledged writes that each round waits for, both before and after the leader is
+ * lost.
+ */
 const WRITES_PER_ROUND = 50;
 
 /**
@@ -33,7 +39,7 @@ function startLoad(cluster: ClusterProcesses): AcknowledgedLoad {
   return load;
 }
 
-/** Makes the leader unavailable, and returns how long it takes until another one leads, ms. */
+/** Makes the leader unavailable, and returns the time in ms until another member is the leader. */
 async function loseLeader(
   cluster: ClusterProcesses,
   leader: ClusterMember,
@@ -82,7 +88,7 @@ it(
 /** A way to disconnect a leader that keeps running. */
 interface Way {
   readonly cut: (network: PeerNetwork, leader: string, others: readonly string[]) => void;
-  /** Longest time until there is another leader, ms. */
+  /** Longest time in ms until there is another leader. */
   readonly boundMillis: number;
 }
 
@@ -96,8 +102,8 @@ const WAYS: readonly [Way, ...Way[]] = [
     boundMillis: ELECTION_BOUND,
   },
   {
-    // The leader steps down when it has heard from no majority for up to two election timeouts.
-    // Until then the followers still receive its heartbeats and don't start an election.
+    // The leader steps down within two election timeouts after it stops receiving messages from a
+    // majority. Until then the followers still receive its heartbeats and don't start an election.
     cut: (network, leader, others) => {
       for (const other of others) network.cut(other, leader, 'silent');
     },

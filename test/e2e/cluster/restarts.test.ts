@@ -10,8 +10,8 @@ const PATIENCE_MILLIS = 20_000;
 const WRITES_PER_ROUND = 50;
 
 /**
- * Writes through each member and through all, with timeouts long enough to receive the members'
- * errors.
+ * Writes through each member alone and through all members. The timeouts are long enough to receive
+ * the members' errors.
  */
 function patientLoad(cluster: ClusterProcesses): AcknowledgedLoad {
   const load = new AcknowledgedLoad('load/');
@@ -23,15 +23,15 @@ function patientLoad(cluster: ClusterProcesses): AcknowledgedLoad {
 }
 
 /**
- * Codes after which a client may retry. Like etcd, a member that finds no leader keeps a request
- * until its timeout, without ever proposing it.
+ * Codes after which a client may retry. As in etcd, a member without a leader holds a request until
+ * the request times out, and never proposes it.
  */
 const PASSING: ReadonlySet<GrpcCode> = new Set([GrpcCode.Unavailable, GrpcCode.DeadlineExceeded]);
-/** The same errors as etcdctl prints them. */
+/** The retryable errors, in the form in which etcdctl prints them. */
 const PASSING_TEXT =
   /code = Unavailable|context deadline exceeded|etcdserver: (request timed out|server stopped|leader changed|no leader)/;
 
-/** Returns the errors after which a client may not retry. */
+/** Returns the errors after which a client must not retry. */
 function finalErrors({ failures }: AcknowledgedLoad): string[] {
   const isFinal = (error: unknown): boolean =>
     error instanceof RpcError ? !PASSING.has(error.code) : !PASSING_TEXT.test(String(error));

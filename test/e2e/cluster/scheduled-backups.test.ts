@@ -17,7 +17,9 @@ import { hasS3Server, S3_KEYS, S3_START_MILLIS, startS3Server } from '../../supp
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
-/** For how many seconds leaders are killed. Set the variable to 300 for a thorough run. */
+/**
+ * How long the test keeps killing leaders, in seconds. Set the variable to 300 for a thorough run.
+ */
 const SECONDS = Number(process.env.ETCDKIT_BACKUP_SECONDS ?? 2);
 /** Time between two backups, in seconds. */
 const INTERVAL = SECONDS < 60 ? 2 : 5;
@@ -26,7 +28,7 @@ const INTERVAL = SECONDS < 60 ? 2 : 5;
  * backup.
  */
 const KILL_INTERVAL = SECONDS < 60 ? 2 : 10;
-/** In a thorough run, each backup must begin before the next one is due. */
+/** In a thorough run, each backup must begin before the next backup is due. */
 const MAX_DELAY_MILLIS = SECONDS < 60 ? 15_000 : INTERVAL * 1000;
 const SCHEDULE = `*/${INTERVAL} * * * * *`;
 const KEEP = '1m:3';
@@ -60,7 +62,7 @@ class SeenBackups {
       .map((name) => Date.parse(name.replace(/(T\d\d)-(\d\d)-/, '$1:$2:')));
   }
 
-  /** Returns how long after each time of the schedule the next backup began, in milliseconds. */
+  /** Returns the delay in milliseconds from each scheduled time to the start of the next backup. */
   delays(from: number, to: number): number[] {
     const step = INTERVAL * 1000;
     const delays: number[] = [];
@@ -72,7 +74,7 @@ class SeenBackups {
   }
 }
 
-/** Returns what the members logged about backups and elections, in the order of time. */
+/** Returns what the members logged about backups and elections, in chronological order. */
 function historyOf({ members }: ClusterProcesses): string {
   const events = members.flatMap(({ name, log }) =>
     logLines(log)

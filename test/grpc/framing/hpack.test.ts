@@ -23,8 +23,8 @@ function decode(decoder: HeaderDecoder, block: Buffer): HeaderField[] {
 }
 
 /**
- * An encoder that writes fields as literals, with or without adding them to the table, or as
- * references to the table. It uses no Huffman codes.
+ * An encoder that writes each field as a table reference or as a literal, and may add literals to
+ * the table. It uses no Huffman codes.
  */
 class ModelEncoder {
   #table: HeaderField[] = [];
@@ -71,7 +71,7 @@ const name = fc.constantFrom('a', 'token', 'grpc-timeout', ':path', 'x'.repeat(2
 const step = fc.record({ name, value: latin1, choice: fc.integer({ min: 0, max: 3 }) });
 
 describe('HeaderDecoder', () => {
-  it('reads literals and references, also after evictions and changes of the table size', () => {
+  it('reads literals and references, even after evictions and changes of the table size', () => {
     fc.assert(
       fc.property(
         fc.array(

@@ -35,7 +35,7 @@ setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 describe('memory', () => {
-  it('of calls that end while the connection window is closed is released', async () => {
+  it('is released for calls that end while the connection window is closed', async () => {
     const calls: WeakRef<object>[] = [];
     const methods: RpcMethod[] = [
       {
@@ -85,7 +85,7 @@ describe('memory', () => {
     return { connection, made };
   }
 
-  it('of responses that wait to be compressed is counted', async () => {
+  it('is counted for responses that wait to be compressed', async () => {
     const response = Buffer.alloc(1_000_000);
     const { connection, made } = compressedCall([
       { path: SAY, kind: 'unary', handle: () => response },
@@ -97,7 +97,7 @@ describe('memory', () => {
     expect(connection.writer.heldBytes).toBe(0);
   });
 
-  it('of invalid compressed messages is released', () => {
+  it('is released for invalid compressed messages', () => {
     const { connection, made } = compressedCall();
     const bytes = Buffer.concat([Buffer.of(1), uint32(100_000), Buffer.alloc(100_000, 7)]);
     made?.receive(bytes, 0, 60_000);
@@ -106,7 +106,7 @@ describe('memory', () => {
     expect(connection).toMatchObject({ heldBytes: 0, openCalls: 0 });
   });
 
-  it('of streams is limited even if they carry no data', async () => {
+  it('is limited even for streams that carry no data', async () => {
     const methods: RpcMethod[] = [{ path: SAY, kind: 'bidiStream', handle: () => undefined }];
     const client = peer({ methods }).open();
     const block = callBlock(SAY);
@@ -146,7 +146,7 @@ describe('a request body that its handler reads late', () => {
 });
 
 describe('unread request bodies', () => {
-  it('have a common limit, and are released with their streams', async () => {
+  it('share one limit, and are released with their streams', async () => {
     const client = peer();
     const connection: CallConnection = {
       peer: '127.0.0.1:1',
@@ -205,7 +205,7 @@ describe('a client cannot cause unlimited work', () => {
   });
 });
 
-describe('a smaller header table of the client', () => {
+describe('a reduction of the header table size by the client', () => {
   const blocks = (client: RawPeer): number[] =>
     client.frames
       .filter(({ type }) => type === FrameType.Headers)
@@ -312,7 +312,7 @@ describe('the rest of a request that was already answered', () => {
     expect(client.answer(3)).toMatchObject({ isEnded: true, resetCode: undefined });
   });
 
-  it('is cut off after a time limit', async () => {
+  it('causes a stream reset after a time limit', async () => {
     const clock = new ManualClock();
     const client = answering(clock);
     await client.send(headers(1, POST)).settle();

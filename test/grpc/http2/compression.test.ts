@@ -101,7 +101,7 @@ describe('the response to a compressed request', () => {
     expect(trailers['grpc-status']).toBe('0');
   });
 
-  it('releases the memory of a large response once', async () => {
+  it('releases the memory of a large response exactly once', async () => {
     let released = 0;
     const pieces = [Buffer.alloc(300_000, 'a'), Buffer.alloc(300_000, 'b')];
     const handle = (): LargeMessage => new LargeMessage(pieces, 600_000, () => released++);

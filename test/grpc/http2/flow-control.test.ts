@@ -16,7 +16,7 @@ import { CHAT, peer, SAY, SAY_METHOD } from './support.js';
 
 const WINDOW = Setting.InitialWindowSize;
 
-/** A client of a server that serves calls of {@link CHAT} with `handle`. */
+/** Returns a client whose server passes {@link CHAT} calls to `handle`. */
 function streaming(handle: (stream: ServerStream) => void = () => {}): RawPeer {
   return peer({ methods: [SAY_METHOD, { path: CHAT, kind: 'bidiStream', handle }] });
 }
@@ -90,7 +90,7 @@ describe('the client’s flow-control windows', () => {
     expect(client.answer(3)).toMatchObject({ body: message('ok'), isEnded: true });
   });
 
-  it('stop a sending handler, which is called when it can continue', async () => {
+  it('pause a sending handler, which is notified when it can continue', async () => {
     let open: ServerStream | undefined;
     let drains = 0;
     const client = streaming((stream) => {
@@ -162,7 +162,7 @@ describe('a client that does not read', () => {
     const client = peer().open();
     await client.settle();
     client.isReading = false;
-    // Responses that fit into every window.
+    // The responses to these calls fit into every window.
     let id = 1;
     for (; id < 60_000; id += 2) client.send(headers(id, callBlock('/no.Such/Method'), 1));
     await client.settle();

@@ -25,7 +25,7 @@ import { CHAT, peer, SAY, SAY_METHOD, startTransport } from './support.js';
 
 const LATER = '/test.Echo/Later';
 
-/** A client of a transport that records the contexts of its calls. */
+/** Returns a client whose transport records the context of each call. */
 const observed = (contexts: CallContext[]): RawPeer =>
   peer({ checks: [(context) => void contexts.push(context)] });
 
@@ -68,7 +68,7 @@ describe('frames', () => {
     client.send(...ids.map((id) => call(id, id % 4 === 1 ? SAY : LATER, `${id}`)));
     await client.settle();
     for (const id of ids) expect(client.answer(id).body).toEqual(message(`${id}`));
-    // All immediate responses are in one write, and the asynchronous ones in a second one.
+    // The first write contains all immediate responses, and the second all asynchronous responses.
     expect(client.writes - writes).toBe(2);
   });
 
@@ -174,7 +174,7 @@ describe('messages', () => {
     ['gzip', 'x'.repeat(1000), '0', ''],
     ['identity', undefined, '13', 'grpc: compressed flag set with identity or empty encoding'],
     ['snappy', undefined, '12', 'grpc: Decompressor is not installed for grpc-encoding "snappy"'],
-  ])('are decompressed or refused by encoding: %s', async (encoding, text, status, details) => {
+  ])('with encoding %s are decompressed or refused', async (encoding, text, status, details) => {
     const content = text === undefined ? Buffer.from('nonsense') : gzipSync(text);
     const compressed = Buffer.concat([Buffer.of(1), uint32(content.length), content]);
     const client = peer().open();
@@ -186,7 +186,7 @@ describe('messages', () => {
     if (text !== undefined) expect(gunzipSync(body.subarray(5)).toString()).toBe(text);
   });
 
-  // The texts of etcd 3.7.1, which also contain the position of corrupt data.
+  // These are the error texts of etcd 3.7.1, which also reports the position of corrupt data.
   it.each([
     ['nothing', Buffer.alloc(0), 'failed to decompress the message: EOF'],
     ['an incomplete header', ZIPPED.subarray(0, 7), 'the message: unexpected EOF'],
@@ -257,7 +257,7 @@ describe('request headers', () => {
       '13',
       'malformed binary metadata "a!" in header "x-bin": illegal base64 data at input byte 1',
     ],
-    // Of several errors, the last one counts.
+    // If there are several errors, the last one is reported.
     [{ 'x-bin': '!', 'grpc-timeout': 'x' }, '13', 'malformed grpc-timeout: transport'],
     [{ 'grpc-timeout': 'x', 'x-bin': '!' }, '13', 'malformed binary metadata "!"'],
   ])('with %j get the status %s', async (fields, status, details = '') => {
@@ -270,7 +270,7 @@ describe('request headers', () => {
     expect(answer.fields['grpc-message'] ?? '').toContain(details);
   });
 
-  it('are decoded the same when repeated, until the table changes', async () => {
+  it('decode to the same fields when repeated, until the table changes', async () => {
     const contexts: CallContext[] = [];
     const client = observed(contexts).open();
     const indexed = (name: string, value: string): Buffer =>

@@ -8,7 +8,10 @@ import { echo, serve, unary } from '../../services/transports/support.js';
 
 const PIECE = Buffer.alloc(20_000_000, 'piece');
 
-/** Creates a method that responds with `pieces` pieces, and counts how often these are released. */
+/**
+ * Creates a method that responds in the given number of pieces, and counts how often the pieces are
+ * released.
+ */
 function large(pieces: number): RpcMethod & { releases: number } {
   const method = {
     path: '/test.Echo/Large',

@@ -34,8 +34,8 @@ afterEach(() => {
 });
 
 /**
- * Fills the memory that `Buffer.allocUnsafe` returns with a byte. The output must not depend on
- * this byte.
+ * Makes `Buffer.allocUnsafe` return memory that is filled with `byte`. The output must not depend
+ * on this byte.
  */
 function litter(byte: number): void {
   vi.spyOn(Buffer, 'allocUnsafe').mockImplementation((size) => Buffer.alloc(size, byte));
@@ -44,7 +44,7 @@ function litter(byte: number): void {
 
 interface Conversation {
   readonly streamId: number;
-  /** Messages with their prefixes; one for a unary call. */
+  /** The messages with their prefixes. A unary call has one message. */
   readonly messages: readonly Buffer[];
 }
 

@@ -15,7 +15,7 @@ it('does not reuse memory that a slow client has not received yet', async () => 
   const [socket] = (await once(server, 'connection')) as [Socket];
   const outgoing = new Outgoing(socket, () => undefined);
   const sent: Buffer[] = [];
-  // The kernel accepts the first writes at once. The later ones wait in the socket.
+  // The kernel accepts the first writes at once. Later writes wait in the socket.
   while (socket.writableLength < 1024 * 1024) {
     const bytes = Buffer.alloc(1000, `${sent.length},`);
     outgoing.append(bytes, 0, bytes.length);

@@ -3,7 +3,7 @@ import type { Http2Stream } from '../../../src/grpc/http2/http2-stream.js';
 import { StreamTable } from '../../../src/grpc/http2/stream-table.js';
 import { seededRandom } from '../../../src/platform/seeded-random.js';
 
-it('finds the open streams among thousands, old and new ones', () => {
+it('finds both old and new open streams among thousands', () => {
   const table = new StreamTable();
   const expected = new Map<number, Http2Stream>();
   const random = seededRandom(3);
@@ -11,7 +11,8 @@ it('finds the open streams among thousands, old and new ones', () => {
     const stream = { id } as Http2Stream;
     table.add(stream);
     expected.set(id, stream);
-    // Now and then many streams stay open; some stay open for very long.
+    // In some phases many streams are open at once, and some streams stay open for a very long
+    // time.
     const most = id % 20_000 < 10_000 ? 50 : 6000;
     while (expected.size > most) {
       const ids = [...expected.keys()].slice(0, 20);

@@ -19,8 +19,8 @@ import { peer, reset, SAY, SAY_METHOD } from './support.js';
 const LARGE = '/test.Echo/Large';
 const REFUSED = 7;
 /**
- * The response to each call of `LARGE`. Eight of them exceed `MAX_HELD_BYTES`, even without the
- * part that the client's windows let through.
+ * The response to each call of `LARGE`. Eight such responses exceed `MAX_HELD_BYTES`, even without
+ * the part that the client's windows let through.
  */
 const large = Buffer.alloc(MAX_HELD_BYTES / 8 + 16_384);
 const METHODS: readonly RpcMethod[] = [
@@ -55,7 +55,7 @@ describe('while too many responses wait to be read', () => {
     expect(client.goaway).toBeUndefined();
   });
 
-  it('a waiting request keeps the body that has arrived, and its stream windows', async () => {
+  it('a waiting request keeps the body and the window updates that have arrived for its stream', async () => {
     const client = await fullPeer();
     const text = Buffer.alloc(100_000, 'x');
     const body = message(text);
@@ -88,7 +88,7 @@ describe('while too many responses wait to be read', () => {
     expect(client.answer(last).resetCode).toBe(REFUSED);
   });
 
-  it('calls are refused when the waiting ones are too large together', async () => {
+  it('calls are refused when the total size of the waiting calls is too large', async () => {
     const client = await fullPeer();
     const part = Buffer.alloc(16_384);
     let id = 17;

@@ -34,7 +34,7 @@ function recordedWriter() {
   return { writer, turns, batches };
 }
 
-it('sends the records of a turn in one buffer, in order', () => {
+it('sends the records of one event loop turn in one buffer, in order', () => {
   const { writer, turns, batches } = recordedWriter();
   writer.add(
     3 | (70_000 << 8),
@@ -70,7 +70,7 @@ it('sends records of any size without changing their order', () => {
   expect(records.map((record) => String(record.at(-1)).length)).toEqual(sizes);
 });
 
-it('keeps a small part of a buffer as a copy, so that the buffer can be freed', () => {
+it('copies a small part of a buffer instead of referencing it, so that the buffer can be freed', () => {
   const batch = Buffer.alloc(100_000, 1);
   expect(keepPart(batch, 10, 20).buffer).not.toBe(batch.buffer);
   expect(keepPart(batch, 10, 90_000).buffer).toBe(batch.buffer);

@@ -18,13 +18,13 @@ const VARIABLE = new Set([
   'token',
 ]);
 
-/** Remaining times of leases are rounded up to a multiple of this, seconds. */
+/** The remaining TTL of a lease is rounded up to a multiple of this many seconds. */
 const TTL_STEP = 60;
 
 /**
  * Returns the body of a response as JSON: a single value, or the lines of a stream. Values that
  * differ between two runs are replaced.
- * @param kept values of earlier responses, which are replaced by their names
+ * @param kept named values from earlier responses; each value is replaced by its name
  * @param varies names of further fields that differ
  */
 export function cleanBody(
@@ -47,7 +47,7 @@ function cleanLine(
   try {
     return JSON.parse(line, (name, value: JsonValue) => {
       if (variable.has(name)) return `<${name}>`;
-      // Members are listed by id, and the id of an added one depends on the time.
+      // Members are listed by id, and the id of an added member depends on the time.
       if (name === 'members') return inOrder(value as readonly JsonValue[]);
       if (name === 'TTL') return String(Math.ceil(Number(value) / TTL_STEP) * TTL_STEP);
       return typeof value === 'string' ? (names.get(value) ?? cleanText(value)) : value;

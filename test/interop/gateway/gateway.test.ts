@@ -17,7 +17,7 @@ type Answers = Readonly<Record<string, GatewayAnswer>>;
 
 let directory: TempDir;
 let ours: Answers;
-/** Undefined if there is no real etcd of 3.7 on this machine. */
+/** The answers of a real etcd 3.7; undefined if it is not installed. */
 let real: Answers | undefined;
 const started: StartedGateway[] = [];
 

@@ -9,7 +9,7 @@ import { refusingAddress } from '../../support/loopback.js';
 import { cleanBody, type JsonValue } from './clean-body.js';
 import type { GatewayRequest } from './request.js';
 
-/** Time limit for a response, ms. */
+/** Time limit for a response, in ms. */
 const ANSWER_MILLIS = 10_000;
 
 /** The response headers that are compared, if a response has them. */
@@ -28,7 +28,7 @@ const HEADERS = [
   'x-content-type-options',
 ];
 
-/** The answer to a request, without what differs between two runs. */
+/** The answer to a request, without the parts that differ between runs. */
 export interface GatewayAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -49,7 +49,7 @@ interface RawAnswer {
 }
 
 /**
- * Sends the requests one after the other and returns the answers by the titles of the requests. In
+ * Sends the requests one after the other and returns the answers, keyed by request title. In
  * requests and answers, `<learnerUrl>` and `<otherUrl>` stand for URLs that refuse connections.
  */
 export async function play(
@@ -97,7 +97,7 @@ function valueAt(json: unknown, path: string): unknown {
     .reduce((value, name) => (value as Record<string, unknown> | undefined)?.[name], json);
 }
 
-/** The options with which a client reaches the listener of a request. */
+/** Returns the options for connecting to the listener that a request names. */
 function connection({ listener }: GatewayRequest, server: GatewayServer): RequestOptions {
   if (listener === 'http') return { agent: false };
   const { certificate: cert, key } = server.certificates[listener === 'https' ? 'bare' : 'named'];

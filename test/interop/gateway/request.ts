@@ -1,6 +1,6 @@
 /** A request to the JSON gateway, or a conversation over a WebSocket. */
 export interface GatewayRequest {
-  /** Unique; the answer is recorded under this name. */
+  /** A unique title, under which the answer is recorded. */
   readonly title: string;
   /** `POST` by default. */
   readonly method: string;
@@ -9,9 +9,9 @@ export interface GatewayRequest {
   readonly body: string | Buffer;
   readonly headers: Readonly<Record<string, string>>;
   readonly listener: Listener;
-  /** Ends the response after that many lines or WebSocket messages; for streams without an end. */
+  /** Stop reading an endless stream after this many lines or WebSocket messages. */
   readonly lines: number;
-  /** Sends the lines of the body over a WebSocket. */
+  /** Whether to send the lines of the body over a WebSocket. */
   readonly socket: boolean;
   /**
    * Maps a name to the path of a value in the response. Later requests use the value as `<name>`.
@@ -19,18 +19,21 @@ export interface GatewayRequest {
   readonly keep: Readonly<Record<string, string>>;
   /** Names of fields whose values differ between two runs. */
   readonly varies: readonly string[];
-  /** Waits for the beginning of a second, because the answers depend on the time in seconds. */
+  /**
+   * Whether to wait for the next second to begin, because the answers depend on the time in
+   * seconds.
+   */
   readonly beginsSecond: boolean;
 }
 
-/** Plain HTTP, or TLS with a client certificate without or with a common name. */
+/** Plain HTTP, or TLS with a client certificate that either lacks or has a common name. */
 export type Listener = 'http' | 'https' | 'https with a common name';
 
 type Details = Partial<Omit<GatewayRequest, 'title' | 'path' | 'body'>>;
 
 /**
  * Describes a request.
- * @param path below `/v3/`, or any path that starts with a slash
+ * @param path relative to `/v3/`, unless it starts with a slash
  * @param body an object is sent as JSON
  */
 export function ask(

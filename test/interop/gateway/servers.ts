@@ -12,7 +12,7 @@ export interface StartedGateway extends GatewayServer {
 /**
  * Starts a server with a plaintext and a TLS listener and waits until it knows the version of its
  * cluster. All servers have the same ids and URLs in their answers.
- * @param program undefined: the real etcd
+ * @param program if undefined, the real etcd is started
  */
 export async function startGateway(
   authority: TestAuthority,
@@ -28,8 +28,8 @@ export async function startGateway(
     ports,
     flags: [
       ...SAME_IDS,
-      // etcd's gateway sends its calls to this listener, and answers some of them differently if it
-      // uses TLS.
+      // etcd's gateway sends its calls to this listener, and answers some of them differently if
+      // the listener uses TLS.
       `--listen-client-urls=http://127.0.0.1:${await freePort()}`,
       `--listen-client-http-urls=${plain},${secure}`,
       '--advertise-client-urls=http://127.0.0.1:2379',

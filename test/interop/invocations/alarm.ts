@@ -12,7 +12,7 @@ import { clear, fillUp, grant, put, raise } from '../steps.js';
 const FULL = [grant(), put('k', 'v'), raise(AlarmType.NOSPACE)];
 const CORRUPT = [grant(), put('k', 'v'), raise(AlarmType.CORRUPT)];
 
-/** Which requests are allowed under an active alarm. */
+/** Tests which requests are allowed while an alarm is active. */
 export const ALARM = [
   ...[
     'put k v',
@@ -78,7 +78,7 @@ export const ALARM = [
 
 /**
  * Fills a server with a small quota until it refuses a put, and then frees space until it accepts
- * one again. Each invocation depends on the previous ones.
+ * puts again. Each invocation depends on the previous ones.
  */
 export const QUOTA = [
   run('put k v', { name: 'put into a full store', setup: [fillUp] }),

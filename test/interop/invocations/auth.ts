@@ -52,7 +52,7 @@ const WRONG = [
   'role revoke-permission r k --prefix --from-key',
 ].map((line) => run(line));
 
-/** Incomplete commands, unknown ones and valid abbreviations. */
+/** Incomplete commands, unknown commands and valid abbreviations. */
 const WORDS = [
   run('user', { program: [groupHelp] }),
   run('role', { program: [groupHelp] }),
@@ -165,7 +165,7 @@ const USERS_AND_ROLES = [
   run('user list --bogus', { program: [usageMoved] }),
 ];
 
-/** Authentication enabled: what each user may do. */
+/** Tests what each user may do while authentication is enabled. */
 const ENABLED = [
   run('auth enable', { name: 'auth enable that grants the role root' }),
   as(ROOT, 'auth enable -w json', { name: 'auth enable while it is on' }),

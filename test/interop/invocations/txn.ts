@@ -9,7 +9,7 @@ import { grant, put, putLeased } from '../steps.js';
 
 const ONE = [put('k', 'v')];
 
-/** Titles and comparisons of transactions without requests. */
+/** Transactions that have only comparisons, each with a title. */
 const COMPARES: readonly (readonly [title: string, lines: string])[] = [
   ['a value that is equal', 'value("k") = "v"'],
   ['a value that is not', 'val("k") != "v"'],
@@ -34,7 +34,7 @@ const COMPARES: readonly (readonly [title: string, lines: string])[] = [
   ['of an empty key', 'val("") = "v"'],
 ];
 
-/** Titles and requests of transactions without comparisons. */
+/** Transactions that have only requests, each with a title. */
 const REQUESTS: readonly (readonly [title: string, lines: string])[] = [
   ['put, get and del', 'put k2 "a b" --prev-kv\nget k\ndel k\nget k'],
   ['get of a prefix', 'put k1 1\nput k2 2\nget k --prefix --order=DESCEND'],

@@ -23,7 +23,7 @@ interface Situation {
   /** Members that have been connected since the start; default: all. */
   connected?: bigint[];
   isStrict?: boolean;
-  /** Last index of the leader's log that each member has. */
+  /** Maps a member id to its match index in the leader's log. */
   match?: Record<string, number>;
   promoteAtLeader?: AdministeredMember['calls']['promote'];
 }
@@ -136,7 +136,7 @@ describe('MembershipAdmin', () => {
     it.each([
       [90, 'ok'],
       [89, 'etcdserver: can only promote a learner member which is in sync with leader'],
-    ])('answers the promotion of a learner at entry %i of 100: %s', async (index, outcome) => {
+    ])('answers the promotion of a learner with %i of 100 entries: %s', async (index, outcome) => {
       const { admin, changes, counted } = setUp({ match: { 1: 100, 9: index } });
       expect(await failure(admin.promote(9n, undefined, NEVER))).toBe(outcome);
       expect(changes.map(({ context }) => context.toString())).toEqual(
@@ -182,7 +182,7 @@ describe('MembershipAdmin', () => {
   });
 
   describe('as a follower', () => {
-    it('forwards the request and the token to the leader until it answers', async () => {
+    it('forwards the request and the token to the leader, and retries until the leader answers', async () => {
       const asked: unknown[] = [];
       const { admin, clock, changes, counted } = setUp({
         leader: 2n,
@@ -227,7 +227,7 @@ describe('MembershipAdmin', () => {
       const { raftStatus } = local;
       let asked = 0;
       local.raftStatus = () => {
-        // Without a pause the loop would never end, so stop it.
+        // If the retry loop never paused, it would never end, so abort it here.
         if (++asked > 1000) throw new Error('too many attempts');
         return { id: 1n, progress: new Map() } as unknown as RaftStatus;
       };

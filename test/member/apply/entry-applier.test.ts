@@ -15,8 +15,8 @@ const KEY = Buffer.from('k');
 const backends: MemoryBackend[] = [];
 
 /**
- * Creates an applier whose `apply` writes a row to the backend and then calls `afterWrite`, or only
- * calls `applyOther` if that is given.
+ * Creates an applier whose `apply` writes a row to the backend and then calls `afterWrite`. If
+ * `applyOther` is given, `apply` calls only that function.
  */
 function setUp(
   disk: MemoryDisk,

@@ -48,7 +48,7 @@ function revoke(store: AuthStore, role: string, key: string, end = '') {
   store.revokePermission({ role, key: bytes(key), rangeEnd: bytes(end) });
 }
 
-/** Creates an auth store with a user root, and enables it. */
+/** Creates an auth store with the user root, and enables authentication. */
 function enabled() {
   const parts = setUp();
   addUser(parts.store, 'root');
@@ -87,7 +87,7 @@ describe('AuthStore', () => {
     expect(store.enabled).toBe(true);
   });
 
-  it('protects the user root while it is enabled', () => {
+  it('protects the user root while authentication is enabled', () => {
     const { store } = enabled();
     const refused = 'etcdserver: invalid auth management';
     expect(() => store.deleteUser('root')).toThrow(refused);
@@ -159,7 +159,7 @@ describe('AuthStore', () => {
     );
   });
 
-  it('considers only the first permission of a key when it replaces one', () => {
+  it('looks only at the first permission for a key when it replaces a permission', () => {
     const { store } = setUp();
     store.addRole('r');
     grant(store, 'r', READ, 'a', 'b');
@@ -171,7 +171,7 @@ describe('AuthStore', () => {
     expect(store.rolePermissions('r')).toHaveLength(1);
   });
 
-  it('sorts the roles of a user, and removes deleted ones', () => {
+  it('sorts the roles of a user, and removes deleted roles', () => {
     const { store } = setUp();
     addUser(store, 'u');
     const roles = ['role1', 'role2', 'abc', 'xyz', 'role3', '\u{10000}', '\uffff'];
@@ -191,7 +191,7 @@ describe('AuthStore', () => {
     expect(() => store.grantRole('v', 'xyz')).toThrow('etcdserver: user name not found');
   });
 
-  it('reports the permissions of the role root only while it exists', () => {
+  it('reports the permissions of the role root only if that role exists', () => {
     const { store } = enabled();
     expect(() => store.rolePermissions('root')).toThrow('etcdserver: role name not found');
     store.addRole('root');
@@ -227,7 +227,7 @@ describe('AuthStore', () => {
     expect(backend.get('authUsers', bytes('old'))?.toString('hex')).toBe('0a036f6c641201781a0172');
   });
 
-  it('stores hashed passwords as received, and hashes the plain ones in old logs', () => {
+  it('stores hashed passwords as received, and hashes plaintext passwords from old logs', () => {
     const { store, dropped } = setUp();
     addUser(store, 'u', 'first');
     const change = (fields: Partial<AuthUserChangePasswordRequest>) =>
@@ -244,7 +244,7 @@ describe('AuthStore', () => {
     expect(dropped).toEqual(['u', 'u', 'u']);
   });
 
-  it('stores no password for a user without one', () => {
+  it('stores no password for a passwordless user', () => {
     const { store } = setUp();
     const options = { noPassword: true };
     store.addUser(AuthUserAddRequest.create({ name: 'u', options, hashedPassword: 'c2Vjb25k' }));
@@ -253,7 +253,7 @@ describe('AuthStore', () => {
     expect(store.revision).toBe(3);
   });
 
-  it('creates tokens only while it is enabled, and only for users with a password', () => {
+  it('creates tokens only while authentication is enabled, and only for users with a password', () => {
     const { store, dropped } = enabled();
     store.addUser(AuthUserAddRequest.create({ name: 'cn', options: { noPassword: true } }));
     const logIn = (name: string) =>

@@ -86,8 +86,8 @@ describe('with authentication on, every RPC with a certificate', () => {
       expect(await outcome('stranger'), 'wrong name').toBe(stranger);
       expect(await outcome('unnamed'), 'no name').toBe(unnamedCell(row));
       expect(await outcome('limited'), 'limited').toBe(limited);
-      // A token takes precedence over a certificate, whichever has more permissions, and even if it
-      // is invalid.
+      // A token takes precedence over a certificate, regardless of which has more permissions, and
+      // even if the token is invalid.
       expect(await outcome('root', await token('limited')), 'root as limited').toBe(limited);
       expect(await outcome('root', await token('stranger')), 'root as wrong name').toBe(stranger);
       const expired = await token('root', { lifeSeconds: -1 });

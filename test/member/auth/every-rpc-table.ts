@@ -14,7 +14,7 @@ export const SECRET = 'known to the cluster';
 const bytes = (text: string) => Buffer.from(text);
 const { kv, watch, lease, cluster, maintenance, auth, lock, election, health } = SERVICES;
 
-/** A key that the limited user may read and write, and one that only root may use. */
+/** A key that the limited user may read and write, and a key that only root may use. */
 const OWN = bytes('k1');
 const FOREIGN = bytes('x1');
 const OWN_LEASE = 8n;
@@ -120,7 +120,7 @@ export const ROWS: readonly Row[] = [
   row(lease.leaseGrant, { TTL: 100 }, ...forAnyUser),
   row(lease.leaseRevoke, { ID: 99n }, ...forAnyUserBut('LeaseNotFound')),
   // Root does not make this call, because it would revoke the lease that other rows need.
-  // vectors.test.ts tests it.
+  // vectors.test.ts covers that case.
   row(lease.leaseRevoke, { ID: FOREIGN_LEASE }, ...forKeysBut('')),
   row(lease.leaseTimeToLive, { ID: FOREIGN_LEASE }, ...forAnyUser),
   row(lease.leaseTimeToLive, { ID: FOREIGN_LEASE, keys: true }, ...forKeys),
@@ -194,7 +194,7 @@ export function refusalOf(row: Row): string {
   return NO_TOKEN_READ.test(path) ? root : 'InvalidAuthToken';
 }
 
-/** Creates a token for a user; by default like the one that the server would create now. */
+/** Creates a token for a user. By default it is like a token that the server would issue now. */
 export async function tokenOf(
   calls: AuthCalls,
   username: string,

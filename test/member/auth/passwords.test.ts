@@ -82,7 +82,7 @@ describe('PasswordWork', () => {
     expect(counts.verified).toEqual(['4:p', '4:', '4:', '4:']);
   });
 
-  it('runs a few operations at a time, and limits the number of waiting ones', async () => {
+  it('runs a few operations at a time, and limits the number of waiting operations', async () => {
     const { hasher, counts } = fakeHasher();
     const work = new PasswordWork(hasher, 4);
     const places = MAX_CONCURRENT_HASHES + MAX_WAITING_HASHES;
@@ -95,7 +95,7 @@ describe('PasswordWork', () => {
 });
 
 describe('LoginLimiter', () => {
-  it('allows a few failed log-ins of a user, and then delays further ones', async () => {
+  it('allows a few failed log-ins of a user, and then delays further attempts', async () => {
     const clock = new ManualClock();
     const limiter = new LoginLimiter(clock);
     for (let i = 0; i < FREE_FAILURES; i++) {
@@ -118,7 +118,7 @@ describe('LoginLimiter', () => {
     await Promise.all(queue);
   });
 
-  it('forgets a source after a successful log-in, after some time, or if there are too many', async () => {
+  it('forgets a source after a successful log-in, after some time, or if there are too many sources', async () => {
     const clock = new ManualClock();
     const limiter = new LoginLimiter(clock);
     limiter.noteFailure('a');

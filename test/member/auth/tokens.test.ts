@@ -77,7 +77,7 @@ describe('simple tokens', () => {
     expect(tokens.lookup(token, 1)).toBeUndefined();
   });
 
-  it('are invalidated with their user, or all together', () => {
+  it('can be invalidated for one user or for all users', () => {
     const { tokens } = setUp();
     const [first, second] = [tokens.assign('u', 1, 'a', 1), tokens.assign('v', 1, 'b', 2)];
     tokens.dropUser('u');

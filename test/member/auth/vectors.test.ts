@@ -47,7 +47,7 @@ async function logIn(calls: AuthCalls, name: string, password = `${name} passwor
   return (await calls.call(auth.authenticate, { name, password }))?.token ?? '';
 }
 
-/** Creates root and enables authentication. Returns a token of root. */
+/** Creates root and enables authentication. Returns a token for root. */
 async function enable(calls: AuthCalls): Promise<string> {
   await calls.call(auth.userAdd, { name: 'root', password: 'root password' });
   await calls.call(auth.roleAdd, { name: 'root' });
@@ -58,7 +58,7 @@ async function enable(calls: AuthCalls): Promise<string> {
 
 type Grant = readonly [type: Permission_Type, key: string, rangeEnd?: string];
 
-/** Creates a user with a role. Returns a token of the user. */
+/** Creates a user with a role. Returns a token for the user. */
 async function addUser(calls: AuthCalls, root: string, name: string, ...grants: Grant[]) {
   await calls.call(auth.userAdd, { name, password: `${name} password` }, root);
   await calls.call(auth.roleAdd, { name: `${name} role` }, root);
@@ -176,7 +176,7 @@ describe('authentication', () => {
     await calls.call(kv.put, put, root);
   });
 
-  it('checks nested transactions, and the values that responses contain', async () => {
+  it('checks permissions in nested transactions, and for previous values in responses', async () => {
     const { calls } = await start();
     const root = await enable(calls);
     const user = await addUser(calls, root, 'u', [READWRITE, 'a'], [WRITE, 'w']);

@@ -41,7 +41,7 @@ interface Case {
   readonly isRemoved?: boolean;
 }
 
-/** Forces a new cluster on member 1. Returns the log afterwards, and what was written to disk. */
+/** Forces a new cluster on member 1. Returns the resulting log, and what was written to disk. */
 async function force({
   members,
   entries,
@@ -186,7 +186,7 @@ describe('a member that was forced into a new cluster', () => {
     return opened;
   }
 
-  it('serves alone, and also after a restart without the flag', async () => {
+  it('serves as the only member, even after a restart without the flag', async () => {
     const disks = newDisks();
     const first = await open(disks, false);
     await first.whenApplied(5000);
@@ -208,7 +208,7 @@ describe('a member that was forced into a new cluster', () => {
     expect(again.cluster.members()).toHaveLength(1);
   });
 
-  it('stays alone if it is killed right after the change', async () => {
+  it('remains the only member if it is killed right after the change', async () => {
     const disks = newDisks();
     const first = await open(disks, false);
     await first.whenApplied(5000);

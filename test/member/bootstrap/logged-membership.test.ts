@@ -104,7 +104,7 @@ describe('hasV2UserData', () => {
     return Buffer.from(JSON.stringify(json));
   };
 
-  it('distinguishes keys and users of the v2 API from the nodes that every member has', () => {
+  it('distinguishes keys and users of the v2 API from the v2 store nodes that every member has', () => {
     expect(hasV2UserData(store)).toBe(false);
     expect(hasV2UserData(withNode('2', {}))).toBe(false);
     expect(hasV2UserData(withNode('1', { k: { Path: '/1/k', Value: 'v', Children: null } }))).toBe(

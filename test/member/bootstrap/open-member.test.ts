@@ -94,7 +94,7 @@ describe('openMember after a crash', () => {
     for (const member of running.splice(0)) await member.stop();
   });
 
-  it('starts anew if the log was created but never written to', async () => {
+  it('starts as a new member if the log was created but never written to', async () => {
     const disks = newDisks();
     const { wal, plan } = await makeLog(disks);
     await wal.close();
@@ -107,7 +107,7 @@ describe('openMember after a crash', () => {
     expect(second.cluster.members()).toHaveLength(1);
   });
 
-  it('starts anew if the first write was cut off between its entries and its hard state', async () => {
+  it('starts as a new member if the first write was interrupted between its entries and its hard state', async () => {
     const disks = newDisks();
     const { wal, plan } = await makeLog(disks);
     const entries = plan.peers.map(({ id, context }, position) => {

@@ -49,7 +49,7 @@ describe('a member of a new cluster', () => {
     three: ['http://127.0.0.1:32380'],
   };
 
-  it('starts with all members, by ascending id, encoded as etcd does', async () => {
+  it('starts with all members, sorted by id and encoded as in etcd', async () => {
     const calls = {
       ...bootstrap().calls,
       members: async () => {
@@ -164,7 +164,7 @@ describe('a member that joins a running cluster', () => {
   const own = 'http://127.0.0.1:1';
   const ownId = 0x1234567890abcdefn;
 
-  /** A running cluster of one member that has added the tested member. */
+  /** A running one-member cluster to which the member under test has been added. */
   async function running(
     answers: Partial<PeerEndpointSource> = {},
     added: readonly Member[] = [member(ownId, [own])],
@@ -183,7 +183,7 @@ describe('a member that joins a running cluster', () => {
     expect(plan.remotes.map(({ id }) => id)).toEqual([5n, ownId]);
   });
 
-  it('finds itself by the resolved addresses of its URLs, too', async () => {
+  it('also finds itself in the member list by the resolved addresses of its URLs', async () => {
     const initial = await running({}, [member(ownId, ['http://one.example:1'])]);
     const resolver = {
       ...noDns,

@@ -76,7 +76,7 @@ describe('discovery through SRV records', () => {
         '_etcd-server._tcp.example.com': [srv('infra1.example.com'), srv('infra2.example.com')],
       }),
     ).toEqual({
-      // Like etcd: both services start counting at 0, so two members get the same name and are
+      // As in etcd, both services start counting at 0, so two members get the same name and are
       // merged.
       '0': ['http://infra2.example.com:2380', 'https://infra0.example.com:2380'],
       infra1: ['http://infra1.example.com:2380'],
@@ -113,7 +113,7 @@ describe('discovery through SRV records', () => {
     );
   });
 
-  it('fails if its own record has another scheme', async () => {
+  it('fails if its own record has the wrong URL scheme', async () => {
     await expect(
       discover({ ...hosts, '_etcd-server-ssl._tcp.example.com': [srv('infra1.example.com')] }),
     ).rejects.toThrow(

@@ -15,18 +15,18 @@ describe('the configuration after a restart', () => {
   const { cluster } = clusterOf([member(1n), member(2n), member(BIG, { isLearner: true })]);
   const byRows = { ...EMPTY_CONF_STATE, voters: [1n, 2n], learners: [BIG] };
 
-  it('is derived from the members if none is stored', () => {
+  it('is derived from the members if no configuration is stored', () => {
     expect(startingConfiguration(cluster, undefined, silentLogger)).toEqual(byRows);
     expect(startingConfiguration(cluster, 'nonsense', silentLogger)).toEqual(byRows);
   });
 
-  it("is the stored one, even if a learner's row has lost its learner flag", () => {
+  it("is the stored configuration, even if a learner's row has lost its learner flag", () => {
     const applied = { ...EMPTY_CONF_STATE, voters: [1n], learners: [2n, BIG] };
     const stored = encodeConfState(applied);
     expect(startingConfiguration(cluster, stored, silentLogger)).toEqual(applied);
   });
 
-  it('is derived from the members if the stored one lists others', () => {
+  it('is derived from the members if the stored configuration lists different members', () => {
     const stored = encodeConfState({ ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] });
     expect(startingConfiguration(cluster, stored, silentLogger)).toEqual(byRows);
   });
@@ -43,7 +43,7 @@ describe('the configuration after a restart', () => {
       nodeId: learner.id,
       context: additionContext(learner),
     });
-    // What etcd does to a learner when it changes the peer URLs.
+    // Drop the learner flag, as etcd does when it changes a learner's peer URLs.
     first.member.cluster.put(member(7n));
     await first.member.stop();
     const second = await openInMemory(disks, {}, transport);

@@ -26,7 +26,7 @@ async function breakSnapFiles(directory: string): Promise<void> {
   }
 }
 
-/** A data directory of 3.5 whose log no longer has its first entries. */
+/** Returns an etcd 3.5 data directory whose log no longer has its first entries. */
 async function directoryWithoutBeginning(): Promise<string> {
   const directory = await killedDirectory('v3.5.30');
   const etcd = await serve(directory);

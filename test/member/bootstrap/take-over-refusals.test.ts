@@ -10,7 +10,7 @@ import { startEtcd } from '../../../src/testing.js';
 import { changeDatabase, contents, expectRefusal, killedDirectory, serve } from './take-over.js';
 
 describe('a data directory of a killed etcd', () => {
-  it('is refused and left unchanged if its log is truncated, and served once that is repaired', async () => {
+  it('is refused and left unchanged if its log is truncated, and served once the log is repaired', async () => {
     const directory = await killedDirectory('v3.5.30');
     const plain = await contents(await serve(await killedDirectory('v3.5.30')));
     const segment = join(directory, 'member/wal/0000000000000000-0000000000000000.wal');
@@ -23,8 +23,8 @@ describe('a data directory of a killed etcd', () => {
   });
 
   it.each([
-    // The lengths leave: an empty log, only the first record, and part of the record with the
-    // member id.
+    // The three lengths leave an empty log, only the first record, or part of the record that
+    // contains the member id.
     [0, /the log in .*wal has no metadata with the member id/],
     [16, /the log in .*wal has no metadata with the member id/],
     [30, /unexpected EOF/],

@@ -53,7 +53,7 @@ async function asAlice({ endpoint }: TestEtcd): Promise<void> {
   await expect(wrong).rejects.toThrow('authentication failed');
 }
 
-/** Waits until the database that is being imported grows or gets its final name. */
+/** Waits until the database that is being imported grows or is renamed to its final name. */
 async function nextChange(directory: string): Promise<void> {
   const path = join(directory, 'member/snap/db.lmdb.new');
   const before = (await nodeFs.stat(path))?.size;
@@ -113,7 +113,7 @@ describe('a data directory of a killed etcd', () => {
     expect(found.revision).toBe(header.revision);
     await asAlice(etcd);
     await withClient(etcd.endpoint, (client) => expectLeaseWorks(client, 'leased/c'), ROOT);
-    // The old database was renamed, so that nobody takes it for the current state.
+    // The old database was renamed, so that it cannot be mistaken for the current state.
     expect(await readdir(join(directory, 'member/snap'))).not.toContain('db');
     expect(await fileHash(join(directory, 'member/snap/imported-db'))).toBe(original);
     expect(log.of('importing the database of another etcd')[0]).toMatchObject({
@@ -163,7 +163,7 @@ describe('a data directory of a killed etcd', () => {
     expect(await readdir(snap)).not.toContain('db.lmdb.new');
   });
 
-  it('is started anew if no data were ever written to it', async () => {
+  it('is treated as new if no data was ever written to it', async () => {
     const directory = await killedDirectory('v3.4.23');
     await rm(join(directory, 'member/wal'), { recursive: true });
     await changeDatabase(directory, (backend) => {
@@ -176,9 +176,9 @@ describe('a data directory of a killed etcd', () => {
     expect((await contentsOf(etcd.endpoint)).revision).toBe(1);
   });
 
-  it('is complete after kills during the import', async () => {
+  it('is imported completely even if the server is killed during the import', async () => {
     const directory = await killedDirectory('v3.5.30');
-    // Large enough for the kills to interrupt the import.
+    // Make the database large enough for the kills to interrupt the import.
     await changeDatabase(directory, (backend) => {
       for (let n = 0; n < 60_000; n++) {
         const revision = 1000 + n;

@@ -76,7 +76,7 @@ export async function changeDatabase(
   await writeBboltFile(nodeFs, path, backendImageSource(snapshot));
 }
 
-/** Expects that two starts fail with the same error, and neither create nor change a database. */
+/** Expects two starts to fail with the same error, without creating or changing a database. */
 export async function expectRefusal(directory: string, message: RegExp): Promise<Error> {
   const start = () =>
     startEtcd({ storage: { directory } }).then(

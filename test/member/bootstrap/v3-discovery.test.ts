@@ -107,7 +107,7 @@ describe('the discovery service', () => {
       expect(Object.fromEntries(cluster)).toEqual(expected);
     }
     expect(service.closed).toBe(3);
-    // A registered member can come back; a new one is refused.
+    // A registered member can join again, but a new member is refused.
     expect(Object.fromEntries(await join(service, 'c', 'c=http://c:1'))).toEqual(expected);
     await expect(join(service, 'd', 'd=http://d:1')).rejects.toEqual(
       new DiscoveryError('failed to join discovery cluster (discovery: cluster is full)'),

@@ -48,7 +48,7 @@ class Bench {
     });
   }
 
-  /** Advances by a number of ticks, and raises the revision by one before each. */
+  /** Advances by a number of ticks, and increments the revision before each tick. */
   async ticks(count: number): Promise<void> {
     for (let tick = 0; tick < count; tick++) {
       this.revision++;
@@ -72,7 +72,7 @@ class Bench {
 const periodic = (period: number): Bench => new Bench(new PeriodicRetention(period, 0));
 
 describe('periodic compaction', () => {
-  it('keeps the revisions of five minutes', async () => {
+  it('keeps the revisions of the last five minutes', async () => {
     const bench = periodic(5 * MINUTE);
     bench.start();
     await bench.ticks(9);
@@ -89,7 +89,7 @@ describe('periodic compaction', () => {
     }
   });
 
-  it('keeps the revisions of two hours, and compacts every hour', async () => {
+  it('keeps the revisions of the last two hours, and compacts every hour', async () => {
     const bench = periodic(2 * HOUR);
     bench.start();
     await bench.ticks(19);
@@ -112,7 +112,7 @@ describe('periodic compaction', () => {
     expect(bench.compacted).toEqual([24]);
   });
 
-  it('retries at the next tick after a failure, and logs the messages of etcd', async () => {
+  it('retries at the next tick after a failure, and logs the same messages as etcd', async () => {
     const bench = periodic(5 * MINUTE);
     bench.failure = new Error('no quorum');
     bench.start();

@@ -68,7 +68,7 @@ describe('the periodic comparison', () => {
     { id: 44n, hash: undefined },
   ];
 
-  it('blames no member if the others are equal, behind or unreachable', () => {
+  it('blames no member if the peers have equal hashes, lag behind or are unreachable', () => {
     expect(blamed({ peers: peer({}) })).toEqual([]);
     expect(blamed({ peers: peer({ compactRevision: 0, hash: 9 }) })).toEqual([]);
     expect(blamed({ peers: peer({ revision: 4 }) })).toEqual([]);

@@ -67,7 +67,7 @@ async function catchUp(members: readonly LocalMember[]): Promise<void> {
   for (const member of members) await member.store.whenCompactionsEnd();
 }
 
-/** Changes the value of the latest row directly in the backend, without the store. */
+/** Changes the value of the latest row directly in the backend, bypassing the store. */
 function damage({ backend }: LocalMember): void {
   const row = [...backend.range('key', Buffer.alloc(1), Buffer.alloc(1, 255))].at(-1);
   if (row === undefined) throw new Error('there is nothing to damage');

@@ -10,7 +10,7 @@ interface Bench {
   readonly disk: MemoryDisk;
   readonly backend: MemoryBackend;
   readonly lessor: Lessor;
-  /** Closes the backend and creates a lessor from what it has committed. */
+  /** Closes the backend and creates a new lessor from the committed data. */
   restart(): Promise<Bench>;
 }
 
@@ -60,7 +60,7 @@ describe('Lessor queues', () => {
     expect(lessor.queued).toBeLessThan(5000);
   });
 
-  it('distinguish a lease from an earlier one with the same id', () => {
+  it('distinguish a lease from an earlier lease with the same id', () => {
     const { lessor, clock } = bench();
     lessor.promote(0);
     for (let i = 0; i < 10; i++) {
@@ -82,7 +82,7 @@ describe('minimumLeaseTtlSeconds', () => {
 });
 
 describe('Lessor', () => {
-  it('raises a TTL below the minimum, and refuses one that is too large', () => {
+  it('raises a TTL below the minimum, and refuses a TTL that is too large', () => {
     const { lessor } = bench();
     expect(lessor.grant(1n, 1)).toBe(2);
     expect(lessor.grant(2n, -5)).toBe(2);
@@ -99,7 +99,7 @@ describe('Lessor', () => {
     expect(lessor.grant(2n, 10)).toBe(10);
   });
 
-  it('accepts any 64-bit id, also after a restart', async () => {
+  it('accepts any 64-bit id, even after a restart', async () => {
     const first = bench();
     const ids = [-1n, 2n ** 63n - 1n, -(2n ** 63n)];
     for (const id of ids) first.lessor.grant(id, 10);

@@ -50,7 +50,7 @@ describe('the lease service over gRPC', () => {
     return (await grpc.unary(kv.range, { key: bytes('any') })).header?.revision ?? -1;
   }
 
-  it('raises a short TTL, and refuses one that is too long and an id in use', async () => {
+  it('raises a TTL that is too short, and refuses a TTL that is too long or an id that is in use', async () => {
     expect((await grpc.unary(lease.leaseGrant, { TTL: 1 })).TTL).toBe(SHORTEST_TTL);
     expect((await grpc.unary(lease.leaseGrant, { TTL: -5 })).TTL).toBe(SHORTEST_TTL);
     expect(await failureOf(grpc.unary(lease.leaseGrant, { TTL: 9_000_000_001 }))).toEqual({
@@ -76,7 +76,7 @@ describe('the lease service over gRPC', () => {
     expect(await stream.next()).toMatchObject({ ID, TTL: 0 });
   });
 
-  it('deletes the keys of a revoked lease in order and in one revision, and uses no revision without keys', async () => {
+  it('deletes the keys of a revoked lease in order and in one revision, and creates no revision if the lease has no keys', async () => {
     const ID = await grant(60);
     for (const key of ['L7/b', 'L7/a', 'L7/c']) {
       await grpc.unary(kv.put, { key: bytes(key), lease: ID });
@@ -102,7 +102,7 @@ describe('the lease service over gRPC', () => {
     expect(await revision()).toBe(before + 1);
   });
 
-  it('lists leases by remaining time, and reports the time and the keys of one', async () => {
+  it('lists leases by remaining time, and reports the time and the keys of a single lease', async () => {
     const ids: bigint[] = [];
     for (let i = 0; i < 5; i++) ids.push(await grant(30));
     const { leases } = await grpc.unary(lease.leaseLeases, {});
@@ -153,7 +153,7 @@ describe('the lease service over gRPC', () => {
     expect(await stream.status).toBe('13');
   });
 
-  it('revokes expired leases through the log, but not renewed ones', async () => {
+  it('revokes expired leases through the log, but keeps renewed leases', async () => {
     const [dying, kept] = [await grant(SHORTEST_TTL), await grant(SHORTEST_TTL)];
     await grpc.unary(kv.put, { key: bytes('expiry/dying'), lease: dying });
     await grpc.unary(kv.put, { key: bytes('expiry/kept'), lease: kept });

@@ -24,7 +24,7 @@ describe('applyMembershipChange', () => {
   });
   afterEach(() => backend.crash());
 
-  /** Returns the reason of the refusal or `ok`, and checks the change that Raft gets. */
+  /** Returns `ok` or the reason for the refusal, and checks the change that is passed to Raft. */
   const outcome = (entry: ReturnType<typeof changeEntry>, maxLearners = 1): string => {
     const { change, refusal } = applyMembershipChange(cluster, entry, maxLearners);
     const nodeId = 'nodeId' in change ? change.nodeId : undefined;
@@ -83,7 +83,7 @@ describe('applyMembershipChange', () => {
     expect(outcome(addLearner(7n))).toBe('ok');
   });
 
-  it('changes only the peer URLs on an update, of learners too', () => {
+  it('changes only the peer URLs on an update, for learners as well as voters', () => {
     expect(outcome(update(1n, 'http://1', 'http://y'))).toBe('ok');
     const expected = member(1n, { isLearner: true, peerUrls: ['http://1', 'http://y'] });
     expect(cluster.member(1n)).toEqual(expected);

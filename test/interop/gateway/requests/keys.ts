@@ -2,7 +2,7 @@ import { ask, base64, type GatewayRequest } from '../request.js';
 
 const FOO = base64('foo');
 const BAR = base64('bar');
-/** As `range_end`, selects all keys from `key` on. */
+/** When used as `range_end`, selects all keys from `key` onwards. */
 const REST = base64('\0');
 /** More operations than `--max-txn-ops` allows by default. */
 const MANY = Array.from({ length: 129 }, () => ({ request_range: { key: FOO } }));

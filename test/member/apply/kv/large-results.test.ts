@@ -68,7 +68,7 @@ describe('a range in a transaction that writes', () => {
 });
 
 describe('the response of a transaction or a deletion', () => {
-  it('is encoded to the same bytes in steps as in a single call, if it is large', () => {
+  it('is encoded in steps if it is large, with the same bytes as in a single call', () => {
     const nested = op.txn([op.range('key', 'kez', { limit: 10 }), op.put('key1')]);
     const operations = [
       op.put('other'),

@@ -62,7 +62,7 @@ it('gives the same responses as the general code, whatever was cached before', a
     const bytes = Buffer.from(`..${key}.`);
     const row = joined(encodeNewestRow(store.reader, bytes, 2, bytes.length - 1, HEADER));
     const one = expected(store.reader, range(key));
-    // There is no response for deleted keys and for keys that are being changed.
+    // The response may be missing for deleted keys and for keys that are being changed.
     const mayLack = one.length === HEADER.length + 2 || open !== undefined;
     if (row !== undefined || !mayLack) expect(row?.equals(one), `round ${round}`).toBe(true);
     open?.end();
@@ -99,7 +99,7 @@ it('does not change an unsent response when its keys are written and evicted', a
   }
 });
 
-it('returns the newest large value of each key, also if one transaction wrote both', async () => {
+it('returns the newest large value of each key, even if one transaction wrote both keys', async () => {
   const { store } = await openClosingStore();
   for (const round of [1, 2]) {
     const transaction = store.write();

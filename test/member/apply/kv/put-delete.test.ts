@@ -122,7 +122,7 @@ describe('cost', () => {
     expect(putCost(put('abc', '12345'))).toBe(256 + 3 + 5);
   });
 
-  it('of a transaction is that of its more expensive branch, including nested transactions', () => {
+  it('of a transaction is the cost of its more expensive branch, including nested transactions', () => {
     const cheap = op.put('a', '1');
     const dear = op.put('a', '1'.repeat(1000));
     expect(txnCost(txn([cheap, cheap], [dear]))).toBe(256 + 1 + 1000);

@@ -104,7 +104,7 @@ describe('a range in steps', () => {
     },
   );
 
-  it('returns single keys, also with options', async () => {
+  it('returns single keys, with or without options', async () => {
     let found = 0;
     for (const key of ['key', 'key1', 'key50', 'key100', 'key150', 'none']) {
       for (const options of [{}, { keysOnly: true }, { countOnly: true }, { revision: 2000 }]) {

@@ -29,7 +29,7 @@ function putAll(...names: string[]): void {
 }
 
 describe('bounds and limits', () => {
-  it('treats ranges as half-open, and finds nothing in an empty or inverted one', () => {
+  it('treats ranges as half-open, and finds nothing in an empty or inverted range', () => {
     putAll('a', 'b', 'c', 'd', 'e');
     expect(keys(client.range('c', 'c'))).toEqual([]);
     expect(keys(client.range('d', 'b'))).toEqual([]);
@@ -233,7 +233,7 @@ describe('RangeStream', () => {
     ]);
   });
 
-  it('sends one message for one key or none', () => {
+  it('sends one message for a single key or an empty result', () => {
     putAll('a', 'b');
     expect(stream(['a']).flatMap(keys)).toEqual(['a']);
     expect(stream(['x', 'z'])).toEqual([

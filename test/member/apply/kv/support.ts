@@ -106,7 +106,7 @@ export function compare(
   });
 }
 
-/** Comparisons with which a transaction always succeeds (none), or never does. */
+/** Comparison lists that are always true (the empty list) or never true. */
 export const ALWAYS: Compare[] = [];
 export const NEVER: Compare[] = [compare('version', 'absent', '>', 0)];
 

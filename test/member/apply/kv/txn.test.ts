@@ -123,12 +123,12 @@ describe('compares', () => {
     expect(of({ target: VERSION, result: 9 as CompareResult })).toBe(true);
   });
 
-  it('must all be true; without any the transaction succeeds', () => {
+  it('must all be true, and a transaction without compares succeeds', () => {
     expect(holds()).toBe(true);
     expect(holds(compare('version', 'a', '=', 0), compare('version', 'a', '>', 0))).toBe(false);
   });
 
-  it('of nested transactions see the state before the outermost one', () => {
+  it('of nested transactions see the state from before the outermost transaction', () => {
     const { results } = client.txn([
       op.put('a', '1'),
       op.txn([op.put('was-there')], [op.put('was-not')], [compare('version', 'a', '>', 0)]),
@@ -255,7 +255,7 @@ describe('execution', () => {
       };
       expect(() => at(100)).toThrow(etcdError('FutureRev'));
       expect(() => at(1)).toThrow(etcdError('Compacted'));
-      // Unlike in a separate range request, a negative revision doesn't mean the current one.
+      // Unlike in a separate range request, a negative revision doesn't mean the current revision.
       expect(() => at(-1)).toThrow(etcdError('Compacted'));
     }
     expect(keyValues(client.range('foo'))).toMatchObject([{ value: Buffer.from('2'), version: 3 }]);
@@ -310,7 +310,7 @@ describe('read-only transactions', () => {
     expect(isReadOnlyTxn(txn([op.txn([op.range('a')])]))).toBe(false);
   });
 
-  it('are serializable if all their ranges are, or if they have none', () => {
+  it('are serializable if all their ranges are serializable, or if they have no ranges', () => {
     const serializable = op.range('a', '', { serializable: true });
     expect(isSerializableTxn(txn([serializable], [serializable]))).toBe(true);
     expect(isSerializableTxn(txn([serializable], [op.range('b')]))).toBe(false);
@@ -327,7 +327,7 @@ describe('read-only transactions', () => {
 });
 
 describe('encoding', () => {
-  it('has empty headers in nested transactions and the given one in the outer response', () => {
+  it('has empty headers in nested transactions and the given header in the outer response', () => {
     client.put('a', '1');
     const result = client.txn([
       op.range('a'),
