@@ -24,7 +24,7 @@ import { StorageVersion } from './storage-version.js';
 
 export { MemberRemovedError };
 
-/** Time that a removed member keeps running, so that its last messages reach the others, in ms. */
+/** How long a removed member keeps running, in ms, so that its last messages reach its peers. */
 const REMOVED_STOP_MILLIS = 1000;
 
 /**
@@ -75,7 +75,7 @@ export class LocalMember extends MemberState {
     });
   }
 
-  /** Starts to take part in the cluster. */
+  /** Starts participating in the cluster. */
   start(): void {
     this.#loop.start();
     this.#peers.start(this.#loop);
@@ -96,7 +96,7 @@ export class LocalMember extends MemberState {
     return this.#peers.transport;
   }
 
-  /** The error for new requests once the member stops; undefined until then. */
+  /** The error with which a stopping member rejects new requests; undefined until it stops. */
   get stopError(): EtcdError | undefined {
     return this.#stopError;
   }
@@ -105,7 +105,7 @@ export class LocalMember extends MemberState {
     return this.#loop.appliedIndex;
   }
 
-  /** Schema version of the backend, or empty. */
+  /** Schema version of the backend; empty if no version is stored. */
   get storageVersion(): string {
     return this.#storageVersion.version;
   }
@@ -147,8 +147,8 @@ export class LocalMember extends MemberState {
   }
 
   /**
-   * Like {@link propose}, for kinds of requests that are frequent. Resolves to what `known.respond`
-   * returns. The result is usually a `Deferred`, which avoids allocating a promise.
+   * Like {@link propose}, but optimized for frequent kinds of request. Resolves to what
+   * `known.respond` returns. The result is usually a `Deferred`, which avoids allocating a promise.
    */
   proposeKnown(request: unknown, payload: Uint8Array, known: KnownRequest): PromiseLike<unknown> {
     return this.#proposals.propose(request, payload, known);
@@ -176,7 +176,7 @@ export class LocalMember extends MemberState {
   }
 
   /**
-   * Transfers the leadership. Resolves when the other member leads.
+   * Transfers the leadership. Resolves when the member `to` has become the leader.
    * @throws EtcdError BadLeaderTransferee, TimeoutLeaderTransfer, Stopped
    */
   transferLeadership(to: bigint): Promise<void> {
@@ -230,8 +230,8 @@ export class LocalMember extends MemberState {
   }
 
   /**
-   * Calls `listener` each time this member has begun to lead and the first entry of its term is
-   * applied.
+   * Calls `listener` each time this member has become the leader and has applied the first entry of
+   * its term.
    * @returns a function that removes the listener
    */
   onFirstCommit(listener: () => void): () => void {
@@ -268,7 +268,7 @@ export class LocalMember extends MemberState {
     }
   }
 
-  /** Rejects all waiting requests, and all later ones. */
+  /** Rejects all pending and future requests. */
   #refuseAll(): EtcdError {
     this.#stopError ??= etcdError('Stopped');
     const error = this.#stopError;
@@ -279,11 +279,11 @@ export class LocalMember extends MemberState {
   }
 
   /**
-   * Ends the member after a fatal error. Waiting requests are rejected first, because their entries
-   * will not be applied.
+   * Stops the member after a fatal error. Waiting requests are rejected first, because their
+   * entries will not be applied.
    */
   #fail(error: unknown): void {
-    // Later errors are consequences of the first one, or of the stop.
+    // Ignore later errors: they result from the first error or from the shutdown.
     if (this.#stopError !== undefined) return;
     this.#refuseAll();
     this.#parts.onFatal(error);

@@ -34,14 +34,14 @@ export interface MemberLeasesOptions {
 }
 
 /**
- * Renews leases and reads their remaining time: here if this member leads, otherwise by a request
- * to the leader.
+ * Renews leases and reads their remaining time. The leader does this locally; other members send a
+ * request to the leader.
  */
 export class MemberLeases {
   readonly #options: MemberLeasesOptions;
   readonly #keeper: LeaseKeeper;
   readonly #remote: RemoteLeases;
-  /** Time at which the leadership was last confirmed, monotonic ms. */
+  /** Monotonic time in ms at which the leadership was last confirmed. */
   #provedMillis = Number.NEGATIVE_INFINITY;
   /**
    * Whether {@link stop} was called, so that leases no longer expire. A read-only server calls
@@ -75,8 +75,8 @@ export class MemberLeases {
   /**
    * Renews a lease for its full TTL.
    * @returns the granted TTL, in seconds
-   * @throws EtcdError LeaseNotFound, NoLeader, LeaderChanged, Timeout, Canceled, Stopped; the reason
-   *   of `signal` if it is aborted
+   * @throws EtcdError LeaseNotFound, NoLeader, LeaderChanged, Timeout, Canceled, Stopped; the
+   *   reason of `signal` if it is aborted
    */
   async renew(id: bigint, signal: AbortSignal): Promise<number> {
     if (this.#options.member.isLeader) {
@@ -110,7 +110,7 @@ export class MemberLeases {
   }
 
   /**
-   * Like {@link renew}, but fails if this member does not lead.
+   * Like {@link renew}, but fails if this member is not the leader.
    * @throws EtcdError LeaseNotFound, NotPrimaryLessor, LeaderChanged, Timeout, Stopped; the reason
    *   of `signal` if it is aborted
    */
@@ -130,7 +130,7 @@ export class MemberLeases {
 
   /**
    * Like {@link timeToLive}, but never asks the leader.
-   * @throws EtcdError LeaderChanged if the lease exists, but this member does not lead
+   * @throws EtcdError LeaderChanged if the lease exists but this member is not the leader
    */
   timeToLiveHere(id: bigint, wantsKeys: boolean): LeaseTime | undefined {
     const { lessor } = this.#options.parts;
@@ -166,8 +166,8 @@ export class MemberLeases {
   }
 
   /**
-   * Confirms that this member still leads. After a pause of the process another leader may have
-   * been elected. The old leader must then neither renew leases nor let them expire.
+   * Confirms that this member is still the leader. Another leader may have been elected while the
+   * process was paused. The old leader must then neither renew leases nor let them expire.
    * @throws EtcdError NotPrimaryLessor, or an error of `linearizableRead`
    */
   async #ensureLeadership(): Promise<void> {
@@ -183,7 +183,9 @@ export class MemberLeases {
   }
 }
 
-/** Converts keys one by one. Buffers for all keys of a large lease would take much memory. */
+/**
+ * Converts keys lazily, because buffers for all keys of a large lease would use a lot of memory.
+ */
 function* bytesOf(keys: readonly KeyText[]): Generator<Buffer> {
   for (const key of keys) yield keyBytes(key);
 }

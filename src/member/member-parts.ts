@@ -16,7 +16,7 @@ import type { ReadMetrics } from './raft-loop/read-rounds.js';
 import type { SnapshotPoint } from './snapshots/disk-snapshots.js';
 
 export interface MemberSettings {
-  /** One tick of Raft, in ms. */
+  /** Duration of a Raft tick, in ms. */
   readonly heartbeatMillis: number;
   /** Minimum number of ticks without a leader before a member starts an election. */
   readonly electionTicks: number;
@@ -30,11 +30,11 @@ export interface MemberSettings {
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
   /**
-   * Maximum time that one turn of the event loop spends on a large entry, in ms. If it is missing,
-   * the default applies.
+   * Maximum time that one turn of the event loop spends on a large entry, in ms. Omit it to use the
+   * default.
    */
   readonly applySliceMillis?: number;
-  /** A request that takes longer than this to apply is logged, in ms. */
+  /** A request is logged if applying it takes longer than this many milliseconds. */
   readonly warningApplyMillis: number;
   /** Maximum number of learners in the cluster. Must be the same on all members. */
   readonly maxLearners: number;
@@ -51,24 +51,24 @@ export interface MemberMetrics extends ReadMetrics, ProposalMetrics {
   readonly slowApplies: Counter;
   /** 1 while a snapshot from the leader is being installed. */
   readonly snapshotApplies: Gauge;
-  /** Records how long a request of that kind took to apply, in seconds. */
+  /** Records how long a request of the given kind took to apply, in seconds. */
   readonly observeApply: (kind: AppliedKind, seconds: number, succeeded: boolean) => void;
 }
 
 /** Stores snapshots. */
 export interface SnapshotFiles {
   /**
-   * Records the current membership. The returned function writes it to the `.snap` file, which is
-   * durable when the promise resolves.
+   * Records the current membership. The returned function writes the membership to the `.snap` file
+   * and resolves once the file is durable.
    */
   readonly capture: (point: SnapshotPoint) => () => Promise<void>;
   /** Encodes the current membership in the form that releases before 3.7 read. */
   readonly encodeMembership: () => Buffer;
-  /** Writes the file of a snapshot from the leader. It is durable when the promise resolves. */
+  /** Writes the `.snap` file of a snapshot from the leader. Resolves once the file is durable. */
   readonly save: (snapshot: Snapshot) => Promise<void>;
-  /** Writes the database of a snapshot from the leader. It is durable when the promise resolves. */
+  /** Writes the database of a snapshot from the leader. Resolves once the database is durable. */
   readonly saveDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
-  /** Deletes the databases of snapshots before `index`, which are no longer needed. */
+  /** Deletes the databases of snapshots older than `index`; they are no longer needed. */
   readonly releaseDatabases: (index: number) => Promise<unknown>;
   /** Replaces the replicated state with the database of a snapshot. */
   readonly install: (snapshot: Snapshot) => Promise<void>;
@@ -91,6 +91,6 @@ export interface MemberParts extends ReplicatedState {
   readonly createTransport: CreatePeerTransport;
   readonly calls: PeerCalls;
   readonly metrics?: MemberMetrics | undefined;
-  /** Called once if the member fails and must end. */
+  /** Called once if the member fails and must stop. */
   readonly onFatal: (error: unknown) => void;
 }

@@ -27,12 +27,12 @@ export interface MemberPeersOptions {
   readonly logger: Logger;
   readonly backend: Pick<Backend, 'snapshot'>;
   readonly createTransport: CreatePeerTransport;
-  /** One tick of Raft, in ms. */
+  /** Duration of a Raft tick, in ms. */
   readonly heartbeatMillis: number;
   readonly electionTicks: number;
   readonly initialElectionTickAdvance: boolean;
   readonly saveSnapshotDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
-  /** Returns the applied index and the state that belongs to it. */
+  /** Returns the applied index and the state at that index. */
   readonly applied: () => AppliedPoint;
   /** Calls `look` as soon as no entry is partly applied, and returns its result. */
   readonly whenWhole: <Result>(look: () => Result) => Promise<Result>;
@@ -46,7 +46,7 @@ export class MemberPeers implements PeerReceiver {
   readonly transport: PeerTransport;
   readonly #options: MemberPeersOptions;
   readonly #snapshots: OutgoingSnapshots;
-  /** Time of the last heartbeat to each peer, monotonic ms. */
+  /** Maps each peer to the monotonic time in ms of the last heartbeat sent to it. */
   readonly #heartbeats = new Map<bigint, number>();
   #sink: PeerMessageSink | undefined;
   #startLook: Timer | undefined;
@@ -72,7 +72,7 @@ export class MemberPeers implements PeerReceiver {
 
   /**
    * Whether a peer is receiving or has just received a snapshot, and so may need the log entries
-   * that follow it.
+   * that follow the snapshot.
    */
   get needsLog(): boolean {
     return this.#snapshots.needsLog;
@@ -162,8 +162,8 @@ export class MemberPeers implements PeerReceiver {
   }
 
   /**
-   * Logs heartbeats that are sent too late. Followers may then elect another leader. The usual
-   * cause is an overloaded disk or processor.
+   * Logs heartbeats that are sent too late, because they can make the followers elect another
+   * leader. The usual cause is an overloaded disk or processor.
    */
   #noteHeartbeat(to: bigint): void {
     const { clock, heartbeatMillis, logger } = this.#options;
@@ -188,8 +188,8 @@ export class MemberPeers implements PeerReceiver {
 
   /**
    * Shortens the first election timeout once two peers are connected, as in etcd. A member that
-   * restarts in a running cluster soon receives a heartbeat from the leader. If it does not, it can
-   * start an election without waiting for the whole timeout.
+   * restarts in a running cluster soon receives a heartbeat from the leader. If no heartbeat
+   * arrives, the member can start an election without waiting for the whole timeout.
    */
   #lookForPeers(looks: number): void {
     const { cluster, clock, electionTicks } = this.#options;

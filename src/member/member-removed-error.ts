@@ -1,6 +1,6 @@
 /**
- * The error with which a member stops after its removal from the cluster. It can never rejoin under
- * its id.
+ * The error with which a member stops after its removal from the cluster. The member can never
+ * rejoin under the same id.
  */
 export class MemberRemovedError extends Error {
   override readonly name = 'MemberRemovedError';

@@ -64,7 +64,7 @@ export class MemberSnapshots {
     );
   }
 
-  /** Returns the position in the log and the membership of the current state, for a snapshot. */
+  /** Returns the applied log position and the current membership, for use in a snapshot. */
   appliedPoint(): AppliedPoint {
     const { parts, log, changes } = this.#options;
     const index = log.appliedIndex;
@@ -97,7 +97,7 @@ export class MemberSnapshots {
     logger.info('applied snapshot', { 'current-applied-index': snapshot.index, ...fields });
   }
 
-  /** Waits for the snapshot that is being made, if any. */
+  /** Waits for the snapshot in progress, if any. */
   settle(): Promise<void> {
     return this.#disk.settle();
   }

@@ -11,7 +11,9 @@ import type { MembershipChanges } from './membership-changes.js';
 import type { PendingRequests } from './proposals/pending-requests.js';
 import type { StateMachine } from './raft-loop/state-machine.js';
 
-/** The index entries of this many keys fit into the processor's cache until they are used. */
+/**
+ * Maximum number of keys to prefetch, so that their index entries stay in the CPU cache until used.
+ */
 const MAX_PREFETCHED_PUTS = 32;
 
 export interface MemberStateMachineOptions {
@@ -55,7 +57,9 @@ export class MemberStateMachine implements StateMachine {
     return this.#applier.apply(entry);
   }
 
-  /** If `entry` starts a series of puts by this member's clients, looks up their keys together. */
+  /**
+   * If `entry` starts a series of puts from this member's clients, looks up all their keys at once.
+   */
   #prefetch(entry: Entry): void {
     const { parts, pending } = this.#options;
     const puts = pending.upcoming(entry.data, 'put', MAX_PREFETCHED_PUTS);

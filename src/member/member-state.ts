@@ -8,7 +8,7 @@ import type { ReplicatedState } from './apply/applier.js';
 import type { MemberParts } from './member-parts.js';
 import type { PeerCalls } from './ports/peer-calls.js';
 
-/** The state of the local member that services read. */
+/** The part of the local member's state that services read. */
 export class MemberState {
   readonly clock: Clock;
   readonly backend: Backend;
@@ -57,7 +57,7 @@ export class MemberState {
     return this.#parts.calls;
   }
 
-  /** Returns Raft's status. It includes the progress of the other members only on the leader. */
+  /** Returns Raft's status. Only the leader's status includes the progress of other members. */
   raftStatus(): RaftStatus {
     return this.#parts.node.status();
   }
@@ -70,13 +70,13 @@ export class MemberState {
     return this.#parts.node.raft.core.log.committed;
   }
 
-  /** Returns a response header. `revision` defaults to the store's current one. */
+  /** Returns a response header. `revision` defaults to the store's current revision. */
   header(revision = this.store.currentRevision): ResponseHeader {
     const { id, localMemberId } = this.cluster;
     return { clusterId: id, memberId: localMemberId, revision, raftTerm: this.term };
   }
 
-  /** Like {@link header}, encoded. */
+  /** Like {@link header}, but returns the encoded header. */
   encodeHeader(revision: number): Buffer {
     return this.#headers.encode(revision, this.term);
   }

@@ -20,7 +20,8 @@ export interface MembershipChangesOptions {
   readonly nextId: () => bigint;
   readonly propose: (id: bigint, change: ConfChange, onDropped: (error: unknown) => void) => void;
   /**
-   * Called for each applied change, except in a replay. `nodeId` is 0 if the change was refused.
+   * Called for each applied change, except during a replay. `nodeId` is 0 if the change was
+   * refused.
    */
   readonly onChange: (change: ConfChange) => void;
 }
@@ -76,7 +77,7 @@ export class MembershipChanges {
     return this.#confState;
   }
 
-  /** Sets the configuration of an installed snapshot. */
+  /** Adopts the configuration of a snapshot that was installed. */
   replace(confState: ConfState): void {
     this.#confState = confState;
   }
@@ -102,7 +103,7 @@ export class MembershipChanges {
 
   /**
    * Holds the result back until Raft's applied index has reached the change. Until then Raft
-   * refuses the next change, so if the response were sent earlier, the client's next change could
+   * refuses further changes. If the response were sent earlier, the client's next change could
    * fail.
    */
   #answer(index: number, id: bigint, refusal: Error | undefined): void {

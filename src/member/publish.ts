@@ -6,14 +6,14 @@ import { attributesEntry, type MemberAttributes } from './membership/entry-form.
 import { formatId } from './membership/member.js';
 import { VersionMonitor } from './version-monitor.js';
 
-/** Pause before a failed proposal is repeated, in ms. */
+/** Delay before a failed proposal is retried, in ms. */
 const RETRY_MILLIS = 100;
 /** Interval at which a new member checks whether it has applied the entry that added it, in ms. */
 const MEMBER_POLL_MILLIS = 10;
 
 /**
- * Writes the name and client URLs of a started member to the log. If this member leads, also sets
- * the cluster version. Resolves when the member is ready to serve.
+ * Writes the name and client URLs of a started member to the log. If this member is the leader,
+ * also sets the cluster version. Resolves when the member is ready to serve.
  * @throws EtcdError Stopped if the member stops first
  */
 export async function publish(
@@ -23,7 +23,7 @@ export async function publish(
   versions: VersionMonitor = new VersionMonitor({ member, logger, downgradeCheckMillis: 0 }),
 ): Promise<void> {
   const { clock } = member;
-  // Repeat the proposal until it succeeds. After a crash many entries may have to be applied first,
+  // Retry the proposal until it succeeds. After a crash many entries may have to be applied first,
   // and proposals are refused or time out meanwhile. If startup gave up here, every later startup
   // would fail in the same way.
   await untilDone(
@@ -48,7 +48,7 @@ export async function publish(
   );
 }
 
-/** Repeats an operation until it succeeds or the member stops. */
+/** Retries an operation until it succeeds or the member stops. */
 async function untilDone(
   attempt: () => Promise<void>,
   clock: Pick<Clock, 'setTimer'>,
@@ -82,9 +82,9 @@ async function publishAttributes(
 }
 
 /**
- * Waits until there is a leader and this member has applied the entry that added it. Before that it
- * does not know the other members, so it cannot choose an entry format that all of them can read: a
- * 3.4 member panics on entries of later releases.
+ * Waits until there is a leader and this member has applied the entry that added it. Until then,
+ * this member does not know its peers, so it cannot choose an entry format that all of them can
+ * read: a 3.4 member panics on entries of later releases.
  */
 async function untilMember(member: LocalMember): Promise<void> {
   const { clock, cluster } = member;

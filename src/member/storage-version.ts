@@ -9,7 +9,7 @@ import {
 } from './membership/cluster-version.js';
 
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
-/** The first release that stores the version. */
+/** The first release that stores a schema version. */
 const FIRST_RECORDED = { major: 3, minor: 6 };
 
 type FollowedCluster = Pick<Cluster, 'version' | 'downgradeTarget'>;
@@ -32,14 +32,15 @@ export class StorageVersion {
     this.#version = this.#backend.get('meta', STORAGE_VERSION_KEY)?.toString() ?? '';
   }
 
-  /** `major.minor.0`, or empty if none is stored. */
+  /** `major.minor.0`, or empty if no version is stored. */
   get version(): string {
     return this.#version;
   }
 
   /**
-   * Sets the schema version to the cluster version. Releases before 3.6 store none. No data has to
-   * be converted, because this server writes nothing that needs a release later than 3.6.
+   * Sets the schema version to the cluster version. Releases before 3.6 store no schema version. No
+   * data has to be converted, because this server writes nothing that needs a release later than
+   * 3.6.
    * @returns whether the version was lowered; a snapshot must then be taken, so that older releases
    *   can start from the files on disk
    */

@@ -18,11 +18,11 @@ const ROUND_MILLIS = 4000;
 /** Timeout of a request for a peer's version, in ms. */
 const VERSION_TIMEOUT_MILLIS = 1000;
 /**
- * How long a member waits for the versions of the other members while the cluster has no version,
- * in ms. Entries written before the versions are known might be unreadable for an older member.
+ * How long a member waits for the versions of its peers if the cluster has no version yet, in ms.
+ * Entries written before the versions are known might be unreadable for an older member.
  */
 export const UNKNOWN_MEMBERS_MILLIS = 5000;
-/** Pause before peers that did not answer are asked again, in ms. */
+/** Delay before retrying peers that did not answer, in ms. */
 const UNKNOWN_RETRY_MILLIS = 100;
 
 type MonitoredMember = Pick<
@@ -43,9 +43,9 @@ export class VersionMonitor implements BackgroundJob {
   #timers: Timer[] = [];
   #forget: () => void = () => {};
   #round: Promise<void> | undefined;
-  /** Time until which the monitor waits for unknown versions, monotonic ms. */
+  /** Monotonic time in ms at which the monitor stops waiting for unknown versions. */
   #patienceEnds: number | undefined;
-  /** The release that each current peer reported last, by id. */
+  /** Maps the id of each current peer to the release that it last reported. */
   #lastReleases = new Map<bigint, string | undefined>();
   #isStopped = false;
 
@@ -78,9 +78,9 @@ export class VersionMonitor implements BackgroundJob {
   }
 
   /**
-   * If this member leads, updates the cluster version to the oldest member's version, or to the
-   * target of a downgrade. Concurrent calls share one update.
-   * @throws EtcdError of a proposal
+   * If this member is the leader, updates the cluster version to the oldest member's version, or to
+   * the target of a downgrade. Concurrent calls share one update.
+   * @throws EtcdError if the proposal fails
    */
   update(): Promise<void> {
     this.#round ??= this.#update().finally(() => {
@@ -90,8 +90,8 @@ export class VersionMonitor implements BackgroundJob {
   }
 
   /**
-   * Ends a downgrade when all members run the target release. Does nothing if this member does not
-   * lead.
+   * Ends a downgrade when all members run the target release. Does nothing if this member is not
+   * the leader.
    */
   async endDowngrade(): Promise<void> {
     const { member, logger } = this.#options;
@@ -104,7 +104,7 @@ export class VersionMonitor implements BackgroundJob {
     await member.propose('downgradeInfoSet', request, payload);
   }
 
-  /** Returns the form of entries that all members can read. */
+  /** Returns the entry form that all members can read. */
   async entryForm(): Promise<EntryForm> {
     const { cluster } = this.#options.member;
     // Ask the other members only if the cluster version does not determine the form.
@@ -113,9 +113,9 @@ export class VersionMonitor implements BackgroundJob {
   }
 
   /**
-   * Chooses the entry form from `releases` and from the earlier answers of members that do not
-   * answer now. A stopped 3.4 member reads the entry when it starts again. If the entry had the v3
-   * form, that member would panic at every start.
+   * Chooses the entry form from `releases` and from the releases that unreachable members reported
+   * earlier. Those members matter because a stopped 3.4 member reads the entry when it restarts. If
+   * the entry had the v3 form, that member would panic at every start.
    */
   #formFor(releases: readonly (string | undefined)[]): EntryForm {
     const { version } = this.#options.member.cluster;
@@ -159,9 +159,9 @@ export class VersionMonitor implements BackgroundJob {
   }
 
   /**
-   * Returns the releases of the other members, undefined for each that did not answer. While the
-   * cluster has no version, or only the initial 3.0.0, waits some time for all answers: a 3.4
-   * member that starts late panics on entries that it cannot read.
+   * Returns the release of each peer, or undefined for a peer that did not answer. If the cluster
+   * has no version yet, or only the initial 3.0.0, this method waits some time for all answers,
+   * because a 3.4 member that starts late panics on entries that it cannot read.
    */
   async #releases(): Promise<(string | undefined)[]> {
     const { clock, cluster } = this.#options.member;
@@ -185,7 +185,8 @@ export class VersionMonitor implements BackgroundJob {
           return (await calls.version(peerUrls, VERSION_TIMEOUT_MILLIS)).server;
         } catch (error) {
           if (isEtcdError(error, 'Stopped')) throw error;
-          // While the release of a member is unknown, an existing cluster version does not change.
+          // As long as the release of any member is unknown, an existing cluster version does not
+          // change.
           return undefined;
         }
       }),

@@ -1,7 +1,7 @@
 import { formatGoFloat } from '../base/go-format.js';
 import type { Counter, Gauge, Histogram } from '../base/metrics.js';
 
-/** Label values of a sample, by label name. */
+/** Maps the label names of a sample to their values. */
 export type Labels = Readonly<Record<string, string>>;
 
 /** One line of the metrics output. */
@@ -29,7 +29,7 @@ export interface SampleSource {
 
 /**
  * A counter or gauge. Every request updates several instruments, so an update only changes a field.
- * The text is made when Prometheus asks for it.
+ * The text is formatted only when Prometheus scrapes the metrics.
  */
 export class NumberInstrument implements Counter, Gauge, SampleSource {
   #value = 0;
@@ -85,8 +85,8 @@ export class HistogramInstrument implements Histogram, SampleSource {
 }
 
 /**
- * Returns `count` bucket bounds: the first is `start`, and each further one is twice the previous
- * one.
+ * Returns `count` bucket bounds: the first is `start`, and each following bound is twice the
+ * previous one.
  */
 export function exponentialBounds(start: number, count: number): number[] {
   const bounds: number[] = [];
@@ -94,19 +94,19 @@ export function exponentialBounds(start: number, count: number): number[] {
   return bounds;
 }
 
-/** Bucket bounds for disk operations, seconds: 1 ms, doubling up to 8 s. */
+/** Bucket bounds for disk operations, in seconds. They start at 1 ms and double up to 8 s. */
 export const DISK_SECONDS = exponentialBounds(0.001, 14);
 
 /**
- * The histograms of one metric by kind and success. A lookup does not build label values, because
- * it runs for every request and must be cheap.
+ * The histograms of one metric, one for each combination of kind and success. A lookup does not
+ * build label values, because it runs for every request and must be cheap.
  */
 export class OutcomeHistograms {
   readonly #create: (kind: string, success: string) => HistogramInstrument;
   readonly #succeeded = new Map<string, HistogramInstrument>();
   readonly #failed = new Map<string, HistogramInstrument>();
 
-  /** @param create returns the instrument for a kind and `true` or `false` */
+  /** @param create returns the instrument for a kind and a success label (`true` or `false`) */
   constructor(create: (kind: string, success: string) => HistogramInstrument) {
     this.#create = create;
   }
@@ -135,7 +135,8 @@ export class LabelledFamily<Instrument extends SampleSource> {
 
   /**
    * Returns the instrument for these label values, and creates it at the first call. Frequent
-   * callers should keep it. The caller must ensure that the number of distinct values is bounded.
+   * callers should cache the instrument. The caller must ensure that the number of distinct values
+   * is bounded.
    */
   with(...values: readonly string[]): Instrument {
     const key = values.join('\0');

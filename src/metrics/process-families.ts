@@ -1,7 +1,7 @@
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { MetricFamily, MetricType } from './instruments.js';
 
-/** Metrics of the process, such as memory and CPU time, shared by all servers in it. */
+/** Process metrics, such as memory and CPU time. All servers in the process share them. */
 let processRegistry: Registry | undefined;
 
 function processMetrics(): Registry {
@@ -12,7 +12,7 @@ function processMetrics(): Registry {
   return processRegistry;
 }
 
-/** Returns the metrics of the process that the library prom-client collects. */
+/** Returns the process metrics that the prom-client library collects. */
 export async function processFamilies(): Promise<MetricFamily[]> {
   const metrics = await processMetrics().getMetricsAsJSON();
   return metrics.map(({ name, help, type, values }) => ({

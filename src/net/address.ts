@@ -8,7 +8,8 @@ export interface HostPort {
 
 /**
  * Splits `host:port` or `[v6]:port`; the host may be empty.
- * @throws Error with the text of Go's net package, for example `address X: missing port in address`
+ * @throws Error with the message of Go's net package, for example `address X: missing port in
+ *   address`
  */
 export function splitHostPort(address: string): HostPort {
   const fault = (why: string) => new Error(`address ${address}: ${why}`);
@@ -43,8 +44,8 @@ export function joinHostPort(host: string, port: number | string): string {
 }
 
 /**
- * Returns the remote address of a connection as Go prints it: IPv4 addresses on a dual-stack socket
- * without the IPv6 prefix, `@` for a unix socket.
+ * Returns the remote address of a connection as Go prints it. An IPv4 address on a dual-stack
+ * socket has no IPv6 prefix, and a unix socket is shown as `@`.
  */
 export function remoteAddressOf(socket: {
   readonly remoteAddress?: string | undefined;
@@ -66,10 +67,10 @@ function goAddress(address: string | undefined, port: number | undefined): strin
   return joinHostPort(address.replace(/^::ffff:(?=\d+\.)/, ''), port ?? 0);
 }
 
-/** A listen or advertise URL of the configuration. */
+/** A configured listen URL or advertise URL. */
 export interface MemberUrl {
   readonly scheme: 'http' | 'https' | 'unix' | 'unixs';
-  /** `host:port` for http and https; for unix and unixs the part before the first slash. */
+  /** `host:port` for http and https; for unix and unixs, the part before the first slash. */
   readonly host: string;
   /** Empty for http and https. */
   readonly path: string;

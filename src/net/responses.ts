@@ -31,7 +31,7 @@ export function replyNotFound(response: ServerResponse): void {
   replyError(response, 404, '404 page not found');
 }
 
-/** Answers the handshake of a WebSocket with an error, like {@link replyError}. */
+/** Answers a WebSocket handshake with an error, like {@link replyError}. */
 export function refuseUpgrade(socket: Duplex, status: number, text: string): void {
   const headers = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
@@ -39,7 +39,7 @@ export function refuseUpgrade(socket: Duplex, status: number, text: string): voi
     `Content-Type: ${PLAIN_TEXT}`,
     'X-Content-Type-Options: nosniff',
   ];
-  // Nobody reads from this socket any more, so it would not close by itself.
+  // Destroy the socket: nobody reads from it any more, so it would not close by itself.
   socket.end(`${headers.join('\r\n')}\r\n\r\n${text}\n`, () => socket.destroy());
 }
 

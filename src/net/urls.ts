@@ -51,11 +51,11 @@ interface UrlParts {
   readonly path: string;
   /** Query and fragment. */
   readonly suffix: string;
-  /** The part after the scheme if it does not start with a slash, as in `unix:name`. */
+  /** The part after the scheme, if that part does not start with a slash, as in `unix:name`. */
   readonly opaque: string | undefined;
 }
 
-/** Splits a URL by the rules and with the error texts of Go's net/url. */
+/** Splits a URL like Go's net/url, with the same error messages. */
 function splitUrl(text: string): UrlParts {
   const fault = (why: string) => new Error(`parse ${quoteGo(text)}: ${why}`);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: searches for control characters
@@ -101,7 +101,7 @@ function checkHost(host: string, fault: (why: string) => Error): void {
 
 /**
  * Parses `name=url,name=url,name2=url` and returns the sorted peer URLs of each member. As in etcd,
- * the URLs of a repeated name are collected, and empty parts are ignored.
+ * a repeated name adds URLs to the same member, and empty parts are ignored.
  * @throws Error with etcd's text
  */
 export function parseInitialCluster(text: string): Map<string, MemberUrl[]> {

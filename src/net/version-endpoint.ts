@@ -4,9 +4,9 @@ import { allowOnlyGet, reply } from './responses.js';
 /** The versions that `/version` reports. */
 export interface VersionSource {
   readonly serverVersion: string;
-  /** Returns the cluster version, for example `3.7.0`; undefined: not decided yet. */
+  /** Returns the cluster version, for example `3.7.0`, or undefined if it is not decided yet. */
   clusterVersion(): string | undefined;
-  /** Returns the storage version, for example `3.7.0`; undefined: unknown. */
+  /** Returns the storage version, for example `3.7.0`, or undefined if it is unknown. */
   storageVersion(): string | undefined;
 }
 

@@ -17,14 +17,14 @@ export interface BucketSummary {
   readonly bytes: number;
 }
 
-/** The result of checking a sound database. */
+/** The result of checking an undamaged database. */
 export interface CheckedDatabase {
   readonly buckets: readonly BucketSummary[];
   /** Number of pages in use. */
   readonly usedPages: number;
-  /** CRC-32C of the names of all buckets and of all their rows. */
+  /** CRC-32C over all bucket names and all rows. */
   readonly hash: number;
-  /** Main revision of the last row in the bucket `key`; 0 if it is empty. */
+  /** Main revision of the last row in the bucket `key`; 0 if the bucket is empty. */
   readonly revision: number;
 }
 
@@ -35,8 +35,8 @@ export interface CheckOptions {
 }
 
 /**
- * Reads every used page and every row. Checks bounds, page types, the order of keys, that no page
- * is used twice, and that each row is valid in its bucket.
+ * Reads every used page and every row. Checks bounds, page types and key order. Also checks that no
+ * page is used twice and that each row is valid for its bucket.
  * @throws DatabaseDamage, DatabaseRowError for the first fault
  */
 export async function checkDatabase(
@@ -90,8 +90,8 @@ function checkRow({ path, pageBytes }: Database, bucket: string, row: Row, page:
 }
 
 /**
- * Returns how a row's value contradicts its key, or undefined if it does not. In the buckets `key`,
- * `lease`, `authRoles` and `authUsers`, the value repeats the key.
+ * Describes the mismatch between a row's value and its key; returns undefined if they match. In the
+ * buckets `key`, `lease`, `authRoles` and `authUsers`, the value repeats the key.
  */
 function contradiction(row: DecodedRow, [key, value]: Row): string | undefined {
   switch (row.kind) {

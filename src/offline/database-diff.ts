@@ -15,12 +15,12 @@ export type KeyDifference<Entry extends LiveEntry = LiveEntry> =
 export interface DiffOptions {
   /**
    * Whether keys with the same value and lease count as different if their revisions or versions
-   * differ. Default: false, because a copy in another cluster has other revisions.
+   * differ. Default: false, because a copy in another cluster has different revisions.
    */
   readonly comparesRevisions?: boolean;
 }
 
-/** Compares two lists of keys that are sorted by key. Yields the differences in the same order. */
+/** Compares two sorted lists of keys. Yields the differences in key order. */
 export async function* differences<Entry extends LiveEntry>(
   before: AsyncIterable<Entry>,
   after: AsyncIterable<Entry>,
@@ -29,7 +29,7 @@ export async function* differences<Entry extends LiveEntry>(
   const left = before[Symbol.asyncIterator]();
   const right = after[Symbol.asyncIterator]();
   try {
-    // Do not start both reads at the same time, because each may need much memory.
+    // Do not start both reads at the same time, because each may need a lot of memory.
     let a: Entry | undefined = (await left.next()).value;
     let b: Entry | undefined = (await right.next()).value;
     while (a !== undefined || b !== undefined) {

@@ -22,7 +22,7 @@ import { SnapshotChecksumError, verifyTrailingHash } from './snapshot-checksum.j
 
 export type { Row };
 
-/** A damaged database file. Both errors have `file`, `offset` and `reason`. */
+/** The errors for a damaged database file. Both have `file`, `offset` and `reason`. */
 export type DatabaseDamage = BboltError | LmdbFileError;
 
 export function isDatabaseDamage(error: unknown): error is DatabaseDamage {
@@ -45,8 +45,8 @@ export class DatabaseChangedError extends Error {
 }
 
 /**
- * Called for each run of pages. Only LMDB, which stores large values in their own pages, sets
- * `kind`.
+ * Called for each run of consecutive pages. Only LMDB, which stores large values in their own
+ * pages, sets `kind`.
  */
 export type PageVisit = (firstPage: number, count: number, kind?: 'page' | 'value') => void;
 
@@ -64,7 +64,9 @@ export interface DatabaseWalkOptions {
 
 export interface DatabaseBucket {
   readonly name: string;
-  /** Yields all rows sorted by key, in batches. The receiver may keep them unless `reuses` is set. */
+  /**
+   * Yields all rows sorted by key, in batches. The caller may keep the rows unless `reuses` is set.
+   */
   rows(options?: DatabaseWalkOptions): AsyncIterable<readonly Row[]>;
   get(key: Uint8Array): Promise<Buffer | undefined>;
 }
@@ -72,7 +74,7 @@ export interface DatabaseBucket {
 /**
  * A database file of etcd (bbolt) or etcdkit (LMDB), open for reading. The file is never written,
  * and locks of a running server are ignored. If an LMDB file has a `-lock` file, a reader is
- * registered there. The methods throw {@link DatabaseDamage} if the file is damaged.
+ * registered in that lock file. The methods throw {@link DatabaseDamage} if the file is damaged.
  */
 export interface Database {
   readonly kind: 'bbolt' | 'lmdb';
@@ -86,7 +88,7 @@ export interface Database {
   buckets(options?: Pick<DatabaseWalkOptions, 'visit'>): AsyncIterable<DatabaseBucket>;
   /**
    * Marks the pages that hold the list of free pages. For bbolt, also marks the free pages and
-   * checks that every page is either used or free. Call it after all buckets were read.
+   * checks that every page is either used or free. Call this after all buckets have been read.
    * @throws DatabaseDamage
    */
   checkFreePages(use: PageUse): Promise<void>;
@@ -104,9 +106,9 @@ const PLACES = ['member/snap/db.lmdb', 'member/snap/db', 'db.lmdb', 'db'];
 const HEAD_BYTES = 32;
 
 /**
- * Returns the database file that a path refers to: the file itself, or the one in a data directory
- * or snap directory. If the path names a file `db` that does not exist, returns the `db.lmdb`
- * beside it, which etcdkit uses instead.
+ * Returns the database file that a path refers to. The path may name the file itself, a data
+ * directory or a snap directory. If the path names a file `db` that does not exist, returns the
+ * `db.lmdb` beside it, which etcdkit uses instead.
  * @throws DatabaseNotFoundError, or an ErrnoException ENOENT if the path does not exist
  */
 export async function databasePath(fs: Fs, path: string): Promise<string> {
@@ -138,9 +140,9 @@ export async function openDatabase(fs: Fs, path: string): Promise<Database> {
 
 /**
  * Runs `work` with a database. Afterwards checks that no server wrote to the file meanwhile, and
- * that the hash at the end of a snapshot is right.
- * @throws DatabaseChangedError, SnapshotChecksumError, and what {@link openDatabase} and `work`
- *   throw
+ * that the hash at the end of a snapshot is correct.
+ * @throws DatabaseChangedError, SnapshotChecksumError, and any error from {@link openDatabase} or
+ *   `work`
  */
 export async function readDatabase<T>(
   fs: Fs,
@@ -183,7 +185,7 @@ export async function findBucket(
   return undefined;
 }
 
-/** Checks by its first bytes whether a file is an LMDB file. */
+/** Reads the first bytes of a file to check whether it is an LMDB file. */
 export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
   const file = await fs.open(path, { read: true });
   try {
@@ -298,8 +300,8 @@ class LmdbDatabase implements Database {
   }
 
   static async open(fs: Fs, path: string): Promise<LmdbDatabase> {
-    // The pin holds an LMDB read transaction. It must begin before the file is read, so that the
-    // pages of the state that is read stay unchanged.
+    // The pin holds an LMDB read transaction. The transaction must begin before the file is read,
+    // so that the pages being read stay unchanged.
     const pin = fs === nodeFs ? await pinLmdbFile(fs, path) : undefined;
     try {
       return new LmdbDatabase(await LmdbFile.open(fs, path), pin);

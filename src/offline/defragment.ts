@@ -12,7 +12,7 @@ import { type CheckedDatabase, checkDatabase } from './check-database.js';
 import { type Database, readDatabase } from './database.js';
 import { pageProgress } from './file-hash.js';
 
-/** A server removes files that begin with `db.tmp` when it starts. */
+/** The name begins with `db.tmp`, because a server removes such files when it starts. */
 const COPY_NAME = 'db.tmp.defragment';
 
 /** Location of a member's database, in the format of etcd or of etcdkit. */
@@ -29,7 +29,7 @@ export interface DefragmentOptions {
   readonly lockTimeoutMillis: number;
   /** Called after the database was checked, before anything is written. */
   readonly onStart?: (size: DatabaseSize) => void;
-  /** Called from time to time with the bytes read and the total. A bbolt file is read twice. */
+  /** Called periodically with the bytes read so far and the total. A bbolt file is read twice. */
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
@@ -39,8 +39,8 @@ class DefragmentError extends Error {
 }
 
 /**
- * Finds the database of a data directory. If it has both an etcd and an etcdkit database, returns
- * the etcdkit database.
+ * Finds the database of a data directory. If the directory has both an etcd and an etcdkit
+ * database, returns the etcdkit database.
  * @throws ErrnoException ENOENT with the name of etcd's file
  */
 export async function memberDatabase(dataDirectory: string): Promise<MemberDatabase> {
@@ -54,9 +54,9 @@ export async function memberDatabase(dataDirectory: string): Promise<MemberDatab
 }
 
 /**
- * Rewrites the database of a data directory without its free pages. The new file replaces the old
- * one only after it has been synced and read back.
- * @returns the sizes afterwards
+ * Rewrites the database of a data directory without its free pages. The new file is synced and read
+ * back before it replaces the old one.
+ * @returns the sizes after the defragmentation
  * @throws FileLockError, DirectoryLockedError if a server uses the directory
  * @throws DefragmentError, DatabaseDamage, DatabaseRowError, BackendOpenError, ErrnoException
  */

@@ -33,7 +33,7 @@ export interface PrefixUsage {
 }
 
 export interface DiskUsage {
-  /** Sorted by size, the largest first. */
+  /** Sorted by size, largest first. */
   readonly prefixes: readonly PrefixUsage[];
   readonly total: Omit<PrefixUsage, 'prefix'>;
   /** Number of levels in the prefixes; smaller than requested if there were too many prefixes. */
@@ -43,7 +43,7 @@ export interface DiskUsage {
   readonly compactRevision: number;
   /** Total size of all pages. */
   readonly fileBytes: number;
-  /** Size of the pages in use, which is about the size after a defragmentation. */
+  /** Size of the pages in use, which is roughly the file size after a defragmentation. */
   readonly usedBytes: number;
   /** Estimated size after a compaction to the current revision and a defragmentation. */
   readonly compactedBytes: number;
@@ -54,17 +54,17 @@ export interface DiskUsageOptions {
   readonly prefix?: string;
   /** Number of key parts that form a prefix. A leading separator does not count. */
   readonly depth: number;
-  /** In Latin-1, not empty. */
+  /** The string between key parts, in Latin-1. Must not be empty. */
   readonly separator: string;
-  /** Group the keys by resource of Kubernetes, not by prefix. */
+  /** Group the keys by Kubernetes resource instead of by prefix. */
   readonly byKind?: boolean | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
 /**
- * Computes the disk usage of a database's keys by prefix. Memory is needed for at most {@link
- * MAX_PREFIXES} prefixes and for classifyRows.
- * @throws what readDatabase throws, DatabaseRowError
+ * Computes the disk usage of a database's keys by prefix. Memory use is limited to
+ * {@link MAX_PREFIXES} prefixes plus the memory of `classifyRows`.
+ * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Promise<DiskUsage> {
   return readDatabase(fs, path, async (database) => {
@@ -114,15 +114,15 @@ export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Prom
 }
 
 /**
- * Returns whether a compaction keeps a row. It keeps the tombstone of a deletion at the compacted
- * revision itself, for watchers that start there.
+ * Returns whether a compaction keeps a row. A compaction keeps a tombstone at exactly the compacted
+ * revision, for watchers that start at that revision.
  */
 function staysAfterCompaction([key]: Row, rowClass: RowClass, revision: number): boolean {
   if (rowClass === RowClass.live) return true;
   return rowClass === RowClass.deleted && mainRevisionOf(key) === revision;
 }
 
-/** Counts the pages in use. Those of `key` have been counted already. */
+/** Counts the pages in use. `keyPages` is the known page count of the bucket `key`. */
 async function usedPages(database: Database, keyPages: number): Promise<number> {
   let pages = META_PAGES + keyPages;
   const visit = (_page: number, count: number) => {
@@ -208,8 +208,9 @@ class PrefixGroups {
 }
 
 /**
- * Returns the first `depth` parts of a key, with the separator after them: for `/a/b/c` and a depth
- * of 1 `/a/`, for 2 and 3 `/a/b/`. For a key without a separator the prefix is empty.
+ * Returns the first `depth` parts of a key, including the separator after them. For example, the
+ * prefix of `/a/b/c` is `/a/` at depth 1, and `/a/b/` at depths 2 and 3. A key without a separator
+ * has an empty prefix.
  */
 export function prefixOf(key: string, separator: string, depth: number): string {
   let end = key.startsWith(separator) ? separator.length : 0;

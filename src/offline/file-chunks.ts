@@ -10,7 +10,7 @@ export async function* fileChunks(file: FileHandle, end: number): AsyncGenerator
     const chunk = await next;
     if (chunk.length === 0) return;
     at += chunk.length;
-    // Read the next chunk while the receiver processes this one.
+    // Read the next chunk while the caller processes the current chunk.
     next = at < end ? file.read(at, Math.min(CHUNK_BYTES, end - at)) : next;
     next.catch(() => {});
     yield chunk;

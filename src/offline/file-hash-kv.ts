@@ -6,24 +6,24 @@ import { pageProgress } from './file-hash.js';
 import { openKeyspace } from './keyspace.js';
 import { classifyRows, RowClass } from './row-classes.js';
 
-/** The hash of the requested revision cannot be computed. `message` is etcd's. */
+/** The hash of the requested revision cannot be computed. The message is the same as in etcd. */
 class HashRevisionError extends Error {
   override readonly name = 'HashRevisionError';
 }
 
 export interface FileHashOptions {
-  /** Called from time to time with the bytes read and the total. */
+  /** Called periodically with the bytes read so far and the total. */
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
 /**
- * Computes the hash that HashKV of a member with this database returns (etcd:
- * server/storage/mvcc/hash.go), for a database file, a snapshot or a data directory. Nothing is
- * written, and memory use is limited. For the last ten compacted revisions a running server returns
- * the hashes that it computed during the compaction. A file does not contain these, so the result
- * may differ for such a revision.
+ * Computes the hash that a member with this database would return for HashKV (etcd:
+ * server/storage/mvcc/hash.go). The path may name a database file, a snapshot or a data directory.
+ * Nothing is written, and memory use is limited. For the last ten compacted revisions, a running
+ * server returns the hashes that it computed during the compaction. A file does not contain those
+ * hashes, so the result may differ for such a revision.
  * @param revision 0 for the latest
- * @throws HashRevisionError, DatabaseRowError, and what readDatabase throws
+ * @throws HashRevisionError, DatabaseRowError, and any error from `readDatabase`
  */
 export function fileHashKv(
   fs: Fs,
@@ -42,8 +42,9 @@ export function fileHashKv(
     const hashed = revision === 0 ? currentRevision : revision;
     if (bucket === undefined) return new KeyValueHasher(compactRevision, hashed, undefined).result;
     const readRows = () => bucket.rows({ visit: pageProgress(database, onProgress), reuses: true });
-    // Rows up to the compacted revision count only if they are visible at the hashed revision. All
-    // other rows count, so the rows need to be classified only if there was a compaction.
+    // Rows up to the compacted revision are hashed only if they are visible at the requested
+    // revision. All other rows are always hashed, so the rows need to be classified only if there
+    // was a compaction.
     const classes =
       compactRevision > 0 ? await classifyRows(readRows, userKeyOf, hashed) : undefined;
     let ordinal = 0;

@@ -4,9 +4,9 @@ import { isHashedRow } from '../storage/mvcc/hashing.js';
 import { type Database, readDatabase } from './database.js';
 
 /**
- * Computes the hash of a whole database: all buckets with their names, without the rows that differ
- * between members.
- * @throws what readDatabase throws
+ * Computes the hash of a whole database: all buckets and their names, except for the rows that
+ * differ between members.
+ * @throws any error from `readDatabase`
  */
 export function fileHash(
   fs: Fs,

@@ -2,7 +2,8 @@ import { Worker } from 'node:worker_threads';
 import { workerProgram } from '../platform/worker-program.js';
 
 /**
- * The worker program. It reports whether the file `workerData` ends with the hash of its content.
+ * The worker program. It reports whether the file named by `workerData` ends with the hash of its
+ * content.
  */
 export const HASH_THREAD_PROGRAM = 'offline/hash-worker.js';
 /**
@@ -12,8 +13,8 @@ export const HASH_THREAD_PROGRAM = 'offline/hash-worker.js';
 export const LEAST_BYTES = 32 * 1024 * 1024;
 
 /**
- * Checks the hash of a large file on another thread. Returns true only if the hash is right; false
- * means that it is wrong or was not checked.
+ * Checks the hash of a large file on another thread. Returns true only if the hash is correct;
+ * false means that the hash is wrong or was not checked.
  * @param signal ends the thread
  */
 export async function provesHash(
@@ -28,8 +29,8 @@ export async function provesHash(
 /**
  * Checks the hash at the end of a snapshot on another thread.
  * @param signal ends the thread
- * @returns true if the hash is right. False means that it is wrong or missing, that the file cannot
- *   be read, or that the thread was ended or could not start
+ * @returns true if the hash is correct; false if the hash is wrong or missing, the file cannot be
+ *   read, or the thread was terminated or could not start
  */
 export function provesTrailingHash(
   program: URL,

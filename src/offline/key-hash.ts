@@ -6,7 +6,7 @@ export class KeyHash {
   high = 0;
   low = 0;
 
-  /** Sets `high` and `low`, both unsigned. */
+  /** Hashes a key and stores the two unsigned halves of the hash in `high` and `low`. */
   update(key: Uint8Array): void {
     let high = 0xdeadbeef;
     let low = 0x41c6ce57;

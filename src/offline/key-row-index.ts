@@ -6,18 +6,22 @@ import { PackedRows } from './packed-rows.js';
 
 /** Maximum size in bytes of the rows that are sorted in memory at a time. */
 const MEMORY_BYTES = 24 * 1024 * 1024;
-/** The first part is smaller by this factor, so that the first rows can be read soon. */
+/**
+ * The first sorted part uses only this fraction of the memory, so that its rows are available
+ * early.
+ */
 const FIRST_PART = 1 / 16;
 
 /**
- * The rows of a database sorted by key and revision, although the database is sorted by revision.
- * They are in a temporary file, so memory does not grow with their number.
+ * Provides the rows of a database sorted by key and revision; the database itself is sorted by
+ * revision only. The rows are kept in a temporary file, so memory use does not grow with their
+ * number.
  */
 export class KeyRowIndex {
   readonly #sorter: KeyRowSorter;
   readonly #memoryBytes: number;
 
-  /** @param directory for a temporary file; nobody else uses it */
+  /** @param directory directory for the temporary file; nothing else may use it */
   constructor(fs: Fs, directory: string, memoryBytes: number = MEMORY_BYTES) {
     this.#sorter = new KeyRowSorter(fs, directory);
     this.#memoryBytes = memoryBytes;
@@ -25,7 +29,7 @@ export class KeyRowIndex {
 
   /**
    * Adds all rows. Until this is done, {@link from} yields only the rows up to some revision.
-   * @param batches rows in the order of their revisions
+   * @param batches rows in revision order
    */
   async fill(batches: AsyncIterable<readonly KeyRow[]>): Promise<void> {
     let part = new PackedRows();
@@ -40,7 +44,7 @@ export class KeyRowIndex {
     await this.#sorter.add(part);
   }
 
-  /** Yields the rows from `key` on. */
+  /** Yields the rows, starting at `key`. */
   from(key: KeyText): AsyncGenerator<KeyRow> {
     return this.#sorter.from(key);
   }

@@ -5,8 +5,9 @@ import type { Row } from '../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf, subRevisionOf } from '../storage/mvcc/revision-key.js';
 
 /**
- * Bytes per field of a record: hash 32, revisions and version 4 × 8, lease 8, value length 4,
- * deleted 1, key length 4. The key follows.
+ * Size of a record header. Its fields, with their sizes in bytes, are: hash (32), revisions and
+ * version (4 × 8), lease (8), value length (4), deleted flag (1), key length (4). The key follows
+ * the header.
  */
 const HEADER_BYTES = 32 + 32 + 8 + 4 + 1 + 4;
 const HASH_BYTES = 32;
@@ -21,7 +22,7 @@ export interface KeyRow {
   readonly sub: number;
   readonly version: number;
   readonly lease: bigint;
-  /** SHA-256 in Latin-1. */
+  /** SHA-256 of the value, as a Latin-1 string. */
   readonly valueHash: string;
   readonly valueBytes: number;
   readonly isDeleted: boolean;
@@ -45,7 +46,7 @@ export function keyRowOf(key: KeyText, [rowKey, value]: Row): KeyRow {
 
 /**
  * Returns the SHA-256 of a value as a Latin-1 string. On Node.js 20.12 and later it uses a function
- * that takes a third of the time of `createHash`.
+ * that is three times as fast as `createHash`.
  */
 export function hashOf(value: Buffer): string {
   if (crypto.hash !== undefined) return crypto.hash('sha256', value, 'binary');

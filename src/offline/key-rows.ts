@@ -9,8 +9,8 @@ const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 
 /**
- * Returns the user's key of a row in the bucket `key`, and checks the row's key and value.
- * @throws BboltError with etcd's message and the place of the row
+ * Validates a row of the bucket `key` and returns the user key stored in it.
+ * @throws BboltError with etcd's message and the location of the row
  */
 export function userKeyOf({ key, value, offset }: StoredElement, path: string): Buffer {
   const length = isTombstoneKey(key) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
@@ -27,7 +27,7 @@ export function userKeyOf({ key, value, offset }: StoredElement, path: string): 
 }
 
 /**
- * Counts the user's keys in a leaf of the bucket `key`, with the checks of {@link userKeyOf}.
+ * Counts the user keys in a leaf of the bucket `key`, with the checks of {@link userKeyOf}.
  * @throws BboltError like {@link userKeyOf}
  */
 export function countUserKeys(leaf: LeafPlaces, keys: LiveKeyCount, path: string): void {

@@ -10,8 +10,8 @@ const READ_BYTES = 64 * 1024;
 const MARK_BYTES = 64 * 1024;
 
 /**
- * Merges sorted runs, skipping the keys below `from`. Rows of the same key come in the order of the
- * runs.
+ * Merges sorted runs, skipping the keys below `from`. Rows with the same key are yielded in the
+ * order of their runs.
  */
 async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyRow> {
   const order = new Map(runs.map((run, index) => [run, index]));
@@ -42,7 +42,7 @@ async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyR
   }
 }
 
-/** Returns the position of a run in a sorted queue. */
+/** Returns the index at which `run` belongs in a sorted queue. */
 function placeOf(
   queue: readonly Run[],
   run: Run,
@@ -58,7 +58,7 @@ function placeOf(
   return low;
 }
 
-/** A place in the file. */
+/** The key of a row and its position in the file. */
 interface Mark {
   readonly key: KeyText;
   readonly position: number;
@@ -78,7 +78,7 @@ class Run {
   #buffer: Buffer = EMPTY_BYTES;
   /** Position of the next record in the buffer. */
   #next = 0;
-  /** The current row; undefined before the first and after the last one. */
+  /** The current row; undefined before the first row and after the last row. */
   head: KeyRow | undefined;
 
   /** @param position where the first row begins */
@@ -115,7 +115,7 @@ class Run {
   }
 }
 
-/** Sorts any number of rows with a limited amount of memory, in a temporary file. */
+/** Sorts any number of rows in limited memory by using a temporary file. */
 export class KeyRowSorter {
   readonly #fs: Fs;
   readonly #path: string;
@@ -159,12 +159,13 @@ export class KeyRowSorter {
     this.#sections.push({ marks, end: written + waiting });
   }
 
-  /** Yields the rows from `key` on in the order of their keys. */
+  /** Yields the rows in key order, starting at `key`. */
   async *from(key: KeyText): AsyncGenerator<KeyRow> {
     const file = this.#file;
     if (file === undefined) return;
     const runs = this.#sections.flatMap(({ marks, end }) => {
-      // Start one mark earlier, because rows with this key may precede the first mark with it.
+      // Start one mark earlier, because rows with this key may precede the first mark that has this
+      // key.
       const mark = marks[Math.max(0, firstFrom(marks, key) - 1)];
       return mark === undefined ? [] : [new Run(file, mark.position, end)];
     });
@@ -180,7 +181,7 @@ export class KeyRowSorter {
   }
 }
 
-/** Returns the position of the first item whose key is not below `key`. */
+/** Returns the index of the first item whose key is at least `key`. */
 function firstFrom(items: readonly { readonly key: KeyText }[], key: KeyText): number {
   let low = 0;
   let high = items.length;

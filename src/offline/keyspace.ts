@@ -15,12 +15,12 @@ const SCHEDULED = Buffer.from('scheduledCompactRev');
 const NEVER_COMPACTED = -1;
 
 /**
- * Returns the user's key of a row in the bucket `key`.
+ * Returns the user key stored in a row of the bucket `key`.
  * @throws DatabaseRowError
  */
 export type UserKeyOf = (row: Row) => Buffer;
 
-/** Returns whether bytes are an encoded revision: 17 bytes, or 18 for a deletion. */
+/** Returns whether `key` is an encoded revision: 17 bytes, or 18 for a deletion. */
 export function isRevisionKey(key: Buffer): boolean {
   const length = isTombstoneKey(key) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
   return key.length === length && key[8] === SEPARATOR;
@@ -28,7 +28,7 @@ export function isRevisionKey(key: Buffer): boolean {
 
 /** The bucket `key` of a database and its revisions. */
 export interface Keyspace {
-  /** Undefined if the bucket is missing: then there are no keys. */
+  /** Undefined if the bucket is missing, which means that there are no keys. */
   readonly bucket: DatabaseBucket | undefined;
   readonly userKeyOf: UserKeyOf;
   /** Revision of the last change; 1 for an empty store. */
@@ -41,8 +41,7 @@ export interface Keyspace {
 export async function openKeyspace(database: Database): Promise<Keyspace> {
   const meta = await findBucket(database, 'meta');
   const bucket = await findBucket(database, 'key');
-  // The last row may have an older revision than the current one, because a compaction can delete
-  // rows.
+  // The last row may be older than the current revision, because a compaction can delete rows.
   const finished = mark(await meta?.get(FINISHED), database, FINISHED);
   const scheduled = mark(await meta?.get(SCHEDULED), database, SCHEDULED);
   const last = bucket === undefined ? 0 : await lastRevision(database, bucket);

@@ -8,11 +8,11 @@ import { openKeyspace } from './keyspace.js';
 import { PackedRows } from './packed-rows.js';
 
 /**
- * Maximum size in bytes of the entries that are sorted in memory. When it is reached, they are
- * written to a temporary file.
+ * Maximum size in bytes of the entries that are sorted in memory. When this size is reached, the
+ * entries are written to a temporary file.
  */
 const RUN_BYTES = 24 * 1024 * 1024;
-/** Estimated memory of an entry without its key; includes the hash of its value. */
+/** Estimated memory use of an entry, including the value hash but not the key. */
 const ENTRY_BYTES = 400;
 
 /** A key as a read returns it, with the hash of its value instead of the value. */
@@ -22,7 +22,7 @@ export interface LiveEntry extends Omit<KeyRow, 'sub' | 'isDeleted'> {
 }
 
 export interface LiveEntriesOptions {
-  /** A directory for temporary files that nobody else uses. */
+  /** Directory for temporary files. Nothing else may use it. */
   readonly temporary: string;
   readonly runBytes?: number;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
@@ -31,7 +31,7 @@ export interface LiveEntriesOptions {
 /**
  * Yields the keys of a database in order, as a read at the current revision returns them. The file
  * is sorted by revision, so the keys are sorted in runs that fit into memory and then merged.
- * @throws what readDatabase throws, DatabaseRowError
+ * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export async function* liveEntries(
   fs: Fs,
@@ -70,7 +70,7 @@ function packed(entries: ReadonlyMap<KeyText, KeyRow>): PackedRows {
   return rows;
 }
 
-/** Yields the last row of each key, unless it is a deletion. */
+/** Yields the last row of each key, unless that row is a deletion. */
 async function* newest(rows: AsyncIterable<KeyRow>): AsyncGenerator<LiveEntry> {
   let last: KeyRow | undefined;
   for await (const row of rows) {

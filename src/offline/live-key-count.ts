@@ -1,5 +1,5 @@
 const FIRST_CAPACITY = 1024;
-/** A table with a higher load is doubled. */
+/** The table doubles in size when its load factor exceeds this value. */
 const MAX_LOAD = 0.7;
 const State = { empty: 0, live: 1, dead: 2 } as const;
 /** Keys are stored one after another in chunks of this size. A longer key gets its own chunk. */
@@ -8,16 +8,18 @@ const LENGTH_BYTES = 4;
 const SHORT_BYTES = 64;
 
 export interface LiveKeyLimits {
-  /** Total length of the keys in memory, with 4 more bytes for each. */
+  /** Maximum total length of the keys in memory, counting 4 extra bytes per key. */
   readonly bytes: number;
-  /** Number of keys in memory. Each needs 20 to 40 bytes in addition to its length. */
+  /** Maximum number of keys in memory. Each needs 20 to 40 bytes in addition to its length. */
   readonly keys: number;
 }
 
-/** About 340 MiB in total. */
+/** The default limits, which add up to about 340 MiB. */
 export const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 128 * 1024 * 1024, keys: 8_000_000 };
 
-/** The keys whose hash has `value` as its lowest `bits` bits. */
+/**
+ * A subset of the keys. A key belongs to it if the lowest `bits` bits of its hash equal `value`.
+ */
 interface Share {
   readonly bits: number;
   readonly value: number;
@@ -30,7 +32,7 @@ interface Share {
  */
 export class LiveKeyCount {
   readonly #limits: LiveKeyLimits;
-  /** The shares that are not counted yet. The last one is being counted. */
+  /** The shares that remain to be counted. The current pass counts the last share in the list. */
   readonly #shares: Share[] = [{ bits: 0, value: 0 }];
   #table = new KeyTable();
   #counted = 0;
@@ -106,7 +108,7 @@ function hashOf(bytes: Uint8Array, start: number, end: number): number {
   return (hash ^ (hash >>> 13)) >>> 0;
 }
 
-/** A hash table of keys and their states, with open addressing. */
+/** An open-addressing hash table of keys and their states. */
 class KeyTable {
   live = 0;
   used = 0;
@@ -115,7 +117,7 @@ class KeyTable {
   #places = new Float64Array(FIRST_CAPACITY);
   #states = new Uint8Array(FIRST_CAPACITY);
 
-  /** Size of the stored keys, bytes. */
+  /** Size of the stored keys, in bytes. */
   get bytes(): number {
     return this.#keys.bytes;
   }
@@ -146,7 +148,7 @@ class KeyTable {
     return table;
   }
 
-  /** Returns the slot of the key, or the empty slot for it. */
+  /** Returns the slot that holds the key, or the empty slot in which the key belongs. */
   #slotOf(bytes: Buffer, start: number, end: number, hash: number): number {
     const mask = this.#states.length - 1;
     let slot = firstSlot(hash, mask);
@@ -184,15 +186,15 @@ function firstSlot(hash: number, mask: number): number {
   return (Math.imul(hash, 0x9e3779b1) >>> 7) & mask;
 }
 
-/**
- * Stores keys, each after its length, in large buffers that the garbage collector does not scan.
- */
+/** Stores length-prefixed keys in large buffers that the garbage collector does not scan. */
 class KeyChunks {
   bytes = 0;
   readonly #chunks: Buffer[] = [];
   #free = 0;
 
-  /** @returns the place of the key: the number of its chunk combined with the offset in it */
+  /**
+   * @returns the location of the key, which combines the chunk index and the offset in the chunk
+   */
   add(bytes: Buffer, start: number, end: number): number {
     const needed = LENGTH_BYTES + end - start;
     this.bytes += needed;
@@ -225,7 +227,7 @@ class KeyChunks {
   }
 }
 
-/** Copies short keys byte by byte, which is faster than a call of native code. */
+/** Copies short keys byte by byte, which is faster than calling native code. */
 function copyShort(source: Buffer, start: number, end: number, target: Buffer, at: number): void {
   if (end - start > SHORT_BYTES) source.copy(target, at, start, end);
   else

@@ -10,9 +10,9 @@ import type { SnapshotStatus, SnapshotStatusOptions } from './snapshot-summary.j
 const VERSION_KEY = Buffer.from('storageVersion');
 
 /**
- * Computes the status of a member's LMDB file. Except for the size, it equals the status of a
- * snapshot with the same rows.
- * @throws what readDatabase throws, DatabaseRowError
+ * Computes the status of a member's LMDB file. Except for the size, the result equals the status of
+ * a snapshot with the same rows.
+ * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export function memberStatus(
   fs: Fs,

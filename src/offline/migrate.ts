@@ -18,7 +18,7 @@ import {
 } from './storage-version.js';
 import { type LogFacts, readLogFacts } from './verify-member.js';
 
-/** A server removes files that begin with `db.tmp` when it starts. */
+/** The name begins with `db.tmp`, because a server removes such files when it starts. */
 const COPY_NAME = 'db.tmp.migrate';
 
 /** A version of the storage schema. */
@@ -43,8 +43,9 @@ class MigrateError extends Error {
 }
 
 /**
- * Changes the storage version of a data directory of etcd or etcdkit. A bbolt file is replaced by a
- * changed copy that was read back; an LMDB file is changed in one transaction.
+ * Changes the storage version of an etcd or etcdkit data directory. For a bbolt file, a modified
+ * copy is written and read back, and then replaces the original. An LMDB file is changed in one
+ * transaction.
  * @throws MigrateError, FileLockError, DirectoryLockedError, DatabaseDamage, ErrnoException
  */
 export async function migrateDataDirectory(
@@ -98,7 +99,7 @@ async function logFacts(walDirectory: string): Promise<LogFacts> {
   }
 }
 
-/** Returns the version like `3.6`, or the stored text if the version is unknown. */
+/** Returns the storage version, such as `3.6`, or the stored text if it is not a known version. */
 async function currentVersion({ path }: MemberDatabase, logger: Logger): Promise<string> {
   const version = await readDatabase(nodeFs, path, (database) =>
     storageVersionOf(database).catch((error: unknown) => {
@@ -113,7 +114,7 @@ async function currentVersion({ path }: MemberDatabase, logger: Logger): Promise
   throw new MigrateError('missing term information');
 }
 
-/** Returns etcd's message that says why the data cannot be migrated, or undefined if it can. */
+/** Returns etcd's error message if the data cannot be migrated, otherwise undefined. */
 function planProblem(current: string, target: TargetVersion, log: LogFacts): string | undefined {
   const targetText = versionText(target);
   for (const version of [current, targetText]) {
@@ -143,7 +144,7 @@ function stepsTo(current: string, target: TargetVersion): TargetVersion[] {
   return steps;
 }
 
-/** Returns the stored form of a version. Before 3.6 none is stored. */
+/** Returns the stored form of a version. Releases before 3.6 store no version. */
 function storedVersion(target: TargetVersion): string | undefined {
   const isStored = target.major > 3 || target.minor >= 6;
   return isStored ? `${versionText(target)}.0` : undefined;

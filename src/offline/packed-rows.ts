@@ -7,17 +7,18 @@ const ROW_BYTES = 50;
 
 /**
  * Rows in the form in which they are written to a temporary file. Only the keys are stored as
- * objects, because the garbage collector would scan an object per row again and again.
+ * objects, because the garbage collector would otherwise have to scan one object per row
+ * repeatedly.
  */
 export class PackedRows {
   readonly #keys: KeyText[] = [];
-  /** Where the record of each row begins. */
+  /** Start offset of each row's record. */
   readonly #starts: number[] = [];
   #records: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
   #end = 0;
   #longestRecord = 0;
 
-  /** Estimated memory of the rows. */
+  /** Estimated memory use of the rows. */
   get memoryBytes(): number {
     return 2 * this.#end + ROW_BYTES * this.#keys.length;
   }
@@ -42,7 +43,7 @@ export class PackedRows {
     this.#records = records;
   }
 
-  /** Returns the numbers of the rows, sorted by key. Rows of the same key keep their order. */
+  /** Returns the row indexes, sorted by key. Rows with the same key keep their order. */
   order(): Uint32Array {
     const keys = this.#keys;
     return Uint32Array.from(keys.keys()).sort((a, b) => {
@@ -61,7 +62,7 @@ export class PackedRows {
     return (this.#starts[row + 1] ?? this.#end) - (this.#starts[row] ?? 0);
   }
 
-  /** Copies a record to a position of `target`. */
+  /** Copies a row's record into `target` at `position`. */
   copyTo(target: Buffer, position: number, row: number): void {
     const start = this.#starts[row] ?? 0;
     this.#records.copy(target, position, start, start + this.lengthOf(row));

@@ -18,13 +18,16 @@ export const RowClass = {
 export type RowClass = (typeof RowClass)[keyof typeof RowClass];
 
 const FIRST_CAPACITY = 1024;
-/** Maximum number of slots in the table of keys. Each has 12 bytes, so this is about 50 MiB. */
+/**
+ * Maximum number of slots in the table of keys. A slot takes 12 bytes, so a full-size table takes
+ * about 50 MiB.
+ */
 const MAX_CAPACITY = 2 ** 22;
-/** Maximum share of the slots that may be in use. */
+/** Maximum fraction of the slots that may be in use. */
 const MAX_LOAD = 0.7;
 const ROWS_PER_BYTE = 4;
 
-/** The classes of all rows, in the order of the rows, with 2 bits each. */
+/** Stores the class of every row in row order, using 2 bits per row. */
 class RowClasses {
   #bits = new Uint8Array(1024);
   /** Number of rows up to the revision. */
@@ -56,7 +59,7 @@ class RowClasses {
   }
 }
 
-/** The keys that one pass handles: those whose hash has this remainder. */
+/** The subset of keys that one pass handles: those whose hash modulo `modulus` is `remainder`. */
 interface Share {
   readonly modulus: number;
   readonly remainder: number;
@@ -125,8 +128,8 @@ class Pass {
   }
 
   /**
-   * Enlarges the table, or leaves half of the keys for a later pass. That pass sets the classes of
-   * their rows again.
+   * Enlarges the table, or leaves half of the keys for a later pass. The later pass classifies the
+   * rows of those keys again.
    */
   #makeRoom(): void {
     if (this.#latest.capacity < this.#maxCapacity) {
@@ -148,7 +151,7 @@ class LatestRows {
   readonly capacity: number;
   readonly #high: Uint32Array;
   readonly #low: Uint32Array;
-  /** Ordinal plus 1; 0 for an empty slot. */
+  /** Each slot holds the ordinal of a row plus 1, or 0 if the slot is empty. */
   readonly #rows: Uint32Array;
   #used = 0;
 
@@ -163,10 +166,10 @@ class LatestRows {
     return this.#used > this.capacity * MAX_LOAD;
   }
 
-  /** Sets the newest row of a key and returns the previous one. */
+  /** Sets the newest row of a key and returns the row that it replaces. */
   replace(high: number, low: number, ordinal: number): number | undefined {
     const mask = this.capacity - 1;
-    // Use the high half, because the low bits are the same for all keys of a share.
+    // Use the high half of the hash, because the low bits are the same for all keys of a share.
     let slot = high & mask;
     while (this.#rows[slot] !== 0 && (this.#high[slot] !== high || this.#low[slot] !== low)) {
       slot = (slot + 1) & mask;

@@ -1,22 +1,22 @@
 /** Longer keys are truncated in messages: a damaged length can make a key very long. */
 const MAX_SHOWN_KEY_BYTES = 64;
 
-/** The place of a row. */
+/** The location of a row. */
 export interface RowPlace {
   readonly page: number;
-  /** Offset of that page in the file. */
+  /** File offset of the page that contains the row. */
   readonly offset: number;
 }
 
-/** A row that etcd would never write. */
+/** Thrown for a row that etcd would never write. */
 export class DatabaseRowError extends Error {
   override readonly name = 'DatabaseRowError';
   readonly file: string;
   readonly bucket: string;
   readonly key: Buffer;
-  /** What is wrong, without the place. */
+  /** Describes the fault, without its location. */
   readonly reason: string;
-  /** Undefined if unknown; readDatabase then searches for it. */
+  /** Undefined if the location is unknown; `readDatabase` then searches for the row. */
   readonly place: RowPlace | undefined;
 
   constructor(file: string, bucket: string, key: Buffer, reason: string, place?: RowPlace) {

@@ -27,7 +27,8 @@ const MAX_GROUP_BYTES = 1024 * 1024 * 1024;
 const BUCKET_NAMES: ReadonlySet<string> = new Set([...BUCKETS, 'test']);
 
 /**
- * Returns whether a key is the name of a bucket. A leaf with such a key is in the list of buckets.
+ * Returns whether a key is the name of a bucket. A leaf with such a key belongs to the list of
+ * buckets.
  */
 export function isBucketName(key: Buffer): boolean {
   return BUCKET_NAMES.has(key.toString('latin1'));
@@ -39,11 +40,11 @@ export type ScannedPage =
   | { readonly page: number; readonly problem: string };
 
 /**
- * Reads a database file page by page and yields every leaf, even those that are no longer part of a
- * tree. This finds the surviving rows of a damaged file, and deleted rows that were not
+ * Reads a database file page by page and yields every leaf, including leaves that are no longer
+ * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
  * overwritten. In an LMDB file, only the rows of the bucket `key` are found.
  * @throws BboltError if the first page of a bbolt file is damaged
- * @throws what databasePath throws, ErrnoException
+ * @throws ErrnoException, and any error from `databasePath`
  */
 export async function* scanLeaves(fs: Fs, path: string): AsyncGenerator<ScannedPage> {
   const file = await fs.open(await databasePath(fs, path), { read: true });

@@ -17,12 +17,12 @@ export function hasTrailingHash(bytes: number): boolean {
 }
 
 /**
- * Computes the SHA-256 of a snapshot while it is received, and compares it with the hash at its
- * end.
+ * Computes the SHA-256 of a snapshot as the snapshot is received, and compares the result with the
+ * trailing hash.
  */
 export class SnapshotChecksum {
   readonly #hash = createHash('sha256');
-  /** The last bytes so far, which may be the hash. */
+  /** The last bytes received so far, which may turn out to be the hash. */
   #tail: Buffer = Buffer.alloc(0);
   #size = 0;
 
@@ -68,8 +68,8 @@ export class SnapshotChecksumError extends Error {
 }
 
 /**
- * Compares a file with the hash at its end, if it has one; a copy of a member's `db` has none.
- * @param onRead called from time to time with the bytes read; if it throws, reading ends
+ * Verifies the hash at the end of a file, if there is one. A copy of a member's `db` has no hash.
+ * @param onRead called periodically with the bytes read so far; if it throws, reading stops
  * @throws SnapshotChecksumError
  * @throws BboltError if the file ends neither with a page nor with a hash
  * @throws ErrnoException if the file cannot be read

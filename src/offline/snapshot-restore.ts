@@ -42,8 +42,9 @@ export type { RestoredCluster };
 export { RestoreError, SnapshotChecksumError };
 
 /**
- * The format of the restored database. Both etcd and etcdkit can use `etcd`; etcdkit imports it at
- * its first start. Only etcdkit can use `etcdkit`, which needs no import.
+ * The format of the restored database. The `etcd` format works with both etcd and etcdkit; etcdkit
+ * imports the database at its first start. The `etcdkit` format works only with etcdkit and needs
+ * no import.
  */
 export type RestoreFormat = 'etcdkit' | 'etcd';
 
@@ -56,7 +57,7 @@ export interface SnapshotRestoreOptions {
   readonly logger: Logger;
   /**
    * A file written by `snapshot save`, the database of a member (`db` or `db.lmdb`), or a directory
-   * that contains it.
+   * that contains such a database.
    */
   readonly path: string;
   readonly dataDirectory: string;
@@ -70,11 +71,11 @@ export interface SnapshotRestoreOptions {
    * changes nothing.
    */
   readonly bumpRevision: bigint;
-  /** Only logged; it has no effect. */
+  /** This value is only logged; it has no effect. */
   readonly initialMemoryMapBytes: bigint;
-  /** Prevents two restores into the same place. */
+  /** Locks the directory, so that two restores cannot write to the same place. */
   readonly takeDirectory?: TakeDirectory;
-  /** Called from time to time with the bytes done and the total. */
+  /** Called periodically with the bytes processed so far and the total. */
   readonly onProgress?: (done: number, total: number) => void;
   /**
    * Aborts the restore. The restore then removes what it created and rejects with the signal's
@@ -84,10 +85,10 @@ export interface SnapshotRestoreOptions {
 }
 
 /**
- * Creates the data directory of a member of a new cluster from a snapshot (etcd:
- * etcdutl/snapshot/v3_snapshot.go). It is written to a temporary name, checked, and then renamed,
- * so that it is either complete or absent. etcd, in contrast, leaves its files behind when it finds
- * a wrong hash.
+ * Restores a snapshot into a data directory for one member of a new cluster (etcd:
+ * etcdutl/snapshot/v3_snapshot.go). The directory is written under a temporary name, checked, and
+ * then renamed, so that it is either complete or absent. etcd, in contrast, leaves its files behind
+ * when it finds a wrong hash.
  * @throws RestoreError, SnapshotChecksumError with etcd's messages
  * @throws BboltError if the snapshot is damaged
  * @throws ErrnoException if the snapshot cannot be read or the directory cannot be written
@@ -182,7 +183,7 @@ function logMembers({ logger, cluster }: SnapshotRestoreOptions): void {
   }
 }
 
-/** Restores from a member's LMDB file, in either format. */
+/** Restores from a member's LMDB file. Supports both output formats. */
 async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promise<void> {
   const { fs, format, signal } = options;
   await restoreMemberDatabase(fs, {

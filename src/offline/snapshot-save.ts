@@ -7,7 +7,7 @@ import { SnapshotChecksum } from './snapshot-checksum.js';
 const WRITE_BYTES = 1024 * 1024;
 const FILE_MODE = 0o600;
 
-/** A snapshot was not saved. `message` is etcdctl's. */
+/** Thrown if a snapshot could not be saved. The message is the same as in etcdctl. */
 export class SnapshotSaveError extends Error {
   override readonly name = 'SnapshotSaveError';
 
@@ -17,8 +17,8 @@ export class SnapshotSaveError extends Error {
 }
 
 /**
- * Writes a snapshot to `<path>.part`. If its checksum is right, syncs the file and renames it to
- * its final name, so that a file of that name is always complete. After a failure the caller
+ * Writes a snapshot to `<path>.part`. If the checksum is correct, syncs the file and renames it to
+ * `<path>`, so that a file with the final name is always complete. After a failure the caller
  * removes the `.part` file with {@link SnapshotFile.discard}.
  */
 export class SnapshotFile {
@@ -30,7 +30,7 @@ export class SnapshotFile {
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #written = 0;
-  /** The current write. More of the snapshot is received while it runs. */
+  /** The write in progress. More snapshot data is received in the meantime. */
   #writing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -87,7 +87,7 @@ export class SnapshotFile {
   }
 
   /**
-   * Writes the last bytes and checks the file, which keeps its temporary name. Call it only once.
+   * Writes the last bytes and checks the file, but does not rename it. Call this only once.
    * @throws SnapshotSaveError
    */
   async complete(): Promise<void> {

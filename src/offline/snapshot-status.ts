@@ -15,7 +15,7 @@ import type { SnapshotStatus, SnapshotStatusOptions, SnapshotSummary } from './s
 export type { SnapshotStatus, SnapshotStatusOptions, SnapshotSummary };
 export { BboltError, SnapshotChecksumError };
 
-/** Converts a status to what etcd before 3.6 prints. */
+/** Converts a status to the form that etcd releases before 3.6 print. */
 export function summaryBefore36(status: SnapshotStatus): SnapshotSummary {
   const { hash, revision, totalPairs, totalSize } = status;
   return { hash, revision, totalKey: totalPairs, totalSize, version: undefined };
@@ -23,7 +23,8 @@ export function summaryBefore36(status: SnapshotStatus): SnapshotSummary {
 
 /**
  * Reads every page of a snapshot or of a member's `db` or `db.lmdb`, checks the tree like bbolt's
- * own check, and computes the status. Unlike etcd, it also checks the hash at the end of the file.
+ * own check, and computes the status. Unlike etcd, this function also checks the hash at the end of
+ * the file.
  * @throws BboltError if the file is damaged
  * @throws SnapshotChecksumError if the hash is wrong
  * @throws LmdbFileError, DatabaseRowError, DatabaseChangedError for a `db.lmdb`
@@ -94,7 +95,7 @@ function isVersion({ key }: StoredElement): boolean {
   return key.equals(VERSION_KEY);
 }
 
-/** Makes further passes, because there are too many keys to keep in memory at once. */
+/** Counts the remaining keys in further passes, if not all keys fit into memory at once. */
 async function countTheRest(file: BboltFile, keys: LiveKeyCount): Promise<number> {
   const bucket = await file.bucket('key');
   for (;;) {

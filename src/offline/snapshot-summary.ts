@@ -2,7 +2,7 @@ import type { LiveKeyLimits } from './live-key-count.js';
 
 /** The status of a snapshot, as `snapshot status` prints it. */
 export interface SnapshotSummary {
-  /** CRC-32C of the names of all buckets and of all their rows. */
+  /** CRC-32C over all bucket names and all rows. */
   readonly hash: number;
   /** Main revision of the last change; 0 if there is none. */
   readonly revision: number;
@@ -11,8 +11,8 @@ export interface SnapshotSummary {
   /** Total size of the pages. */
   readonly totalSize: number;
   /**
-   * Version of the storage schema; empty for data of etcd 3.5 and older, undefined in the output of
-   * releases before 3.6.
+   * Version of the storage schema. It is empty for data written by etcd 3.5 or older, and undefined
+   * in the output format of releases before 3.6.
    */
   readonly version: string | undefined;
 }
@@ -24,13 +24,13 @@ export interface SnapshotStatus extends SnapshotSummary {
 }
 
 export interface SnapshotStatusOptions {
-  /** Called from time to time with the bytes read and the total. */
+  /** Called periodically with the bytes read so far and the total. */
   readonly onProgress?: (read: number, total: number) => void;
-  /** Limits of the keys in memory. Default: {@link LIVE_KEY_LIMITS}. */
+  /** Limits on the keys that are kept in memory. Default: {@link LIVE_KEY_LIMITS}. */
   readonly liveKeyLimits?: LiveKeyLimits;
   /**
-   * Checks the hash at the end of the file elsewhere, for example on another thread, while the file
-   * is read here. If it returns false, or is absent, the hash is checked here.
+   * Checks the hash at the end of the file in parallel with reading it, for example on another
+   * thread. If this function is absent or returns false, the hash is checked on the current thread.
    */
   readonly provesHash?: (path: string, bytes: number, signal: AbortSignal) => Promise<boolean>;
 }

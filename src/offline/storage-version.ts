@@ -1,6 +1,8 @@
 import { type Database, findBucket } from './database.js';
 
-/** The stored version is unknown to etcd up to 3.7. `message` is etcd's. */
+/**
+ * Thrown if no etcd release up to 3.7 knows the stored version. The message is the same as in etcd.
+ */
 export class UnknownStorageVersionError extends Error {
   override readonly name = 'UnknownStorageVersionError';
   /** The stored text. */
@@ -18,9 +20,9 @@ export const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 const TERM_KEY = Buffer.from('term');
 
 /**
- * Returns the version of a database's schema, like `3.6`. Returns undefined if neither a version
- * nor a term is stored: data of etcd 3.4, or of a later release that has not saved an applied entry
- * yet.
+ * Returns the schema version of a database, such as `3.6`. Returns undefined if neither a version
+ * nor a term is stored. In that case the data was written by etcd 3.4, or by a later release that
+ * has not saved an applied entry yet.
  * @throws UnknownStorageVersionError
  */
 export async function storageVersionOf(database: Database): Promise<string | undefined> {
@@ -39,7 +41,7 @@ export async function storageVersionOf(database: Database): Promise<string | und
   return version;
 }
 
-/** Returns whether a file can be migrated from and to this version. */
+/** Returns whether this version can be the source or the target of a migration. */
 export function isKnownStorageVersion(version: string): boolean {
   return ['3.5', '3.6', '3.7'].includes(version);
 }

@@ -16,19 +16,20 @@ export interface Survivor {
   /** Empty if the member never learned its name. */
   readonly name: string;
   /**
-   * Index of the last entry that is known to be committed. `--force-new-cluster` drops the rest.
+   * Index of the last entry that is known to be committed. `--force-new-cluster` drops all later
+   * entries.
    */
   readonly committedIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** Whether etcd can continue with the directory, too. */
+  /** Whether etcd can also start from this directory. */
   readonly isEtcd: boolean;
-  /** Why a server cannot start with the directory; undefined if nothing was found. */
+  /** Why a server cannot start from this directory; undefined if no problem was found. */
   readonly problem: string | undefined;
 }
 
 interface DatabaseFacts {
-  /** A removed member cannot start again. */
+  /** Whether the member was removed from the cluster. A removed member cannot start again. */
   readonly isRemoved: boolean;
   readonly consistentIndex: number;
   readonly name: string;
@@ -36,7 +37,7 @@ interface DatabaseFacts {
 }
 
 /**
- * Reads the log of a stopped member and the facts about it in its database. Changes nothing.
+ * Reads a stopped member's log, and what its database records about the member. Changes nothing.
  * @param dataDirectory the directory of the member
  */
 export async function examineSurvivor(
@@ -75,7 +76,7 @@ export async function examineSurvivor(
 
 /**
  * Returns the member that would keep the most data: the one with the highest committed index. Ties
- * go to the most up-to-date log, as in a Raft election. Members that cannot start are left out.
+ * go to the most up-to-date log, as in a Raft election. Members that cannot start are ignored.
  */
 export function bestSurvivor(survivors: readonly Survivor[]): Survivor | undefined {
   const [best] = survivors
@@ -110,7 +111,7 @@ async function databaseFacts(database: Database, memberId: string): Promise<Data
     isRemoved: (await removed?.get(id)) !== undefined,
     consistentIndex: row?.kind === 'number' ? Number(row.value) : 0,
     name: member.name,
-    // etcd panics if a learner is to be the only member.
+    // etcd panics if the only member would be a learner.
     isEtcd: database.kind === 'bbolt' && !member.isLearner,
   };
 }
@@ -123,7 +124,7 @@ function memberIn(text: string): { readonly name: string; readonly isLearner: bo
   return { name, isLearner: 'isLearner' in member && member.isLearner === true };
 }
 
-/** Returns the result of `read`, or the message of an error about the member's files. */
+/** Returns the result of `read`, or the error message if the member's files cannot be read. */
 async function reading<T extends object>(read: () => Promise<T>): Promise<T | string> {
   try {
     return await read();

@@ -15,12 +15,14 @@ import { DatabaseRowError } from './row-error.js';
 import { scanLeaves } from './scan-keys.js';
 import { SnapshotChecksumError } from './snapshot-checksum.js';
 
-/** The place of the first damage. */
+/** The location of the first damage. */
 export interface DamageSite {
-  /** Offset in the file; undefined if the damage has no single place. */
+  /** Offset in the file; undefined if the damage has no single location. */
   readonly offset: number | undefined;
   readonly page: number | undefined;
-  /** The damaged row, with its key in hexadecimal; undefined if more than a row is damaged. */
+  /**
+   * The damaged row, with its key in hexadecimal; undefined if the damage is not confined to a row.
+   */
   readonly row: { readonly bucket: string; readonly key: string } | undefined;
   readonly reason: string;
 }
@@ -41,11 +43,11 @@ export interface Salvage {
   /** The buckets that can be found, sorted by name. */
   readonly buckets: readonly ReadableBucket[];
   /**
-   * Number of rows of `key` on all leaves of the file, including leaves that are no longer part of
-   * the tree. `scan-keys` prints them.
+   * Number of rows of the bucket `key` found on any leaf, including leaves that are no longer part
+   * of the tree. `scan-keys` prints these rows.
    */
   readonly scannedKeyRows: number;
-  /** Highest main revision among these rows. */
+  /** Highest main revision among the scanned rows. */
   readonly scannedRevision: number;
 }
 
@@ -142,7 +144,7 @@ async function scan(
   return { scannedKeyRows, scannedRevision };
 }
 
-/** Runs `work`. Returns false if it met damage. */
+/** Runs `work`. Returns false if `work` encountered damage. */
 async function untilDamage(work: () => Promise<void>): Promise<boolean> {
   try {
     await work();

@@ -31,11 +31,11 @@ export interface LogFacts {
   /** Index of the last entry or snapshot. */
   readonly lastIndex: number;
   /**
-   * The etcd version needed to read the log after that snapshot, like `3.6.0`. 3.5 can read every
-   * entry except one kind that only etcd's own tests write.
+   * The etcd version needed to read the log after `snapshotIndex`, such as `3.6.0`. etcd 3.5 can
+   * read every entry except one kind that only etcd's own tests write.
    */
   readonly neededVersion: string;
-  /** Set if the log ends within a record, as after a power failure. A server repairs that. */
+  /** Set if the log ends within a record, as after a power failure. A server repairs such a log. */
   readonly torn: WalError | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface BackendFacts {
   readonly consistentIndex: number;
   /** 0 if unknown: etcd 3.4 does not store it. */
   readonly term: number;
-  /** The version like `3.7`; empty if unknown. */
+  /** The storage version, such as `3.7`; empty if unknown. */
   readonly storageVersion: string;
 }
 
@@ -87,7 +87,7 @@ export async function readLogFacts(fs: Fs, directory: string): Promise<LogFacts>
 
 /** Returns the version in a DowngradeVersionTest request; undefined for all other entries. */
 function demandedVersion(data: Buffer): string | undefined {
-  // The three bytes of the tag are rare in other entries, so most need not be decoded.
+  // The three bytes of the tag are rare in other entries, so most entries need not be decoded.
   if (!data.includes(DOWNGRADE_TEST_TAG)) return undefined;
   try {
     return InternalRaftRequest.decode(data).downgradeVersionTest?.ver;
@@ -101,7 +101,7 @@ function demandedVersion(data: Buffer): string | undefined {
  * Checks that the log and the database of a data directory are consistent, like etcd's own
  * verification (etcd: server/verify/verify.go). Writes nothing and takes no lock, so the member
  * must be stopped.
- * @param walDirectory if empty, the one in the data directory
+ * @param walDirectory if empty, the WAL directory inside the data directory is used
  * @throws WalError, DatabaseDamage, DatabaseRowError, DatabaseNotFoundError, ErrnoException
  */
 export async function verifyMember(

@@ -3,10 +3,10 @@ import type { PeerContext } from './peer-context.js';
 
 /**
  * Yields the chunks of a request body as they arrive. The request fails if nothing arrives within
- * the read timeout, as on etcd's peer listeners. Without this timeout, if a sender's machine
- * disappeared, its connection would count towards the limit of concurrent snapshots forever. The
- * time that the caller spends on a chunk does not count towards the timeout.
- * @throws Error if the body is cut off, or nothing arrives for the read timeout
+ * the read timeout, as on etcd's peer listeners. Otherwise the connection of a sender whose machine
+ * has disappeared would count towards the limit on concurrent snapshots forever. The time that the
+ * caller spends on a chunk does not count towards the timeout.
+ * @throws Error if the body is truncated, or nothing arrives within the read timeout
  */
 export async function* bodyChunks(
   { clock, readTimeoutMillis }: Pick<PeerContext, 'clock' | 'readTimeoutMillis'>,

@@ -2,12 +2,12 @@ const TWO_POW_32 = 0x1_0000_0000;
 const WORD_BYTES = 8;
 
 /**
- * A queue of received bytes. They can be taken in any lengths, independent of the received chunks,
- * and are copied only if they span chunks.
+ * A queue of received bytes. The caller can take any number of bytes at a time, regardless of chunk
+ * boundaries. Bytes are copied only if they span several chunks.
  */
 export class ByteQueue {
   readonly #chunks: Buffer[] = [];
-  /** Number of bytes of the first chunk that were taken. */
+  /** Number of bytes already taken from the first chunk. */
   #offset = 0;
   #length = 0;
   #taken = 0;
@@ -52,8 +52,8 @@ export class ByteQueue {
   }
 
   /**
-   * Takes the next `count` bytes; returns undefined if there are fewer. If one chunk contains all
-   * of them, the result shares its memory.
+   * Takes the next `count` bytes; returns undefined if there are fewer. If they all lie in one
+   * chunk, the result shares memory with that chunk.
    */
   take(count: number): Buffer | undefined {
     if (count > this.#length) return undefined;
@@ -69,7 +69,7 @@ export class ByteQueue {
     return joined;
   }
 
-  /** Takes everything that is left, in the chunks in which it was pushed. */
+  /** Takes all remaining bytes, keeping the original chunk boundaries. */
   takeAll(): Buffer[] {
     const rest = this.#chunks.splice(0);
     if (rest[0] !== undefined) rest[0] = rest[0].subarray(this.#offset);
@@ -87,7 +87,7 @@ export class ByteQueue {
     return copied;
   }
 
-  /** Removes bytes of the first chunk. */
+  /** Removes `count` bytes from the first chunk. */
   #skip(count: number): void {
     this.#offset += count;
     this.#length -= count;

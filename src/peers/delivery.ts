@@ -8,7 +8,7 @@ export type Refusal = 'removed' | 'mismatch' | 'local' | 'overloaded';
 
 /**
  * Checks the sender, the recipient and the type of messages from peers, and passes the accepted
- * ones to the receiver.
+ * messages to the receiver.
  */
 export class Delivery {
   readonly #context: PeerContext;
@@ -51,7 +51,9 @@ export class Delivery {
     return 'overloaded';
   }
 
-  /** Returns why a message must be refused, and logs it; undefined if it is accepted. */
+  /**
+   * Logs and returns the reason to refuse a message; returns undefined if the message is accepted.
+   */
   refusal({ type, from, to }: Message): Refusal | undefined {
     const { logger, receiver, identity, localId } = this.#context;
     if (receiver.isRemoved(from)) {

@@ -5,11 +5,11 @@ const SLAB_BYTES = 64 * 1024;
 const TWO_POW_32 = 0x1_0000_0000;
 
 /**
- * Collects frames that are written together, in as few buffers as possible. Memory returned by
+ * Packs frames that are written together into as few buffers as possible. Memory returned by
  * {@link take} is never overwritten.
  */
 export class FrameBatch {
-  /** The buffer to which the offset returned by {@link claim} refers. */
+  /** The current buffer. {@link claim} returns offsets into this buffer. */
   buffer = EMPTY_BYTES;
   #start = 0;
   #end = 0;

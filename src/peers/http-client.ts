@@ -3,8 +3,8 @@ import https, { type RequestOptions } from 'node:https';
 import type { Clock } from '../platform/clock.js';
 
 /**
- * Maximum number of concurrent requests, most of which are lease renewals. Further ones are
- * refused.
+ * Maximum number of concurrent requests; further requests are refused. Most requests are lease
+ * renewals.
  */
 const MAX_OPEN_REQUESTS = 10_000;
 
@@ -15,7 +15,7 @@ export interface PeerRequest {
   readonly body?: Uint8Array;
   /** Time limit from connecting to the last byte of the response. */
   readonly timeoutMillis: number;
-  /** Maximum size of the response, in bytes. The request fails if it is larger. */
+  /** Maximum size of the response, in bytes. A larger response makes the request fail. */
   readonly maxResponseBytes: number;
 }
 
@@ -33,7 +33,7 @@ class StaleConnection extends Error {
   override readonly name = 'StaleConnection';
 }
 
-/** Sends HTTP requests to peers and keeps track of the open ones. */
+/** Sends HTTP requests to peers and keeps track of the requests in flight. */
 export class PeerHttpClient {
   readonly #clock: Pick<Clock, 'setTimer'>;
   readonly #optionsFor: PeerRequestOptions;

@@ -32,8 +32,8 @@ export interface HttpPeerCallsOptions {
   readonly clock: Pick<Clock, 'setTimer'>;
   readonly requestOptions: PeerRequestOptions;
   /**
-   * Returns the id of this cluster, or undefined if it is not known yet. Peers check it before they
-   * return hashes.
+   * Returns the id of this cluster, or undefined if it is not known yet. Peers check this id before
+   * they return hashes.
    */
   readonly clusterId?: () => bigint | undefined;
 }

@@ -18,14 +18,15 @@ import { RaftEndpoints } from './raft-endpoints.js';
 export type { HttpPeerTransportOptions } from './peer-context.js';
 
 /**
- * Maximum number of remotes: peers that are not in this member's list. Messages to further remotes
- * are dropped.
+ * Maximum number of remotes: peers that are not in the local member list. Messages to further
+ * remotes are dropped.
  */
 const MAX_REMOTES = 128;
 
 /**
- * Implements etcd's peer protocol: two streams in each direction, single POST requests while there
- * is no stream, and separate requests for snapshots. etcd: server/etcdserver/api/rafthttp
+ * Implements etcd's peer protocol. It uses two streams in each direction, one POST request per
+ * message as long as no stream is open, and separate requests for snapshots. etcd:
+ * server/etcdserver/api/rafthttp
  */
 export class HttpPeerTransport implements PeerTransport {
   readonly #context: PeerContext;

@@ -44,7 +44,7 @@ interface LeaseQuestion {
    * @throws Error if the body is invalid
    */
   readonly decode: (body: Buffer) => (signal: AbortSignal) => Promise<Uint8Array>;
-  /** HTTP status for errors without a specific status. */
+  /** Default HTTP status for errors. */
   readonly refusalStatus: number;
 }
 
@@ -79,7 +79,8 @@ function answerOf(source: LeaseSource, ID: bigint, wantsKeys: boolean): LeaseInt
   const { ttlSeconds, grantedTtlSeconds, keys } = source.leaseTimeToLive(ID, wantsKeys);
   return {
     LeaseTimeToLiveResponse: LeaseTimeToLiveResponse.create({
-      // Always include a header: etcd reads its fields without checking that it exists.
+      // Always include a header: etcd reads the header fields without checking that the header
+      // exists.
       header: { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 },
       ID,
       TTL: ttlSeconds,
@@ -89,7 +90,7 @@ function answerOf(source: LeaseSource, ID: bigint, wantsKeys: boolean): LeaseInt
   };
 }
 
-/** Handles a lease request of a peer. */
+/** Handles a lease request from a peer. */
 export async function serveLease(
   { source, clock }: { readonly source: LeaseSource; readonly clock: Pick<Clock, 'setTimer'> },
   question: LeaseQuestion,
@@ -97,7 +98,7 @@ export async function serveLease(
   response: ServerResponse,
 ): Promise<void> {
   if (request.method !== 'POST') {
-    // etcd uses this text and no `Allow` header here, unlike for its other paths.
+    // On this path, unlike on its other paths, etcd sends this text and no `Allow` header.
     replyError(response, 405, 'Method not allowed');
     return;
   }

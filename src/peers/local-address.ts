@@ -10,9 +10,9 @@ UNREACHABLE.addAddress('0.0.0.0');
 UNREACHABLE.addAddress('::', 'ipv6');
 
 /**
- * Returns the local address for connections to peers, for the feature gate SetMemberLocalAddr: the
- * first advertised IP address that is neither loopback nor unspecified. Returns undefined if there
- * is none.
+ * Returns the local address from which to connect to peers if the feature gate SetMemberLocalAddr
+ * is set. This is the first advertised IP address that is neither loopback nor unspecified. Returns
+ * undefined if there is none.
  */
 export function memberLocalAddress(
   advertised: readonly MemberUrl[],

@@ -28,8 +28,9 @@ import { confStateFromWire, confStateToWire } from '../storage/conf-state.js';
 
 /**
  * The encoding of raftpb.Message. Fields that are zero are omitted, as in etcd 3.7. Versions 3.4 to
- * 3.6 write them, and 3.4 and 3.5 also write an empty snapshot. Every version reads both. Encoded
- * sizes therefore differ between versions, so the replicated state must not depend on them.
+ * 3.6 write such fields, and 3.4 and 3.5 also write an empty snapshot. Every version can read both
+ * encodings. Encoded sizes therefore differ between versions, so the replicated state must not
+ * depend on these sizes.
  */
 
 /**
@@ -93,8 +94,8 @@ export function encodeMessage(message: Message): Buffer {
 }
 
 /**
- * Encodes the snapshot of a message; returns undefined if it has none. `metadata` and `conf_state`
- * are always written, because etcd dereferences both without a check.
+ * Encodes the snapshot of a message; returns undefined if the message has no snapshot. `metadata`
+ * and `conf_state` are always written, because etcd dereferences both without a check.
  */
 export function encodeSnapshot({ snapshot }: Message): Buffer | undefined {
   if (snapshot === undefined) return undefined;
@@ -104,8 +105,8 @@ export function encodeSnapshot({ snapshot }: Message): Buffer | undefined {
 }
 
 /**
- * Decodes a message. Entries, context and snapshot data refer to `bytes`. Unknown message types are
- * accepted; the receiver drops them.
+ * Decodes a message. Its entries, context and snapshot data share memory with `bytes`. Unknown
+ * message types are accepted; the receiver drops them.
  * @throws DecodeError
  */
 export function decodeMessage(bytes: Uint8Array): Message {
@@ -165,8 +166,8 @@ function decodeField(reader: BinaryReader, tag: number, message: Message): void 
 }
 
 /**
- * Returns undefined for an empty snapshot: etcd 3.4 and 3.5 send one with every message that has no
- * snapshot.
+ * Returns undefined for an empty snapshot. etcd 3.4 and 3.5 encode a missing snapshot as an empty
+ * one.
  */
 function decodeSnapshot(bytes: Buffer): Snapshot | undefined {
   const { data = EMPTY_BYTES, metadata } = WireSnapshot.decode(bytes);

@@ -1,8 +1,8 @@
 import type { Message } from '../raft/types.js';
 
-/** Estimated memory of a message or entry in addition to its data, in bytes. */
+/** Estimated memory overhead of a message or entry, excluding its data, in bytes. */
 const MESSAGE_BYTES = 64;
-/** Number of removed messages after which their unused slots are trimmed from the array. */
+/** Unused slots are trimmed from the array after this many messages have been removed. */
 const MAX_HOLES = 1024;
 
 /** Queue of messages to send, bounded by number and size. */

@@ -32,7 +32,7 @@ export class MessageStreamEncoder {
 /** Decodes frames of the "message" stream. */
 export class MessageStreamDecoder {
   readonly #limit: number;
-  /** Length of the frame whose message has not arrived completely. */
+  /** Length of the current frame; set as long as its message is still arriving. */
   #length: number | undefined;
 
   /** @param limit maximum size of a message, in bytes */

@@ -11,9 +11,9 @@ import {
 } from './message-codec.js';
 
 /**
- * The codec "msgappv2" of the stream for MsgApp. Most messages continue the previous one in the
- * same term. For such a message, only the entries and the commit index are sent. Both sides track
- * the last entry, starting from zero on each connection. etcd:
+ * The "msgappv2" codec for the MsgApp stream. Most messages continue where the previous message
+ * ended, in the same term. For such a message, only the entries and the commit index are sent. Both
+ * sides track the last entry, starting from zero on each connection. etcd:
  * server/etcdserver/api/rafthttp/msgappv2_codec.go
  */
 
@@ -29,7 +29,7 @@ interface Position {
   index: number;
 }
 
-/** Returns the position after a complete message. */
+/** Returns the position after a message that was sent with all its fields. */
 function positionAfter({ term, index, entries }: Message): Position {
   return { term, index: entries.at(-1)?.index ?? index };
 }
@@ -81,7 +81,7 @@ interface OpenEntries {
   /** Number of entries in the frame. */
   readonly count: number;
   readonly entries: Entry[];
-  /** Length of the next entry, once it has arrived. */
+  /** Length of the next entry; undefined until its length field has arrived. */
   length: number | undefined;
   /** Total size of the entries so far. */
   bytes: number;
@@ -93,7 +93,9 @@ export class MsgAppStreamDecoder {
   readonly #limit: number;
   #last: Position = { term: 0, index: 0 };
   #type: number | undefined;
-  /** Length of the complete message that is arriving. */
+  /**
+   * Length of the incoming message, if the frame holds a whole message rather than only entries.
+   */
   #length: number | undefined;
   #open: OpenEntries | undefined;
 

@@ -22,7 +22,7 @@ import type { TlsConfig } from '../tls/tls-config.js';
 
 /** Interval of TCP keep-alive probes. */
 const TCP_KEEP_ALIVE_MILLIS = 30_000;
-/** Maximum number of idle connections kept per peer; further ones are closed. */
+/** Maximum number of idle connections kept per peer; further idle connections are closed. */
 const MAX_IDLE_CONNECTIONS = 16;
 /**
  * Time after which idle connections are closed. Peers close them after 5 s, and a request sent at
@@ -34,8 +34,8 @@ const IDLE_MILLIS = 4000;
 export interface PeerDialTls {
   readonly config: TlsConfig;
   /**
-   * Certificate of the peer listeners. It is also the client certificate unless the configuration
-   * names another one.
+   * Certificate of the peer listeners. It is also used as the client certificate, unless a separate
+   * client certificate is configured.
    */
   readonly listenerPair: CertificateSource | undefined;
   readonly readFile: ReadFile;
@@ -48,7 +48,10 @@ export type ConnectPeer = (options: net.NetConnectOpts) => net.Socket;
 
 export interface PeerAgentsOptions {
   readonly clock: Clock;
-  /** Time limit for connecting, and again for the TLS handshake: 1 s plus an election timeout. */
+  /**
+   * Timeout for connecting: 1 s plus an election timeout. The TLS handshake gets the same timeout
+   * again.
+   */
   readonly dialTimeoutMillis: number;
   readonly tls: PeerDialTls;
   /** Local address of the connections. By default the system chooses it. */
@@ -58,7 +61,7 @@ export interface PeerAgentsOptions {
 
 export interface AgentRequest {
   readonly method: 'GET' | 'POST';
-  /** Starts with a slash. */
+  /** Request path, starting with a slash. */
   readonly path: string;
   readonly headers?: http.OutgoingHttpHeaders;
   /** Whether to open a connection for this request only and close it afterwards. */
@@ -67,8 +70,8 @@ export interface AgentRequest {
 
 /**
  * Sends HTTP requests to peers over TCP or unix sockets, with TLS if the URL requires it.
- * Certificate files are read again for each connection, the CA file once. Redirects are not
- * followed.
+ * Certificate files are reread for each connection; the CA file is read only once. Redirects are
+ * not followed.
  */
 export class PeerAgents {
   readonly #options: PeerAgentsOptions;
@@ -262,7 +265,7 @@ type Target = Pick<http.ClientRequestArgs, 'host' | 'port' | 'socketPath'>;
 
 type Dial = (target: Target) => Promise<net.Socket>;
 
-/** Callback of `createConnection`, the method of Node's agents that subclasses override. */
+/** The callback of `createConnection`, the method that subclasses of Node's agents override. */
 type Connected = NonNullable<Parameters<http.Agent['createConnection']>[1]>;
 
 const OWN: http.AgentOptions = { keepAlive: false };

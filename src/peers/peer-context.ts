@@ -17,16 +17,16 @@ export interface HttpPeerTransportOptions {
   readonly agents: PeerAgents;
   /**
    * Advertised peer URLs of this member. All requests except probes contain these URLs, so that a
-   * peer that does not know this member yet can reach it.
+   * peer can reach this member even before it knows the member.
    */
   readonly advertisedPeerUrls: readonly string[];
   /** etcd version of this member, for example `3.7.1`. */
   readonly serverVersion: string;
   /** Time limit for connecting to a peer: 1 s plus an election timeout. */
   readonly dialTimeoutMillis: number;
-  /** `--raft-read-timeout`: a stream without data for this long is closed. */
+  /** `--raft-read-timeout`: a stream is closed if it delivers no data for this long. */
   readonly readTimeoutMillis: number;
-  /** `--raft-write-timeout`: a stream that accepts no data for this long is closed. */
+  /** `--raft-write-timeout`: a stream is closed if it accepts no data for this long. */
   readonly writeTimeoutMillis: number;
 }
 
@@ -64,7 +64,9 @@ export function createContext(
   };
 }
 
-/** Logs why a peer refused a request: another cluster or an incompatible version. */
+/**
+ * Logs that a peer refused a request because of a different cluster id or an incompatible version.
+ */
 export function logRefusal(context: PeerContext, peer: string, error: unknown): void {
   if (!(error instanceof IncompatiblePeerError)) return;
   const { logger, localId, clusterId } = context;

@@ -14,7 +14,7 @@ import { readBody } from './request-body.js';
 export interface PeerEndpointSource extends LeaseSource {
   readonly clusterId: bigint;
   readonly versions: VersionSource;
-  /** Returns the members that this member knows, by ascending id. */
+  /** Returns the members that this member knows, sorted by id. */
   members(): readonly Member[];
   /**
    * Promotes a learner on this member. The request is not forwarded.
@@ -179,7 +179,7 @@ async function serveHash(
 
 type Hash = Awaited<ReturnType<PeerEndpointSource['hashKeyValues']>>;
 
-/** Omits fields that are 0, as Go does. */
+/** Encodes a hash response. Omits fields that are 0, as Go does. */
 function hashAnswer({ currentRevision, hash, compactRevision, revision }: Hash): string {
   return JSON.stringify({
     header: { revision: currentRevision || undefined },

@@ -1,7 +1,7 @@
-/** HTTP paths on which members serve requests of their peers. */
+/** HTTP paths on which members serve requests from their peers. */
 export const PEER_PATHS = {
   members: '/members',
-  /** Followed by the id of a learner in decimal. */
+  /** The learner's id in decimal is appended to this path. */
   promote: '/members/promote/',
   version: '/version',
   leases: '/leases',
@@ -13,7 +13,7 @@ export const PEER_PATHS = {
 /** Header with the cluster id of a request or response, in hexadecimal without padding. */
 export const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 
-/** Error texts in response bodies. Members compare them to determine the error. */
+/** Error texts in response bodies. Members identify an error by its text. */
 export const PEER_TEXTS = {
   leaseTimeout: 'waiting for node to catch up its applied index has timed out',
   leaseNotFound: 'lease not found',

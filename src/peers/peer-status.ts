@@ -9,7 +9,7 @@ export interface PeerFailure {
   readonly action: string;
 }
 
-/** Whether a peer is connected, according to the last operation that succeeded or failed. */
+/** Tracks whether a peer is connected, based on the outcome of the last operation. */
 export class PeerStatus {
   readonly #context: PeerContext;
   readonly #peer: string;

@@ -4,7 +4,7 @@ export interface MinorVersion {
   readonly minor: number;
 }
 
-/** Oldest cluster version in which this release can be a member. */
+/** Oldest cluster version that this release supports. */
 export const MIN_CLUSTER_VERSION = '3.0.0';
 
 /** Version assumed for members that do not send their version. */

@@ -15,8 +15,8 @@ import { StreamWriter } from './stream-writer.js';
 import { UrlPicker } from './url-picker.js';
 
 /**
- * The connection to another member: streams in both directions, single POST requests while there is
- * no stream, snapshots and probes.
+ * Handles all traffic to and from another member: streams in both directions, snapshots and probes.
+ * As long as no stream is open, each message is sent in its own POST request.
  */
 export class Peer {
   readonly status: PeerStatus;
@@ -104,8 +104,8 @@ export class Peer {
 }
 
 /**
- * A peer that is not in this member's list, because either the peer or this member has joined
- * recently. Messages to it are sent as single POST requests.
+ * A peer that is not in the local member list, because either the peer or this member has joined
+ * recently. Each message to such a peer is sent in its own POST request.
  */
 export class Remote {
   readonly #context: PeerContext;

@@ -17,7 +17,7 @@ const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 /** Time limit of one POST request. */
 const POST_TIMEOUT_MILLIS = 30_000;
 
-/** Sends messages as single POST requests while the peer has no stream open. */
+/** Sends each message in its own POST request, as long as the peer has no stream open. */
 export class Pipeline {
   readonly #context: PeerContext;
   readonly #id: bigint;
@@ -59,7 +59,7 @@ export class Pipeline {
       if (message === undefined) return;
       this.#openPosts++;
       const body = encodeMessage(message);
-      // Never repeat a proposal: if both copies arrived, the write would be executed twice.
+      // Never resend a proposal: if both copies arrived, the write would be executed twice.
       this.#send(body, message.type !== MessageType.Prop).then(
         () => this.#finish(body.length),
         (error: Error) => this.#finish(0, error),
@@ -96,7 +96,7 @@ export class Pipeline {
       request.end(body);
       await checkPosted(clock, await responseTo(request), `${url}/raft`);
     } catch (error) {
-      // Repeat the request if the peer closed an idle connection at the moment it was reused.
+      // Retry the request if the peer closed an idle connection at the moment it was reused.
       const isStale =
         request.reusedSocket && (error as NodeJS.ErrnoException).code === 'ECONNRESET';
       if (!isStale || !mayRepeat || this.#stopped) throw error;

@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { reply, replyError } from '../net/responses.js';
 import type { Refusal } from './delivery.js';
 
-/** Sends the response to a posted message, depending on whether it was delivered. */
+/** Responds to a posted message. The response tells the sender whether it was delivered. */
 export function answerPosted(response: ServerResponse, refusal: Refusal | undefined): void {
   switch (refusal) {
     case undefined:
@@ -15,7 +15,8 @@ export function answerPosted(response: ServerResponse, refusal: Refusal | undefi
       });
       return;
     case 'mismatch':
-      // Not a 403: the sender would conclude that it was removed from the cluster, and stop.
+      // Do not use status 403: the sender would conclude that it was removed from the cluster, and
+      // stop.
       replyError(response, 412, 'to field mismatch');
       return;
     case 'local':

@@ -6,7 +6,7 @@ import { responseTo } from './post-answer.js';
 import { readText } from './read-text.js';
 import type { UrlPicker } from './url-picker.js';
 
-/** The kind of connection that is probed, by its name in log lines. */
+/** The kind of connection that is probed, as named in log lines. */
 export type ProbedTransport = 'ROUND_TRIPPER_SNAPSHOT' | 'ROUND_TRIPPER_RAFT_MESSAGE';
 
 /**
@@ -14,20 +14,20 @@ export type ProbedTransport = 'ROUND_TRIPPER_SNAPSHOT' | 'ROUND_TRIPPER_RAFT_MES
  * open.
  */
 const PROBE_LEAD_MILLIS = 1000;
-/** Interval at which results are reported, for a healthy and for an unhealthy peer. */
+/** Intervals at which probe results are reported for healthy and for unhealthy peers. */
 const HEALTHY_LOOK_MILLIS = 30_000;
 const UNHEALTHY_LOOK_MILLIS = 5000;
 const MAX_CLOCK_DIFFERENCE_MILLIS = 1000;
 /** Weight of the latest round trip in the moving average. */
 const SMOOTHING = 0.125;
 
-/** Checks periodically whether a peer responds and how far its clock differs. */
+/** Checks periodically whether a peer responds and how far its clock is from the local clock. */
 export class Prober {
   readonly #context: PeerContext;
   readonly #transport: ProbedTransport;
   readonly #peer: string;
   readonly #picker: UrlPicker;
-  /** Index of the URL that is probed; a failure selects the next one. */
+  /** Index of the URL that is probed; after a failure, the next URL is probed. */
   #position = 0;
   #probing: Timer | undefined;
   #looking: Timer | undefined;
@@ -120,7 +120,7 @@ export class Prober {
   }
 }
 
-/** Reads the time in a probe response. @throws Error if it is invalid or reports a problem */
+/** Reads the time in a probe response. @throws Error if the body is invalid or reports a problem */
 function timeOf(body: string): number {
   const answer: unknown = JSON.parse(body);
   if (typeof answer !== 'object' || answer === null) throw new Error('not a health record');

@@ -36,7 +36,7 @@ export class RaftEndpoints {
   readonly #delivery: Delivery;
   readonly #registry: PeerRegistry;
   readonly #snapshots: SnapshotReceiver;
-  /** The requests that are being handled, each with a promise that resolves at the end. */
+  /** Maps each request in progress to a promise that resolves when the request has been handled. */
   readonly #open = new Map<IncomingMessage, Promise<void>>();
 
   constructor(context: PeerContext, delivery: Delivery, registry: PeerRegistry) {
@@ -64,7 +64,7 @@ export class RaftEndpoints {
     return true;
   }
 
-  /** Cancels requests that are still arriving; resolves when none is being handled any more. */
+  /** Cancels requests that are still arriving; resolves when all handlers have finished. */
   async stop(): Promise<void> {
     for (const request of this.#open.keys()) {
       if (!request.complete) request.destroy(new Error('stopping'));
@@ -125,8 +125,8 @@ export class RaftEndpoints {
   }
 
   /**
-   * Returns the peer that requested a stream. Returns undefined if the request was refused and
-   * answered.
+   * Returns the peer that requested a stream. If the request is refused, sends the response and
+   * returns undefined.
    */
   #peerFor(from: bigint, request: IncomingMessage, response: ServerResponse): Peer | undefined {
     const { logger, receiver, localId, clusterId } = this.#context;
@@ -161,7 +161,8 @@ export class RaftEndpoints {
   }
 
   /**
-   * Checks the headers of a POST request. Returns false if the request was refused and answered.
+   * Checks the headers of a POST request. If the request is refused, sends the response and returns
+   * false.
    */
   #admit(request: IncomingMessage, response: ServerResponse): boolean {
     if (!allowOnly('POST', request.method, response)) return false;
@@ -195,7 +196,7 @@ export class RaftEndpoints {
     answerPosted(response, this.#delivery.deliver(message));
   }
 
-  /** Reads a posted message. Returns undefined if it was invalid and the request was answered. */
+  /** Reads a posted message. If it is invalid, answers the request and returns undefined. */
   async #readMessage(
     request: IncomingMessage,
     response: ServerResponse,
@@ -233,7 +234,7 @@ function pathOf(request: IncomingMessage): string {
   return path;
 }
 
-/** @throws Error if the body is cut off or too long */
+/** @throws Error if the body is truncated or too long */
 async function readWhole(context: PeerContext, request: IncomingMessage): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;

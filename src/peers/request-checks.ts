@@ -3,7 +3,7 @@ import type { PeerContext } from './peer-context.js';
 import { REFUSALS } from './peer-errors.js';
 import { areCompatible, MIN_CLUSTER_VERSION, parseVersion } from './peer-version.js';
 
-/** Returns the value of a header, the first one if there are several, or an empty string. */
+/** Returns the first value of a header, or an empty string if the header is missing. */
 export function headerOf(request: IncomingMessage, name: string): string {
   const value = request.headers[name];
   return (Array.isArray(value) ? value[0] : value) ?? '';

@@ -19,7 +19,8 @@ const MAX_OPEN_SNAPSHOTS = 4;
 const UNKNOWN_SENDER = 'UNKNOWN_SNAPSHOT_SENDER';
 
 /**
- * Receives snapshots: a message, followed by the database, which is written to disk as it arrives.
+ * Receives snapshots. Each consists of a message followed by the database, which is written to disk
+ * as it arrives.
  */
 export class SnapshotReceiver {
   readonly #context: PeerContext;
@@ -64,7 +65,7 @@ export class SnapshotReceiver {
     const body = new SnapshotBody(this.#context, request);
     const message = await this.#readMessage(body, response, sender);
     if (message === undefined) return;
-    // Check before the database is stored. etcd checks only afterwards.
+    // Check the message before the database is stored. etcd checks only afterwards.
     const refusal = this.#delivery.refusal(message);
     if (refusal === undefined && !(await this.#save(body, message, response, sender))) return;
     const outcome = refusal ?? this.#delivery.handOver(message);
@@ -77,7 +78,7 @@ export class SnapshotReceiver {
     metrics.snapshotReceive.seconds.with(sender).observe((clock.monotonicMillis() - start) / 1000);
   }
 
-  /** Reads the message. Returns undefined if it was invalid and the request was answered. */
+  /** Reads the message. If it is invalid, answers the request and returns undefined. */
   async #readMessage(
     body: SnapshotBody,
     response: ServerResponse,
@@ -105,7 +106,7 @@ export class SnapshotReceiver {
     return undefined;
   }
 
-  /** Stores the database. Returns false if this failed and the request was answered. */
+  /** Stores the database. On failure, answers the request and returns false. */
   async #save(
     body: SnapshotBody,
     message: Message,
@@ -175,7 +176,7 @@ class SnapshotBody {
     return this.#isComplete;
   }
 
-  /** @throws FrameError, DecodeError; Error if the body is cut off */
+  /** @throws FrameError, DecodeError; Error if the body is truncated */
   async readMessage(): Promise<Message> {
     const decoder = new MessageStreamDecoder(MAX_SNAPSHOT_MESSAGE_BYTES);
     for (;;) {
@@ -190,7 +191,7 @@ class SnapshotBody {
     }
   }
 
-  /** Yields the database that follows the message. Throws if the body is cut off. */
+  /** Yields the database that follows the message. Throws if the body is truncated. */
   async *database(): AsyncGenerator<Buffer> {
     for (const chunk of this.#queue.takeAll()) yield this.#count(chunk);
     for (;;) {

@@ -14,7 +14,7 @@ import type { UrlPicker } from './url-picker.js';
 
 /** Maximum number of concurrent snapshots to one peer. Raft never needs more than one. */
 const MAX_OPEN_SNAPSHOTS = 2;
-/** Time limit for a peer that accepts no data, or that has all data and does not respond. */
+/** How long to wait if a peer accepts no data, or does not respond after receiving all data. */
 const STALL_TIMEOUT_MILLIS = 5 * 60 * 1000;
 const LENGTH_BYTES = 8;
 
@@ -108,14 +108,15 @@ export class SnapshotSender {
     const answered = responseTo(request).then((answer) => checkPosted(clock, answer, url + path));
     const written = writeBody(request, head, database, watch);
     try {
-      // Wait for both: if the peer refuses the snapshot while it is being sent, its response is
-      // more informative than the write error.
+      // Wait for both the response and the write. If the peer refuses the snapshot during the
+      // transfer, the response is more informative than the write error.
       await Promise.all([answered, written]);
     } finally {
       watch.stop();
       signal.removeEventListener('abort', onAbort);
       request.destroy();
-      // Wait for both here, too: the database must stay open while it is being read.
+      // Wait for the response and the write here too, because the database must stay open as long
+      // as it is being read.
       await Promise.allSettled([answered, written]);
     }
   }
@@ -146,7 +147,7 @@ function encodeHead(message: Message): Buffer {
   return Buffer.concat([length, body]);
 }
 
-/** @throws Error if the request fails or the size of the database differs from the announced one */
+/** @throws Error if the request fails or the database does not have the announced size */
 async function writeBody(
   request: ClientRequest,
   head: Buffer,
@@ -165,7 +166,7 @@ async function writeBody(
     if (written < database.bytes) throw new Error('the database is shorter than announced');
     request.end();
   } catch (error) {
-    // Leave the body incomplete, so that the receiver detects that the database is not whole.
+    // Leave the body incomplete, so that the receiver detects that the database is truncated.
     request.destroy(isError(error) ? error : undefined);
     throw error;
   }

@@ -4,7 +4,7 @@ import type { FrameBatch } from './frame-batch.js';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream-codec.js';
 import { MsgAppStreamDecoder, MsgAppStreamEncoder } from './msgapp-stream-codec.js';
 
-/** The two kinds of stream between members, by their names in the URL path. */
+/** The two kinds of stream between members, as named in the URL path. */
 export type StreamKind = 'msgapp' | 'message';
 
 export const STREAM_KINDS: readonly StreamKind[] = ['msgapp', 'message'];

@@ -14,7 +14,7 @@ import { readText } from './read-text.js';
 import { createDecoder, isLinkHeartbeat, STREAM_TITLES, type StreamKind } from './stream-codec.js';
 import type { UrlPicker } from './url-picker.js';
 
-/** Minimum interval between two attempts to connect. As in etcd, it does not grow. */
+/** Minimum interval between connection attempts. As in etcd, there is no backoff. */
 const REDIAL_MILLIS = 100;
 
 export interface StreamReaderOptions {
@@ -26,7 +26,7 @@ export interface StreamReaderOptions {
   readonly delivery: Delivery;
 }
 
-/** Thrown if the peer's version does not support streams. The peer's status stays the same then. */
+/** Thrown if the peer's version does not support streams. The peer's status does not change. */
 class UnsupportedStreamError extends Error {
   override readonly name = 'UnsupportedStreamError';
 }
@@ -42,7 +42,7 @@ export class StreamReader {
   readonly #receivedBytes: Counter;
   readonly #heartbeatBytes: Counter;
   #request: ClientRequest | undefined;
-  /** Timer of the next attempt to connect, or of the read timeout. */
+  /** Timer for the next connection attempt or for the read timeout. */
   #timer: Timer | undefined;
   #lastDial = Number.NEGATIVE_INFINITY;
   #stopped = false;
@@ -219,7 +219,7 @@ export class StreamReader {
     this.#timer = clock.setTimer(delay, () => this.#dial());
   }
 
-  /** Whether `request` is the current connection. Events of earlier ones are ignored. */
+  /** Whether `request` is the current connection. Events from earlier connections are ignored. */
   #isCurrent(request: ClientRequest): boolean {
     return !this.#stopped && this.#request === request;
   }

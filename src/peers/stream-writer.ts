@@ -61,8 +61,8 @@ export class StreamWriter {
   }
 
   /**
-   * Uses `response` as the stream and closes the previous one. The response headers must have been
-   * sent.
+   * Uses `response` as the stream and closes the previous stream. The response headers must have
+   * been sent.
    */
   attach(response: ServerResponse): void {
     const { logger, clock, localId, readTimeoutMillis } = this.#context;
@@ -137,7 +137,7 @@ export class StreamWriter {
     }
     const { response } = connection;
     // Without cork and uncork, Node would send the chunks only at the end of the turn. Send them
-    // now, so that the peer writes to its disk at the same time as this member.
+    // now, so that the peer and this member write to their disks in parallel.
     const { socket } = response;
     socket?.cork();
     for (const part of parts) {
@@ -172,7 +172,7 @@ export class StreamWriter {
     receiver.reportUnreachable(this.#id);
   }
 
-  /** Closes the connection and drops its queue. Returns undefined if there was none. */
+  /** Closes the connection and drops its queue. Returns the closed connection, if there was one. */
   #detach(): Connection | undefined {
     const connection = this.#connection;
     this.#connection = undefined;

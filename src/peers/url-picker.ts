@@ -1,6 +1,6 @@
 /**
  * Selects the URL for requests to a peer. All connections to the peer share one instance, so that
- * they avoid a URL as soon as one connection to it fails.
+ * they all avoid a URL as soon as it fails for one of them.
  */
 export class UrlPicker {
   #urls: readonly string[];

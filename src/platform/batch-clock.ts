@@ -3,10 +3,10 @@ import type { Clock } from './clock.js';
 const SETTLED = Promise.resolve();
 
 /**
- * A monotonic clock that is read only once for all events of one batch: the time is kept until the
- * pending microtasks have run. Requests that arrive together start at the same time, and responses
- * that are sent together end at the same time. Reading the clock for each request would take longer
- * than writing the request's line in the audit log.
+ * A monotonic clock that is read only once for all events of one batch: the time is cached until
+ * the pending microtasks have run. Requests that arrive together get the same start time, and
+ * responses that are sent together get the same end time. Reading the clock for each request would
+ * take longer than writing the request's line in the audit log.
  */
 export class BatchClock {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
@@ -24,7 +24,7 @@ export class BatchClock {
     if (this.#holds) return this.#now;
     this.#now = this.#clock.monotonicMillis();
     this.#holds = true;
-    // A promise callback takes a third of the time of `queueMicrotask`.
+    // A promise callback is three times as fast as `queueMicrotask`.
     void SETTLED.then(this.#forget);
     return this.#now;
   }

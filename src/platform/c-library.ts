@@ -16,12 +16,12 @@ export interface CCalls {
 }
 
 /**
- * Returns undefined on systems other than Linux, and if the optional package koffi is not installed
- * or cannot be loaded.
+ * Loads the C library. Returns undefined on systems other than Linux, or if the optional package
+ * koffi is not installed or cannot be loaded.
  */
 export async function loadCLibrary(): Promise<CCalls | undefined> {
   if (process.platform !== 'linux') return undefined;
-  // Importing by a variable keeps TypeScript from requiring the package's types.
+  // Putting the package name in a variable keeps TypeScript from requiring the package's types.
   const optionalPackage = 'koffi';
   let koffi: Koffi;
   try {

@@ -4,26 +4,29 @@ const MILLIS_PER_DAY = 24 * 3600 * 1000;
 
 /** The main properties of a certificate, for display. */
 export interface CertificateFacts {
-  /** The subject's name, in the order of the certificate: `O=etcd, CN=server`. */
+  /**
+   * The subject's name, with its parts in the same order as in the certificate: `O=etcd,
+   * CN=server`.
+   */
   readonly subject: string;
   readonly issuer: string;
-  /** `DNS:localhost`, `IP Address:127.0.0.1`, ... */
+  /** For example `DNS:localhost` or `IP Address:127.0.0.1`. */
   readonly alternativeNames: readonly string[];
-  /** ISO 8601. */
+  /** Start of the validity period, in ISO 8601 format. */
   readonly notBefore: string;
   readonly notAfter: string;
   /** Whole days until the certificate expires, rounded down. Negative if it has expired. */
   readonly daysLeft: number;
-  /** `EC P-256`, `RSA 2048`, `ed25519`. */
+  /** The key type, for example `EC P-256`, `RSA 2048` or `ed25519`. */
   readonly key: string;
-  /** Lower-case hex. */
+  /** Serial number in lower-case hexadecimal. */
   readonly serial: string;
   readonly isAuthority: boolean;
-  /** SHA-256, lower-case hex. */
+  /** SHA-256 fingerprint in lower-case hexadecimal. */
   readonly fingerprint: string;
 }
 
-/** @param nowMillis wall clock */
+/** @param nowMillis the current wall-clock time */
 export function certificateFacts(
   certificate: X509Certificate,
   nowMillis: number,

@@ -19,7 +19,7 @@ interface Module {
   exports: object;
 }
 
-/** A CommonJS module as a function, with the arguments that Node.js also passes. */
+/** A CommonJS module wrapped in a function that takes the same arguments as in Node.js. */
 type ModuleCode = (
   exports: object,
   require: (name: string) => unknown,
@@ -31,33 +31,34 @@ type ModuleCode = (
 const CODE_START = '(function (exports, require, module, __filename, __dirname) { ';
 const CODE_END = '\n})';
 
-/** Permissions that let users other than the owner write. */
+/** The permission bits that give write access to users other than the owner. */
 const WRITABLE_BY_OTHERS = 0o022;
 /**
- * The time stamp of saved files, in seconds: the year 2000. V8 crashes on damaged code, and
- * checking the content would take too long. Whoever changes a file also changes its time.
+ * The modification time given to cache files, in seconds (the year 2000). A file with any other
+ * time has been modified and is not used, because V8 crashes on damaged code. Checking the content
+ * instead would take too long.
  */
 const UNCHANGED = 946_684_800;
-/** Each file starts with such a comment. It has the hash of the code. */
+/** Each source file starts with a comment of this form, which contains the hash of its code. */
 const HASH_COMMENT = '/*0123456789abcdef*/';
 
 /**
- * Loads CommonJS files that `scripts/split-bundle.js` has written, and those that they require from
- * the same directory. If an earlier process has saved the compiled functions beside a file, they
- * need not be compiled again, which takes longer than running them.
+ * Loads the CommonJS files written by `scripts/split-bundle.js`, and the files that they require
+ * from the same directory. Compiling the functions takes longer than running them, so the loader
+ * reuses the compiled code if an earlier process has cached it beside the file.
  */
 export class CodeLoader {
   readonly #directory: string;
   readonly #require: NodeJS.Require;
   readonly #encoding: 'utf8' | 'latin1';
   readonly #loaded = new Map<string, Module>();
-  /** Functions that save the compiled code of the files for which none is stored. */
+  /** Functions that save compiled code, one for each file whose cache is missing or invalid. */
   readonly #savers: (() => void)[] = [];
 
   /**
    * @param require loads other modules
-   * @param encoding the build writes only ASCII characters. Node.js reads them fastest as UTF-8,
-   *   but as Latin-1 from a megabyte on
+   * @param encoding how to decode the files, which contain only ASCII. In Node.js, UTF-8 is fastest
+   *   for files below one megabyte, and Latin-1 for larger files
    */
   constructor(directory: string, require: NodeJS.Require, encoding: 'utf8' | 'latin1' = 'utf8') {
     this.#directory = directory;
@@ -65,7 +66,7 @@ export class CodeLoader {
     this.#encoding = encoding;
   }
 
-  /** Whether there is such a file. */
+  /** Whether the directory contains the file `name`. */
   has(name: string): boolean {
     return existsSync(join(this.#directory, name));
   }
@@ -76,7 +77,8 @@ export class CodeLoader {
     if (known !== undefined) return known.exports;
     const path = join(this.#directory, name);
     const source = readFileSync(path, this.#encoding);
-    // V8 checks its own version, but of the code only the length.
+    // Put the hash into the cache file name, because V8 checks only its own version and the length
+    // of the source.
     const hash = source.slice(2, HASH_COMMENT.length - 2);
     const cache = `${path}.${hash}-${process.version}-${process.arch}${this.#flags()}.cache`;
     const compiled = readTrusted(cache, path);
@@ -96,20 +98,23 @@ export class CodeLoader {
     return module.exports;
   }
 
-  /** V8 takes only code that was compiled with the same flags. Most processes have none. */
+  /**
+   * Returns a cache name suffix for the flags of this process, because V8 accepts only code that
+   * was compiled with the same flags. Most processes have no flags and get an empty suffix.
+   */
   #flags(): string {
     if (process.execArgv.length === 0 && !process.env.NODE_OPTIONS) return '';
     return `-${(this.#require('node:v8') as typeof import('node:v8')).cachedDataVersionTag()}`;
   }
 
-  /** Returns the exports of what a file requires. */
+  /** Implements `require` for the loaded files. */
   #load(name: string): unknown {
     return name.startsWith('./') ? this.load(name.slice(2)) : this.#require(name);
   }
 
   /**
-   * Saves the compiled functions of the loaded files for the next start, unless it has been done.
-   * Functions that have not run are not compiled, so they are not saved.
+   * Saves the compiled functions of the loaded files for the next start, unless they are already
+   * cached. Functions that have not run are not compiled, so they are not saved.
    */
   keepCompiled(): void {
     for (const save of this.#savers.splice(0)) save();
@@ -117,8 +122,9 @@ export class CodeLoader {
 }
 
 /**
- * Reads a file with compiled code. Whoever can write it controls this process, so it must belong to
- * this user, to the owner of the code or to root, and no one else may be allowed to write it.
+ * Reads a file with compiled code. Anyone who can write this file controls the process. The file
+ * must therefore belong to the current user, to the owner of the source file or to root, and only
+ * its owner may have write access.
  */
 function readTrusted(path: string, code: string): Buffer | 'missing' | 'unusable' {
   // On Windows the owner and the permissions of a file are not known.
@@ -139,18 +145,19 @@ function readTrusted(path: string, code: string): Buffer | 'missing' | 'unusable
 }
 
 /**
- * Writes a file so that no other process reads a part of it. Does nothing if that is impossible.
+ * Writes a file atomically, so that no other process sees it half-written. Does nothing if the file
+ * cannot be written.
  */
 function writeWhole(path: string, content: () => Buffer): void {
-  // Packages and builds leave out files with this ending.
+  // Use the extension `.cache`, because packages and builds exclude such files.
   const unfinished = `${path}.${process.pid}.cache`;
   try {
-    // The content takes long to create, so first find out whether the file can be written.
+    // Creating the content is slow, so first check whether the file can be written.
     const file = openSync(unfinished, 'wx', 0o644);
     try {
       writeFileSync(file, content());
       futimesSync(file, UNCHANGED, UNCHANGED);
-      // Otherwise the file could lack a part of its content after a power failure.
+      // Without a sync, the file could be incomplete after a power failure.
       fsyncSync(file);
       renameSync(unfinished, path);
     } catch (error) {
@@ -160,7 +167,7 @@ function writeWhole(path: string, content: () => Buffer): void {
       closeSync(file);
     }
   } catch {
-    // The program may be installed by another user, or the disk be full or read-only. It then
-    // only starts more slowly.
+    // Another user may have installed the program, or the disk may be full or read-only. The only
+    // consequence is a slower start.
   }
 }

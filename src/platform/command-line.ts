@@ -6,7 +6,7 @@ export function commandLine(): string[] {
   return withoutPasswords(process.argv.slice(1));
 }
 
-/** Replaces the values of flags whose names end with `password`, and logins in URLs. */
+/** Masks credentials in URLs and the values of flags whose names end with `password`. */
 export function withoutPasswords(argv: readonly string[]): string[] {
   return argv.map((argument, index) =>
     /^--?[a-z-]*password$/.test(argv[index - 1] ?? '')
@@ -15,7 +15,7 @@ export function withoutPasswords(argv: readonly string[]): string[] {
   );
 }
 
-/** Returns the value of a flag or variable as it may be logged. */
+/** Returns the value of a flag or variable with passwords masked, so that it can be logged. */
 export function withoutPassword(name: string, value: string): string {
   return /password$/i.test(name) ? '***' : withoutLogins(value);
 }

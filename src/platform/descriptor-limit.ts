@@ -2,12 +2,12 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-/** Maximum duration of the shell command that reads the limit, in milliseconds. */
+/** Timeout of the shell command that reads the limit, in milliseconds. */
 const SHELL_TIMEOUT_MILLIS = 5000;
 
 /**
  * Returns how many files and connections this process may have open, or undefined if there is no
- * limit or it cannot be determined. Node.js raises the soft limit to the hard limit at its start.
+ * limit or it cannot be determined. Node.js raises the soft limit to the hard limit at startup.
  */
 export async function descriptorLimit(): Promise<number | undefined> {
   if (process.platform === 'win32') return undefined;

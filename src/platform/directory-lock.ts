@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from './errno.js';
 
-/** Another server, in this process or another one, uses the directory. */
+/** Thrown if another server uses the directory, whether in this process or in another process. */
 export class DirectoryLockedError extends Error {
   override readonly name = 'DirectoryLockedError';
   readonly directory: string;
@@ -43,16 +43,17 @@ const MAX_SOCKET_PATH_BYTES = 103;
 
 /**
  * Locks a directory for this process. If another server has the lock, throws
- * {@link DirectoryLockedError}. The lock ends with the process, even if it is killed.
+ * {@link DirectoryLockedError}. The lock is released when the process ends, even if the process is
+ * killed.
  *
  * Node.js cannot lock files. The lock is therefore a Unix socket named `etcdkit-<random>.lock` in
- * the directory. It accepts connections until it is released or its process ends.
+ * the directory. The socket accepts connections until the lock is released or the process ends.
  *
- * To get the lock, a process first creates its own socket and then connects to all others. If a
- * connection is refused, that socket's process is dead. Removing the dead socket is safe, because
- * names are never reused. If two processes compete, the later one always sees the socket of the
- * earlier one, so they cannot both succeed. If neither has the lock yet, the process whose socket
- * name sorts first has priority.
+ * To get the lock, a process first creates its own socket and then connects to all other sockets.
+ * If a connection is refused, that socket's process is dead. Removing the dead socket is safe,
+ * because names are never reused. If two processes compete, the later one always sees the socket of
+ * the earlier one, so they cannot both succeed. If neither has the lock yet, the process whose
+ * socket name sorts first has priority.
  */
 export async function acquireDirectoryLock(directory: string): Promise<DirectoryLock> {
   const path = resolve(directory);
@@ -70,7 +71,7 @@ export async function acquireDirectoryLock(directory: string): Promise<Directory
 }
 
 /**
- * Whether a server has the lock of a directory. Changes nothing.
+ * Whether a server holds the lock on a directory. Changes nothing.
  * @throws ErrnoException
  */
 export async function isDirectoryLocked(directory: string): Promise<boolean> {
@@ -93,8 +94,8 @@ export async function isDirectoryLocked(directory: string): Promise<boolean> {
 type Answer = 'held' | 'contending' | 'unclear' | 'dead';
 
 /**
- * Tries once to get the lock. Returns undefined if another process removed our socket because it
- * seemed to be dead; the caller must then try again.
+ * Tries once to get the lock. Returns undefined if another process removed our socket because the
+ * socket seemed to be dead; the caller must then try again.
  */
 async function contend(
   sockets: SocketDirectory,
@@ -171,9 +172,9 @@ class Candidate {
   }
 
   /**
-   * Creates the socket under a temporary name and renames it once it answers connections. Before
-   * that, other processes could mistake it for the socket of a dead process. Returns undefined if
-   * another process removed it before the rename.
+   * Creates the socket under a temporary name and renames it once it answers connections. Until it
+   * answers, other processes could mistake it for the socket of a dead process. Returns undefined
+   * if another process removed it before the rename.
    */
   static async show(sockets: SocketDirectory): Promise<Candidate | undefined> {
     const stem = `etcdkit-${randomBytes(8).toString('hex')}`;
@@ -229,8 +230,9 @@ function call(path: string): Promise<Answer> {
 }
 
 /**
- * Provides paths of sockets in the directory. If the directory's own path is too long for a socket,
- * it uses a short path through `/proc` on Linux, which is valid as long as `handle` is open.
+ * Provides paths of sockets in the directory. On Linux, if the directory's own path is too long for
+ * a socket, a short path through `/proc` is used instead. That path is valid as long as `handle` is
+ * open.
  */
 class SocketDirectory {
   readonly path: string;

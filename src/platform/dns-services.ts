@@ -2,7 +2,7 @@ import { resolveSrv } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 
-/** Settings for the completion of host names that are not fully qualified. */
+/** Settings for completing host names that are not fully qualified. */
 export interface NameSearch {
   /** Domains to append, in order. */
   readonly domains: readonly string[];
@@ -16,7 +16,10 @@ export interface ServiceRecord {
   readonly port: number;
   /** Records with a lower number are preferred. */
   readonly priority: number;
-  /** Share of the connections among the records of the same priority; absent or 0: very few. */
+  /**
+   * Relative share of the connections among records with the same priority. If the weight is absent
+   * or 0, the record gets very few connections.
+   */
   readonly weight?: number;
 }
 
@@ -24,8 +27,8 @@ const CONFIGURATION = '/etc/resolv.conf';
 const MAX_DOTS = 15;
 
 /**
- * Reads the search domains and the option `ndots` from the text of a resolv.conf by Go's rules. The
- * last `search` or `domain` line counts; without one, the domain of this host is used.
+ * Reads the search domains and the option `ndots` from a resolv.conf, following Go's rules. The
+ * last `search` or `domain` line wins; if there is no such line, the domain of this host is used.
  */
 export function parseNameSearch(text: string, host: string): NameSearch {
   let domains: string[] = [];
@@ -45,8 +48,8 @@ export function parseNameSearch(text: string, host: string): NameSearch {
 }
 
 /**
- * Returns the names to look up for a name that a user entered, in order. A name that ends with a
- * dot is already complete.
+ * Expands a name that a user entered into the ordered list of names to look up. A name that ends
+ * with a dot is already complete.
  */
 export function searchedNames(name: string, { domains, dots }: NameSearch): string[] {
   if (name.endsWith('.')) return [withoutDot(name)];
@@ -58,7 +61,7 @@ export function searchedNames(name: string, { domains, dots }: NameSearch): stri
  * Looks up SRV records and sorts them by priority. Also tries the search domains, which Node.js
  * does not do.
  *
- * @throws Error of the last lookup if no name has records
+ * @throws the error of the last lookup if no name has records
  */
 export async function resolveServices(
   name: string,

@@ -2,14 +2,14 @@ import type { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { loadCLibrary } from './c-library.js';
 
-/** Command of fcntl(2) that duplicates a descriptor and closes the copy in child processes. */
+/** The fcntl(2) command that duplicates a descriptor and closes the copy in child processes. */
 const F_DUPFD_CLOEXEC = 1030;
-/** The copy gets at least this number, so that it is never a standard stream. */
+/** Lowest number for the new descriptor, so that it never becomes a standard stream. */
 const LOWEST_DESCRIPTOR = 3;
 
 /**
- * Returns a new file descriptor for the connection of a socket. The caller owns it and may then
- * destroy the socket; the connection stays open.
+ * Returns a new file descriptor for the connection of a socket. The caller owns the descriptor and
+ * may then destroy the socket; the connection stays open.
  */
 export type DuplicateSocket = (socket: Socket) => number;
 

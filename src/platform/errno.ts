@@ -25,8 +25,8 @@ const TEXTS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Creates a system error like those of Node.js, for simulated disks and for files that an offline
- * tool does not find.
+ * Creates a system error like those of Node.js, for use by simulated disks and by offline tools
+ * that cannot find a file.
  */
 export function errnoError(code: string, syscall: string, path: string): NodeJS.ErrnoException {
   const text = TEXTS[code] ?? 'unknown error';

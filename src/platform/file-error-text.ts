@@ -16,7 +16,7 @@ const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   EMFILE: 'too many open files',
 };
 
-/** Advice for users, by error code. */
+/** Maps an error code to advice for the user. */
 const REMEDIES: Readonly<Record<string, string>> = {
   ENOSPC: 'free some space, then start the server again',
   EDQUOT: 'free some space or raise the disk quota of this user, then start the server again',
@@ -61,8 +61,8 @@ function placeOf(error: NodeJS.ErrnoException & { address?: string }): string | 
 }
 
 /**
- * Finds a system error that names a file and for which there is advice. Errors of network sockets
- * have some of the same codes, but no path.
+ * Finds a system error that names a file and has an entry in {@link REMEDIES}. Network errors use
+ * some of the same codes, but have no path.
  */
 function diskRefusalOf(error: Error): NodeJS.ErrnoException | undefined {
   for (let at: unknown = error; isError(at); at = at.cause) {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from './errno.js';
 import { LOCKS_FILE, nameInLocks } from './kernel-locks.js';
 
-/** Another process has locked the file, or this cannot be determined. */
+/** Thrown if another process has locked the file, or if the lock state cannot be determined. */
 export class FileLockError extends Error {
   override readonly name = 'FileLockError';
   readonly path: string;
@@ -25,19 +25,20 @@ const RETRY_MILLIS = 50;
 const CONFLICT_EXIT_CODE = 1;
 /** Printed by the child process of `flock` once it has the lock. */
 const HELD = 'held\n';
-/** Flags of open(2) on BSD systems and macOS: take an exclusive lock immediately or fail. */
+/** open(2) flags on BSD systems and macOS: take an exclusive lock immediately or fail. */
 const O_EXLOCK = 0x20;
 const O_NONBLOCK = 0x04;
 
 /**
- * Takes the exclusive flock(2) lock of a file. bbolt holds this lock while a database is open, so
- * the lock keeps a running etcd and our tools apart. Node.js has no function for it:
+ * Takes the exclusive flock(2) lock of a file. bbolt holds this lock while a database is open, so a
+ * running etcd and our tools cannot use the file at the same time. Node.js has no flock function,
+ * so there are three workarounds:
  * - On macOS and FreeBSD, open(2) takes the lock.
  * - Elsewhere the program `flock` holds the lock for us.
  * - If that program is missing, Linux can still show whether the file is locked at the moment. An
  *   etcd that starts later is then not prevented from opening the file.
  *
- * @param timeoutMillis how long to wait for another process; 0: forever
+ * @param timeoutMillis how long to wait for another process; 0 means forever
  * @throws FileLockError, ErrnoException
  */
 export async function lockFile(path: string, timeoutMillis: number): Promise<FileLock> {
@@ -72,8 +73,8 @@ async function lockByOpen(path: string): Promise<FileLock | undefined> {
 }
 
 /**
- * The child process of `flock` ends, and releases the lock, when its stdin is closed. This also
- * happens if our process dies.
+ * Locks the file with the program `flock`. Its child process exits and releases the lock when its
+ * stdin is closed. This also happens if our process dies.
  */
 async function lockByProgram(path: string): Promise<FileLock | 'no program' | undefined> {
   const script = 'echo held; exec cat';
@@ -109,7 +110,7 @@ function heldBy(child: ChildProcess): Promise<'held'> {
   });
 }
 
-/** Checks the kernel's list of locks. It omits processes outside our own PID namespace. */
+/** Checks the kernel's list of locks. The list omits processes outside our own PID namespace. */
 async function isLockedByProc(path: string): Promise<boolean> {
   const name = await nameInLocks(path);
   const locks = await readFile(LOCKS_FILE, 'latin1').catch((error: unknown) => {

@@ -36,13 +36,13 @@ export interface FileHandle {
   /**
    * Reads up to `length` bytes at `position`. The result is shorter only at the end of the file.
    *
-   * @param memory may be used for the result; it has at least `length` bytes
+   * @param memory a buffer of at least `length` bytes that may be used for the result
    */
   read(position: number, length: number, memory?: Buffer): Promise<Buffer>;
   /**
    * Writes `buffers` one after another, starting at `position`. The data is durable only after a
-   * sync, unless the file was opened with `durableWrites`. After an error any part of it may have
-   * been written.
+   * sync, unless the file was opened with `durableWrites`. After an error, any part of the data may
+   * have been written.
    */
   write(buffers: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void>;
   /** Makes data and length durable, like fdatasync. */
@@ -55,16 +55,16 @@ export interface FileHandle {
 }
 
 /**
- * The file system as an interface, so that the simulator can replace the disk. All methods reject
- * with an `ErrnoException`, whose `code` is ENOENT, EEXIST, ENOSPC, EACCES and so on.
+ * The file system. This is an interface so that the simulator can replace the disk. All methods
+ * reject with an `ErrnoException`, whose `code` is ENOENT, EEXIST, ENOSPC, EACCES and so on.
  */
 export interface Fs {
   open(path: string, options: OpenOptions): Promise<FileHandle>;
-  /** Returns the names in a directory in byte order. */
+  /** Returns the names in a directory, sorted bytewise. */
   readDirectory(path: string): Promise<string[]>;
   makeDirectory(path: string, options?: { recursive?: boolean; mode?: number }): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** Gives a file a second name (a hard link). Not every file system can do that. */
+  /** Creates a hard link. Not every file system supports hard links. */
   link(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   /** Removes a directory with all its contents. Does nothing if it does not exist. */

@@ -3,7 +3,7 @@ import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf
 /** Calls `listener` after full garbage collections. Returns a function that unsubscribes. */
 export type OnFullCollection = (listener: () => void) => () => void;
 
-/** Reports the full collections of this thread, in a later turn of the event loop. */
+/** Reports each full garbage collection of this thread in a later turn of the event loop. */
 export const onFullCollection: OnFullCollection = (listener) => {
   const observer = new PerformanceObserver((list) => {
     if (list.getEntries().some(isFullCollection)) listener();

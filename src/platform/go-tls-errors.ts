@@ -38,16 +38,16 @@ const LOCAL: Readonly<Record<string, string>> = {
 };
 
 /**
- * OpenSSL's error code for a received alert. Its prefix depends on the versions of TLS and OpenSSL.
+ * OpenSSL's error code for a received alert. The prefix depends on the TLS and OpenSSL versions.
  */
 const ALERT_CODE = /^ERR_SSL_(?:SSLV3|TLSV1|TLSV13|SSL\/TLS)_ALERT_(.+)$/;
 
-/** Whether the other side rejected our certificate or requires one. */
+/** Whether the other side rejected our certificate or requires a client certificate. */
 export function isCertificateAlert({ code = '' }: NodeJS.ErrnoException): boolean {
   return /CERTIFICATE|UNKNOWN_CA/.test(ALERT_CODE.exec(code)?.[1] ?? '');
 }
 
-/** Replaces the message of an OpenSSL error by Go's text. Other errors stay unchanged. */
+/** Replaces the message of an OpenSSL error with Go's text. Other errors stay unchanged. */
 export function putInGoWords(error: NodeJS.ErrnoException): void {
   if (error.code?.startsWith('ERR_SSL_')) error.message = handshakeErrorText(error);
 }

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import type { LogLevel } from '../base/logger.js';
 
-/** Socket of systemd's journal for programs that send lines; see sd_journal_stream_fd(3). */
+/** The systemd journal socket for line-based logging; see sd_journal_stream_fd(3). */
 export const JOURNAL_SOCKET = '/run/systemd/journal/stdout';
 
 /** The priorities of syslog(3). */
@@ -17,7 +17,7 @@ const PRIORITIES: Readonly<Record<LogLevel, number>> = {
 
 /** If more bytes than this wait for the journal, further lines go to the fallback. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
-/** How long `close` waits for the journal if it makes no progress, in ms. */
+/** How long `close` waits for a journal that makes no progress, in ms. */
 const CLOSE_MILLIS = 2000;
 
 export interface JournalOptions {
@@ -53,8 +53,9 @@ export class Journal {
     // From now on, an error only means that further lines go to the fallback.
     socket.on('error', () => socket.destroy());
     socket.unref();
-    // The header sets the identifier, no unit, the default priority, a priority prefix on each
-    // line, and no forwarding to syslog, the kernel log or the console.
+    // The header sets the identifier, an empty unit name and the default priority. It enables a
+    // priority prefix on each line, and disables forwarding to syslog, the kernel log and the
+    // console.
     socket.write(`${identifier}\n\n${PRIORITIES.info}\n1\n0\n0\n0\n`);
     return new Journal(socket, fallback);
   }

@@ -29,7 +29,7 @@ export async function isFileLocked(path: string): Promise<boolean> {
 }
 
 /**
- * Returns the name of a file in {@link LOCKS_FILE}: its device and inode.
+ * Returns the device and inode by which {@link LOCKS_FILE} identifies a file.
  *
  * @throws ErrnoException
  */

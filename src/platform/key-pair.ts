@@ -4,7 +4,7 @@ import { type Certificate, parseCertificate } from './x509/certificate.js';
 import { type KeyKind, keyObjectOf } from './x509/public-key.js';
 
 /**
- * Parses the certificates in a PEM text or in DER bytes for display. Does not verify them.
+ * Parses PEM or DER certificates for display. Does not verify them.
  *
  * @throws Error if one of them is malformed
  */

@@ -56,15 +56,16 @@ export class ManualClock implements Clock {
 
   /**
    * Changes only the wall clock by `millis`, which may be negative, as if an administrator had set
-   * it.
+   * the system time.
    */
   skewWall(millis: number): void {
     this.#wallStart += millis;
   }
 
   /**
-   * Advances the time by `millis` (>= 0) and fires all timers that become due, in order and each at
-   * its own time. This includes timers that callbacks set in the meantime.
+   * Advances the time by `millis` (>= 0) and fires all timers that become due, in order. Each timer
+   * fires with the clock set to its due time. Timers that the callbacks set in the meantime fire
+   * too.
    */
   advance(millis: number): void {
     const end = this.#now + millis;

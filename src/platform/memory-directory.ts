@@ -3,7 +3,9 @@ import type { Random } from './random.js';
 
 export type MemoryNode = MemoryFile | MemoryDirectory;
 
-/** An atomic change to a directory. Each name is set to a node or, with undefined, removed. */
+/**
+ * An atomic change to a directory. Each name is set to a node, or removed if the node is undefined.
+ */
 type DirectoryChange = readonly (readonly [name: string, node: MemoryNode | undefined])[];
 
 /** A directory of the in-memory file system: its entries, and the changes since the last sync. */
@@ -33,7 +35,7 @@ export class MemoryDirectory {
 
   /**
    * Returns the directory after a power failure. Journaling file systems write changes in order, so
-   * the unsynced changes up to some point survive and later ones are lost. `seen` maps nodes to
+   * the unsynced changes up to some point survive and later changes are lost. `seen` maps nodes to
    * their state after the failure, so that a node with two names remains one node.
    */
   afterCrash(

@@ -31,8 +31,8 @@ export class MemoryFile {
   #size = 0;
   #syncedSize = 0;
   /**
-   * For each page changed since the last sync, its contents at that sync; undefined if the page did
-   * not exist then.
+   * Maps each page that changed since the last sync to its contents at that sync, or to undefined
+   * if the page did not exist then.
    */
   readonly #beforeImages = new Map<number, Buffer | undefined>();
   #changes: Change[] = [];
@@ -57,7 +57,7 @@ export class MemoryFile {
     return position >= end ? Buffer.alloc(0) : copyRange(this.#pages, position, end);
   }
 
-  /** Returns by how many bytes writing `[position, end)` would increase {@link allocated}. */
+  /** Returns how many bytes a write to `[position, end)` would add to {@link allocated}. */
   growth(position: number, end: number): number {
     let pages = 0;
     for (let page = Math.floor(position / PAGE_SIZE); page * PAGE_SIZE < end; page++) {
@@ -127,8 +127,8 @@ export class MemoryFile {
   }
 
   /**
-   * Sets a sector to its state after some number of the changes that affect it. Later changes were
-   * still in the page cache and are lost.
+   * Applies only the first few changes to a sector; the number may be anything from none to all.
+   * Later changes were still in the page cache and are lost.
    */
   #settleSector(pages: Pages, start: number, random: Random, mode: CrashMode): void {
     const end = start + SECTOR_SIZE;
@@ -219,8 +219,8 @@ function applyToSector(change: Change, sector: Buffer, start: number): void {
 }
 
 /**
- * Overwrites the bytes that `change` wrote into the sector with random ones. The other bytes of the
- * sector stay intact.
+ * Overwrites the bytes that `change` wrote into the sector with random bytes. The other bytes of
+ * the sector stay intact.
  */
 function garbleSector(change: Change, sector: Buffer, start: number, random: Random): void {
   if (change.kind === 'truncate') return;

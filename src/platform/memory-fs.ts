@@ -33,7 +33,8 @@ export interface MemoryFsOptions {
    */
   readonly tracked?: boolean;
   /**
-   * Awaited before each operation takes effect, so that a simulator can decide how long it takes.
+   * Awaited before each operation takes effect, so that a simulator can decide how long the
+   * operation takes.
    */
   readonly pace?: (operation: FsOperation, path: string) => Promise<void>;
 }
@@ -41,7 +42,7 @@ export interface MemoryFsOptions {
 /** An error to inject into a later operation. */
 export interface InjectedError {
   readonly operation: FsOperation;
-  /** `EIO`, `ENOSPC`, ... */
+  /** The error code, such as `EIO` or `ENOSPC`. */
   readonly code: string;
   /** Number of matching operations that succeed first. Default 0. */
   readonly skip?: number;
@@ -53,8 +54,8 @@ const DEFAULT_FILE_MODE = 0o600;
 const DEFAULT_DIRECTORY_MODE = 0o777;
 
 /**
- * A disk in memory that can simulate a power failure. The contents of a file become durable when
- * the file is synced, and the name of a file or directory when the directory that contains it is
+ * An in-memory disk that can simulate a power failure. The contents of a file become durable when
+ * the file is synced. The name of a file or directory becomes durable when its parent directory is
  * synced.
  *
  * Paths are POSIX paths; a relative path starts at the root. Moving a file to another directory is

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.js';
 
-/** Node.js turns longer intervals into 1 ms. */
+/** Longest timer delay. Node.js treats longer delays as 1 ms. */
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
 /** The clock and timers of Node.js. The timers keep the process alive. */

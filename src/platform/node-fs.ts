@@ -9,9 +9,9 @@ const DEFAULT_FILE_MODE = 0o600;
 const PERMISSION_BITS = 0o7777;
 
 /**
- * O_DSYNC saves a second trip through the thread pool: 10 to 33 percent more 300-byte appends per
- * second than with write and fdatasync. It is used only on Linux, where it is known to flush the
- * drive's cache as well.
+ * O_DSYNC saves a second trip through the thread pool. Compared with write and fdatasync, it
+ * achieves 10 to 33 percent more 300-byte appends per second. O_DSYNC is used only on Linux, where
+ * it is known to flush the drive's cache as well.
  */
 const HAS_DURABLE_WRITES = process.platform === 'linux' && fs.constants.O_DSYNC !== undefined;
 /**
@@ -100,7 +100,7 @@ async function makeMissing(path: string, mode: number | undefined): Promise<void
 
 /**
  * Returns a handler that ignores an error if the directory exists. Another process may have created
- * it, or the file system is read-only but already contains it.
+ * the directory, or it may already exist on a read-only file system.
  */
 function unlessDirectory(path: string): (error: unknown) => Promise<void> {
   return async (error) => {
@@ -173,7 +173,9 @@ class NodeFileHandle implements FileHandle {
     });
   }
 
-  /** Adds the path to errors, because Node's errors for open descriptors do not contain it. */
+  /**
+   * Adds the path to errors, because Node's errors for open descriptors do not contain the path.
+   */
   #settle(resolve: () => void, reject: (error: Error) => void): Done {
     return (error) => (error ? reject(withPath(error, this.path)) : resolve());
   }
@@ -192,7 +194,7 @@ class NodeFileHandle implements FileHandle {
  * made directly in this thread if the disk is fast. A trip to the thread pool needs two thread
  * switches, which take longer than a write to a fast disk. On a machine with few processors, each
  * switch may also have to wait for a free processor. If the disk becomes slow, {@link WritePace}
- * notices it after a few writes, and the following ones go through the thread pool.
+ * detects this after a few writes, and later writes go through the thread pool.
  */
 class DurableFileHandle extends NodeFileHandle {
   readonly #descriptor: number;

@@ -9,7 +9,7 @@ function nodeCrypto(): typeof import('node:crypto') {
   return crypto;
 }
 
-/** The random source of Node.js. `bytes` is suitable for secrets; the numbers are not. */
+/** The random source of Node.js. `bytes` is suitable for secrets; `float` and `integer` are not. */
 export const nodeRandom: Random = {
   float: () => Math.random(),
   integer: (bound) => Math.floor(Math.random() * bound),

@@ -4,20 +4,19 @@ import { errorMessage } from '../base/errors.js';
 export const MAX_PASSWORD_BYTES = 72;
 
 /**
- * Hashes passwords with bcrypt. This is an interface so that the user administration does not
- * depend on native code. All methods fail with {@link PasswordHasherError} if bcrypt is not
- * available.
+ * Hashes passwords with bcrypt. This is an interface so that user management does not depend on
+ * native code. All methods fail with {@link PasswordHasherError} if bcrypt is not available.
  */
 export interface PasswordHasher {
   /**
    * Returns the hash of a password with a random salt, in the form `$2a$10$...`. The password may
-   * have up to {@link MAX_PASSWORD_BYTES}. Does not block the event loop.
+   * be up to {@link MAX_PASSWORD_BYTES} bytes long. Does not block the event loop.
    *
-   * @param cost logarithm of the work, from 4 to 31
+   * @param cost bcrypt cost factor (the logarithm of the work), from 4 to 31
    */
   hash(password: string, cost: number): Promise<string>;
   /**
-   * Returns whether the password has this hash; false if the hash is invalid. Does not block the
+   * Returns whether the password matches the hash; false if the hash is invalid. Does not block the
    * event loop.
    */
   verify(password: string, hash: Uint8Array): Promise<boolean>;

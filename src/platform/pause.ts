@@ -5,7 +5,7 @@ export interface PauseOptions {
   readonly signal: AbortSignal;
 }
 
-/** Waits for a time, or until the signal is aborted. */
+/** Waits for `millis` milliseconds, or until the signal is aborted. */
 export async function pause(millis: number, { clock, signal }: PauseOptions): Promise<void> {
   if (signal.aborted) return;
   await new Promise<void>((resolve) => {

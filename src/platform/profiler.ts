@@ -10,7 +10,7 @@ export interface ProfiledFunction {
   readonly columnNumber: number;
 }
 
-/** A CPU profile as V8 writes it. Times are microseconds. */
+/** A CPU profile as V8 writes it. Times are in microseconds. */
 export interface CpuProfile {
   readonly nodes: readonly {
     readonly id: number;
@@ -19,22 +19,22 @@ export interface CpuProfile {
   }[];
   /** For each sample, the id of the node that was running. */
   readonly samples?: readonly number[];
-  /** For each sample, the time since the previous one. */
+  /** For each sample, the time since the previous sample. */
   readonly timeDeltas?: readonly number[];
   readonly startTime: number;
   readonly endTime: number;
 }
 
-/** A function of a heap profile, with the bytes that it allocated and that are still in use. */
+/** A function in a heap profile, with the size of its allocations that are still in use. */
 export interface HeapNode {
   readonly callFrame: ProfiledFunction;
   readonly selfSize: number;
   readonly children: readonly HeapNode[];
 }
 
-/** Interval between the samples of a CPU profile, microseconds; the same as in Go. */
+/** Interval between the samples of a CPU profile, in microseconds. Go uses the same value. */
 export const CPU_SAMPLE_MICROS = 10_000;
-/** On average, one allocation is sampled per this many allocated bytes; the same as in Go. */
+/** On average, one allocation is sampled per this many allocated bytes, as in Go. */
 export const HEAP_SAMPLE_BYTES: number = 512 * 1024;
 
 /** Thrown if a CPU profile is requested while another one is running. */
@@ -44,7 +44,7 @@ export class ProfilerBusyError extends Error {
   }
 }
 
-/** Reads the source file at the URL of a function. Returns an empty text for Node's own files. */
+/** Reads the source file at the URL of a function. Returns an empty string for Node's own files. */
 export async function readSource(url: string): Promise<string> {
   return url.startsWith('file:') ? readFile(new URL(url), 'utf8') : '';
 }
@@ -53,7 +53,7 @@ export async function readSource(url: string): Promise<string> {
 export class Profiler {
   readonly #session = new Session();
   readonly #clock: Pick<Clock, 'setTimer'>;
-  /** The running CPU profile; one at a time. */
+  /** The running CPU profile. Only one can run at a time. */
   #running: Promise<CpuProfile> | undefined;
   /** Ends the running CPU profile early. */
   #end: (() => void) | undefined;
@@ -62,7 +62,7 @@ export class Profiler {
     this.#clock = clock;
   }
 
-  /** Starts to sample allocations. This costs little, because few are sampled. */
+  /** Starts sampling allocations. This is cheap, because only a few allocations are sampled. */
   static async start(clock: Pick<Clock, 'setTimer'>): Promise<Profiler> {
     const profiler = new Profiler(clock);
     profiler.#session.connect();
@@ -86,8 +86,8 @@ export class Profiler {
   }
 
   /**
-   * Returns the root of the tree of functions whose allocations are still in use.
-   * @param collectsGarbage whether to remove unused objects first, which stops the thread meanwhile
+   * Returns the root of a call tree that shows which functions allocated the memory still in use.
+   * @param collectsGarbage whether to run a garbage collection first, which blocks the thread
    */
   async heapProfile(collectsGarbage: boolean): Promise<HeapNode> {
     if (collectsGarbage) await this.#call('HeapProfiler.collectGarbage');

@@ -1,4 +1,4 @@
-/** A source of random numbers as an interface, so that the simulator can use a seed. */
+/** A source of random numbers. This is an interface so that the simulator can use a seed. */
 export interface Random {
   /** Returns a uniform number in [0, 1). */
   float(): number;

@@ -3,7 +3,7 @@ import { endianness } from 'node:os';
 import { promisify } from 'node:util';
 import { loadCLibrary } from './c-library.js';
 
-/** The messages of a service to its service manager; see sd_notify(3). */
+/** The messages that a service sends to its service manager; see sd_notify(3). */
 export type ServiceState = 'READY=1' | 'STOPPING=1';
 
 /** Sends a message to the service manager. Rejects if that is not possible. */
@@ -32,7 +32,7 @@ const MSG_NOSIGNAL = 0x4000;
 /** Maximum length of a socket's name in bytes; see unix(7). */
 const MAX_NAME_BYTES = 107;
 
-/** Maximum duration of the program `systemd-notify`, in milliseconds. */
+/** Timeout for the program `systemd-notify`, in milliseconds. */
 const PROGRAM_MILLIS = 5000;
 
 /**
@@ -43,7 +43,7 @@ export function serviceManagerAt(socketName: string): NotifyServiceManager {
   return async (state) => {
     const calls = await socketCalls();
     if (calls !== undefined) send(calls, socketName, state);
-    // systemd accepts messages from this program only for root, or if the unit has
+    // systemd accepts messages from `systemd-notify` only if it runs as root, or if the unit has
     // NotifyAccess=all.
     else await runNotifyProgram(socketName, state);
   };
@@ -78,8 +78,8 @@ function send(calls: SocketCalls, socketName: string, state: ServiceState): void
 }
 
 /**
- * Encodes a `sockaddr_un`: the address family, then the path and a zero, or a zero and the abstract
- * name.
+ * Encodes a `sockaddr_un`: the address family, followed either by the path and a zero byte, or by a
+ * zero byte and the abstract name.
  */
 function socketAddress(name: string): Buffer {
   const isAbstract = name.startsWith('@');

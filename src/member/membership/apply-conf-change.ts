@@ -9,11 +9,11 @@ import type { Entry } from '../../raft/types.js';
 import type { Cluster } from './cluster.js';
 import { decodeMember, type Member } from './member.js';
 
-/** A configuration change to pass on to Raft, and the reason if the membership refused it. */
+/** A configuration change to pass on to Raft. If the change was refused, includes the reason. */
 export interface MembershipChange {
   readonly change: ConfChange;
   readonly refusal: EtcdError | undefined;
-  /** The member before the change; undefined if there was none. */
+  /** The member before the change; undefined if it did not exist. */
   readonly before: Member | undefined;
 }
 
@@ -22,7 +22,7 @@ const DEFAULT_MAX_LEARNERS = 1;
 
 /**
  * Applies a committed configuration change to the membership. A refused change is passed on to Raft
- * with node id 0, which has no effect there.
+ * with node id 0, so that Raft ignores it.
  * @param maxLearners maximum number of learners in the cluster; must be the same on all members, or
  *   they would reach different results
  * @throws Error for a ConfChangeV2, which etcd never writes

@@ -8,7 +8,8 @@ export function additionContext(member: Member): Buffer {
 /**
  * Encodes the context of a change to a member's peer URLs. etcd omits `isLearner` from this
  * context, so an updated learner loses its flag on etcd's members. This server includes the flag,
- * so etcd's members keep it too. An empty list is written as null, as Go encodes a nil slice.
+ * so that the learner keeps it on etcd's members too. An empty list is written as null, as Go
+ * encodes a nil slice.
  */
 export function updateContext(
   { id, isLearner }: Pick<Member, 'id' | 'isLearner'>,

@@ -6,11 +6,12 @@ export interface Release {
   readonly minor: number;
 }
 
-/** The initial cluster version if the release of a member is unknown. */
+/** The version that a new cluster gets if the release of any member is unknown. */
 export const LOWEST_CLUSTER_VERSION = '3.0.0';
 
 /**
- * Parses the major and minor version of a text like `3.4.23`; returns undefined for anything else.
+ * Parses the major and minor version from a string like `3.4.23`; returns undefined for anything
+ * else.
  */
 export function parseRelease(version: string | undefined): Release | undefined {
   const match = /^(\d{1,4})\.(\d{1,4})\.\d+(?:[-+].*)?$/.exec(version ?? '');
@@ -18,7 +19,8 @@ export function parseRelease(version: string | undefined): Release | undefined {
 }
 
 /**
- * Returns a negative number if `left` is older, a positive one if it is newer, 0 if both are equal.
+ * Returns a negative number if `left` is older than `right`, a positive number if it is newer, and
+ * 0 if they are equal.
  */
 export function compareReleases(left: Release, right: Release): number {
   return left.major - right.major || left.minor - right.minor;
@@ -45,9 +47,9 @@ export class DowngradeTargetError extends Error {
  * Returns the version that the cluster should switch to, or undefined if it should keep the current
  * one. The result is the lowest release among the members. The version is only raised once the
  * releases of all members are known; until then, a cluster without a version gets {@link
- * LOWEST_CLUSTER_VERSION}. During a downgrade the result is its target.
+ * LOWEST_CLUSTER_VERSION}. During a downgrade, the result is the downgrade target.
  * @param current undefined if the cluster has no version yet
- * @param members the release of each member; undefined for one that could not be asked
+ * @param members the release of each member; undefined if the member could not be reached
  * @param target the target of the downgrade, if one is in progress
  * @throws DowngradeTargetError if the cluster cannot be downgraded to the target
  */
@@ -95,9 +97,9 @@ export function isDowngraded(members: readonly (string | undefined)[], target: s
 }
 
 /**
- * Checks whether this release can serve a cluster version. It can't if the version is newer than
- * the release.
- * @returns the refusal in etcd's words; undefined if it can
+ * Checks whether this release can serve a cluster version. A release can't serve a cluster version
+ * that is newer than itself.
+ * @returns etcd's error message; undefined if the version can be served
  */
 export function clusterVersionRefusal(clusterVersion: string | undefined): string | undefined {
   const own = parseRelease(ETCD_VERSION);

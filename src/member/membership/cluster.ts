@@ -55,17 +55,17 @@ export class Cluster {
     return ownMajor > major || (ownMajor === major && ownMinor >= minor);
   }
 
-  /** The target of the downgrade in progress, `major.minor.0`; undefined if there is none. */
+  /** The target of the downgrade in progress, `major.minor.0`; undefined outside a downgrade. */
   get downgradeTarget(): string | undefined {
     return this.#downgradeTarget;
   }
 
-  /** This process's member; undefined until the log has added it, and after its removal. */
+  /** This process's member; undefined until a log entry adds it, and again after its removal. */
   get self(): Member | undefined {
     return this.#members.get(this.localMemberId);
   }
 
-  /** All members by ascending id. */
+  /** Returns all members, sorted by id. */
   members(): Member[] {
     return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
@@ -105,7 +105,7 @@ export class Cluster {
     if (member !== undefined) this.put({ ...member, name, clientUrls: [...clientUrls] });
   }
 
-  /** @throws Error if this release is older than the version and can't serve it */
+  /** @throws Error if `version` is newer than this release, which therefore can't serve it */
   setVersion(version: string): void {
     const refusal = clusterVersionRefusal(version);
     if (refusal !== undefined) throw new Error(refusal);

@@ -37,7 +37,7 @@ export interface DowngradableCluster {
   isAtLeast(major: number, minor: number): boolean;
 }
 
-/** Returns why a cluster can't start a downgrade to a version; undefined if it can. */
+/** Returns why the cluster can't start a downgrade to the given version; undefined if it can. */
 export function refusalToDowngrade(
   cluster: DowngradableCluster,
   target: string,

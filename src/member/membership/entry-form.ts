@@ -24,15 +24,15 @@ export type EntryForm = 'v2' | 'v3';
 /** The first release that reads the v3 form. etcd 3.4 panics on it. */
 const FIRST_WITH_V3 = { major: 3, minor: 5 };
 /**
- * The cluster version that is set when some member could not be asked. It says nothing about the
- * members' releases.
+ * The cluster version that is set when some member could not be reached. This version says nothing
+ * about the members' releases.
  */
 const UNDECIDED = { major: 3, minor: 0 };
 
 /**
  * Chooses the form that all members can read.
- * @param clusterVersion no member is older than this
- * @param peers the releases of the other members; undefined for one that could not be asked
+ * @param clusterVersion the cluster version; no member runs an older release
+ * @param peers the releases of the other members; undefined if a member could not be reached
  */
 export function entryForm(
   clusterVersion: string | undefined,
@@ -44,8 +44,8 @@ export function entryForm(
   // Choosing v2 is safe even if other members report 3.7. etcd 3.7 can't run beside 3.4, so those
   // members must be etcdkit, which reads both forms.
   if (known.some((release) => compareReleases(release, FIRST_WITH_V3) < 0)) return 'v2';
-  // etcd 3.7 panics on the v2 form, so use it only if necessary: a member that could not be asked
-  // may be as old as the cluster version.
+  // etcd 3.7 panics on the v2 form, so use that form only if an unreachable member may need it.
+  // Such a member may be as old as the cluster version.
   const isOpen = known.length < peers.length && compareReleases(cluster, UNDECIDED) > 0;
   return isOpen ? 'v2' : 'v3';
 }

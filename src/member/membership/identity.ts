@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Computes the id of a member: the first 8 bytes of the SHA-1 of the sorted peer URLs and the
- * cluster token (etcd: server/etcdserver/api/membership/member.go). Name and client URLs don't
- * count.
- * @param unixSeconds only for members added to a running cluster
+ * Computes the id of a member: the first 8 bytes of a SHA-1 hash over the sorted peer URLs and the
+ * cluster token (etcd: server/etcdserver/api/membership/member.go). The name and the client URLs
+ * don't affect the id.
+ * @param unixSeconds also hashed; given only for members added to a running cluster
  * @throws Error if the hash is 0, which is not a valid id
  */
 export function memberId(
@@ -22,8 +22,8 @@ export function memberId(
 }
 
 /**
- * Computes the id of a cluster from the ids of its first members. It stays the same when members
- * change.
+ * Computes the id of a cluster from the ids of its initial members. The cluster id stays the same
+ * when the membership changes.
  */
 export function clusterId(memberIds: readonly bigint[]): bigint {
   const ordered = [...memberIds].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));

@@ -1,7 +1,7 @@
 import { type EtcdError, etcdError } from '../../proto/errors.js';
 import type { RaftStatus } from '../../raft/status.js';
 
-/** Share of the leader's log that a learner must have before it can become a voter. */
+/** Fraction of the leader's log that a learner must have before it can become a voter. */
 const READY_SHARE = 0.9;
 
 /**

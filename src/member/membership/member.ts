@@ -16,7 +16,7 @@ export function formatId(id: bigint): string {
 }
 
 /**
- * Encodes a member as JSON, as in the bucket `members` and the contexts of configuration changes.
+ * Encodes a member as the JSON used in the bucket `members` and in configuration change contexts.
  * The id is a 64-bit number, which JSON.stringify can't write.
  */
 export function encodeMember(member: Member): string {
@@ -35,7 +35,7 @@ export function decodeMember(text: string): Member & { readonly isPromote: boole
   return memberOf(parseKeepingIds(text), text);
 }
 
-/** Encodes members as a JSON array, the form in which members exchange them. */
+/** Encodes members as a JSON array, the format in which peers exchange member lists. */
 export function encodeMembers(members: readonly Member[]): string {
   return `[${members.map(encodeMember).join(',')}]`;
 }
@@ -56,8 +56,8 @@ export function decodeMembers(text: string): Member[] {
 }
 
 /**
- * Parses JSON with the ids as strings, because numbers would lose digits. The pattern finds only
- * field names: inside a string every quote is preceded by a backslash.
+ * Parses JSON and returns the ids as strings, because numbers would lose precision. The pattern
+ * matches only field names, because inside a string every quote is preceded by a backslash.
  */
 function parseKeepingIds(text: string): unknown {
   return JSON.parse(text.replace(/"id"\s*:\s*(\d+)/g, '"id":"$1"'));

@@ -4,13 +4,13 @@ import type { Member } from './member.js';
 /** How long a member must have been connected to count as healthy, in ms. */
 const HEALTH_INTERVAL_MILLIS = 5000;
 
-/** The information with which a member checks a membership change. */
+/** The information that a member needs to check a membership change. */
 export interface MembershipView {
   readonly members: readonly Member[];
   readonly localMemberId: bigint;
-  /** Returns the time at which a member connected, monotonic ms; undefined if not connected. */
+  /** Returns the monotonic time in ms at which a member connected; undefined if not connected. */
   activeSince(id: bigint): number | undefined;
-  /** The current time, monotonic ms. */
+  /** The current monotonic time, in ms. */
   readonly now: number;
 }
 
@@ -21,7 +21,7 @@ export interface MembershipView {
  */
 
 /**
- * Returns why a member can't be added now, MemberNotEnoughStarted or Unhealthy; undefined if it
+ * Returns why a member can't be added now (MemberNotEnoughStarted or Unhealthy), or undefined if it
  * can.
  */
 export function refusalToAddMember(
@@ -38,8 +38,8 @@ export function refusalToAddMember(
 }
 
 /**
- * Returns why a member can't be removed now, MemberNotEnoughStarted or Unhealthy; undefined if it
- * can.
+ * Returns why a member can't be removed now (MemberNotEnoughStarted or Unhealthy), or undefined if
+ * it can.
  */
 export function refusalToRemoveMember(view: MembershipView, id: bigint): EtcdError | undefined {
   const target = view.members.find((member) => member.id === id);

@@ -10,7 +10,7 @@ export interface PeerVersion {
   readonly storage: string;
 }
 
-/** The member list of another member. */
+/** The member list as reported by a peer. */
 export interface PeerMembers {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
@@ -35,8 +35,8 @@ export interface LeaseTimeToLive {
 }
 
 /**
- * HTTP requests from one member to another. Each request tries the URLs in order, each with the
- * given timeout, until one of them answers or refuses it.
+ * HTTP requests from one member to another. A request tries the URLs in order until one of them
+ * answers or refuses the request. The timeout applies to each URL separately.
  */
 export interface PeerCalls {
   /** @throws Error if no URL answers */
@@ -44,7 +44,7 @@ export interface PeerCalls {
   /** @throws Error if no URL answers */
   version(peerUrls: readonly string[], timeoutMillis: number): Promise<PeerVersion>;
   /**
-   * Returns false for a 3.4 member, which does not know the request.
+   * Returns false for a 3.4 member, which does not support this request.
    * @throws Error if no URL answers
    */
   downgradeEnabled(peerUrls: readonly string[], timeoutMillis: number): Promise<boolean>;
@@ -63,7 +63,7 @@ export interface PeerCalls {
   renewLease(peerUrls: readonly string[], id: bigint, timeoutMillis: number): Promise<number>;
   /**
    * Asks the leader for the remaining time to live of a lease.
-   * @param wantsKeys whether the attached keys are wanted too
+   * @param wantsKeys whether to return the attached keys too
    * @throws EtcdError LeaseNotFound, TimeoutWaitAppliedIndex, NotPrimaryLessor; Error if no URL
    *   answers
    */

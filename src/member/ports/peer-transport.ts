@@ -2,7 +2,7 @@ import type { Message } from '../../raft/types.js';
 
 /** The database file that goes with a snapshot message. */
 export interface SnapshotDatabase {
-  /** Length of the bbolt file. */
+  /** Size of the bbolt file. */
   readonly bytes: number;
   /** Reads the file from the beginning. Call it at most once. */
   blocks(): AsyncIterable<Buffer>;
@@ -18,8 +18,8 @@ export interface PeerTransport {
   /** Starts the connections. No message is received before this call. */
   start(): void;
   /**
-   * Sends messages. They may arrive in another order. Ignores messages to unknown members.
-   * Snapshots go through {@link sendSnapshot}.
+   * Sends messages. They may arrive out of order. Ignores messages to unknown members. Snapshots go
+   * through {@link sendSnapshot}.
    */
   send(messages: readonly Message[]): void;
   /**
@@ -38,8 +38,7 @@ export interface PeerTransport {
   removePeer(id: bigint): void;
   removeAllPeers(): void;
   /**
-   * Returns the time since which a peer is connected, monotonic ms; undefined if it is not
-   * connected.
+   * Returns the monotonic time in ms at which a peer connected; undefined if it is not connected.
    */
   activeSince(id: bigint): number | undefined;
   stop(): Promise<void>;
@@ -55,15 +54,15 @@ export interface PeerReceiver {
   receive(message: Message): boolean;
   /**
    * Stores the database of a snapshot durably. The transport passes on the snapshot message only
-   * after that.
-   * @throws Error if it could not be stored
+   * after the database is stored.
+   * @throws Error if the database could not be stored
    */
   saveSnapshotDatabase(index: number, blocks: AsyncIterable<Buffer>): Promise<void>;
   /** Whether the member was permanently removed from the cluster. */
   isRemoved(id: bigint): boolean;
   /** Called when the last messages to a member were probably lost. */
   reportUnreachable(id: bigint): void;
-  /** Called once for each snapshot with its result. */
+  /** Called once for each snapshot, to report whether it was delivered. */
   reportSnapshot(id: bigint, succeeded: boolean): void;
   /** Called when a peer reports that this member was removed. The member must stop. */
   reportRemoved(): void;

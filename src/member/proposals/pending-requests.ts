@@ -21,7 +21,7 @@ const SWEEP_INTERVAL_MILLIS = 100;
  * such slots outnumber the waiting requests by more than this.
  */
 const MAX_TAKEN = 1024;
-/** The queue is also rebuilt when the entries of taken requests add up to more than this size. */
+/** The queue is also rebuilt when the entries of taken requests exceed this total size. */
 const MAX_TAKEN_BYTES = 64 * 1024 * 1024;
 
 /** A request that waits until its entry is applied. It resolves to the client's response. */
@@ -62,16 +62,16 @@ export class WaitingRequest extends Deferred<unknown> implements PendingRequest 
     super.resolve(response);
   }
 
-  /** Rejects the request. Call it if the entry will never be applied. */
+  /** Rejects the request. Call this if its entry will never be applied. */
   drop(error: unknown): void {
     this.#owner.drop(this, error);
   }
 }
 
 /**
- * Requests that wait until their entry is applied. All have the same timeout, so they expire in the
- * order of their arrival, and one timer serves them all. Check {@link isFull} before adding a
- * request. The ids must ascend.
+ * Requests that wait until their entry is applied. All have the same timeout, so they expire in
+ * arrival order and a single timer is enough. Check {@link isFull} before adding a request.
+ * Requests must be added in ascending order of id.
  */
 export class PendingRequests {
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic'>;
@@ -140,13 +140,14 @@ export class PendingRequests {
     return waiting;
   }
 
-  /** Whether the request `id` still waits. */
+  /** Whether the request `id` is still waiting. */
   has(id: bigint): boolean {
     return this.#find(id) !== undefined;
   }
 
   /**
-   * Removes and returns the request `id`, if it still waits. The caller must resolve or reject it.
+   * Removes and returns the request `id`, if it is still waiting. The caller must resolve or reject
+   * it.
    */
   take(id: bigint): WaitingRequest | undefined {
     const waiting = this.#find(id);
@@ -155,7 +156,7 @@ export class PendingRequests {
   }
 
   /**
-   * Like {@link take}, for the request that was proposed as `entry`, without decoding the entry.
+   * Like {@link take}, but finds the request by its proposed `entry`, without decoding the entry.
    * Returns undefined if that request is not the oldest, or if its `known` field is not set.
    */
   takeKnown(entry: Buffer): WaitingRequest | undefined {
@@ -165,7 +166,7 @@ export class PendingRequests {
     return waiting;
   }
 
-  /** Rejects a request whose entry will never be applied, unless it no longer waits. */
+  /** Rejects a request whose entry will never be applied, if the request is still waiting. */
   drop(request: WaitingRequest, error: unknown): void {
     if (!request.isAwaited) return;
     this.#remove(request);
@@ -174,8 +175,9 @@ export class PendingRequests {
   }
 
   /**
-   * Returns the oldest requests, at most `limit`, up to the first one that is not of `kind`. Their
-   * entries are usually applied next. Returns none unless the oldest was proposed as `entry`.
+   * Returns up to `limit` of the oldest requests, stopping at the first request of another kind.
+   * Their entries are usually applied next. The result is empty unless the oldest request was
+   * proposed as `entry`.
    */
   upcoming<Kind extends AppliedKind>(entry: Buffer, kind: Kind, limit: number): RequestOf<Kind>[] {
     const requests = this.#requests;
@@ -263,7 +265,7 @@ export class RequestIdGenerator {
   #lastMillis = Number.NEGATIVE_INFINITY;
   #next = 0n;
 
-  /** @param wallMillis returns the time of the wall clock */
+  /** @param wallMillis returns the wall-clock time */
   constructor(memberId: bigint, wallMillis: () => number) {
     this.#prefix = (memberId & 0xffffn) << MEMBER_SHIFT;
     this.#wallMillis = wallMillis;

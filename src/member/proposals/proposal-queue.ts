@@ -11,7 +11,7 @@ const MAX_FORWARDED_BYTES = 1024 * 1024;
 /** An entry to propose, and the client that waits for its result. */
 export interface Proposal {
   readonly entry: Buffer;
-  /** Whether the client still waits. */
+  /** Whether the client is still waiting. */
   readonly isAwaited: boolean;
   /** Called if Raft refuses the entry, which is then never applied. */
   drop(error: unknown): void;
@@ -25,9 +25,9 @@ export interface ConfChangeProposal {
 
 /** The ids of this member's requests; see `Proposals`. */
 export interface RequestRegistry {
-  /** Returns an id that no other request of the cluster has. */
+  /** Returns an id that no other request in the cluster has. */
   nextId(): bigint;
-  /** Whether the client of the request `id` still waits for its result. */
+  /** Whether the client is still waiting for the result of the request `id`. */
   isAwaited(id: bigint): boolean;
 }
 
@@ -55,8 +55,9 @@ export class ProposalQueue {
   }
 
   /**
-   * Passes all proposals to Raft. Call it only while there is a leader.
-   * @param isLeader whether this member leads; if not, Raft forwards the proposals in messages
+   * Passes all proposals to Raft. Call this only if there is a leader.
+   * @param isLeader whether this member is the leader; if not, Raft forwards the proposals in
+   *   messages
    */
   proposeAll(isLeader: boolean): void {
     if (this.#proposals.length > 0) {
@@ -79,7 +80,7 @@ export class ProposalQueue {
     }
   }
 
-  /** Drops proposals whose clients got a timeout. Without a leader they would accumulate. */
+  /** Drops proposals that have timed out. They would otherwise pile up when there is no leader. */
   forgetLate(): void {
     const { requests } = this.#options;
     if (this.#proposals.length > 0) {

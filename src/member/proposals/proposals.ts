@@ -18,16 +18,16 @@ import type { PeerTransport } from '../ports/peer-transport.js';
 import { PendingRequests, RequestIdGenerator } from './pending-requests.js';
 import type { Proposal } from './proposal-queue.js';
 
-/** Proposals are refused while more committed entries than this wait to be applied. */
+/** Proposals are refused if more than this many committed entries are waiting to be applied. */
 const MAX_APPLY_LAG = 5000;
-/** The limit for LeaseRevoke if `prioritizesLeaseRevoke` is set. */
+/** Replaces {@link MAX_APPLY_LAG} for LeaseRevoke if `prioritizesLeaseRevoke` is set. */
 const MAX_PRIORITY_APPLY_LAG = 2 * MAX_APPLY_LAG;
 
 /** The member whose requests are proposed; see `LocalMember`. */
 export interface ProposingMember {
   readonly committedIndex: number;
   readonly appliedIndex: number;
-  /** The error for new proposals once the member stops. */
+  /** The error with which a stopping member rejects new proposals. */
   readonly stopError: EtcdError | undefined;
 }
 
@@ -53,8 +53,8 @@ export interface ProposalsOptions extends RequestTimeoutParts {
   /** Maximum size of an entry that may be proposed, in bytes. */
   readonly maxRequestBytes: number;
   /**
-   * Whether a LeaseRevoke, which frees resources, is still accepted when so many committed entries
-   * wait to be applied that other requests are refused.
+   * Whether LeaseRevoke, which frees resources, is still accepted when other requests are refused
+   * because too many committed entries are waiting to be applied.
    */
   readonly prioritizesLeaseRevoke: boolean;
   readonly metrics: ProposalMetrics | undefined;
@@ -96,7 +96,7 @@ export class Proposals {
     return this.#ids.nextLeaseId();
   }
 
-  /** Whether the client of the request `id` still waits for its result. */
+  /** Whether the client is still waiting for the result of the request `id`. */
   isAwaited(id: bigint): boolean {
     return this.pending.has(id);
   }
@@ -158,9 +158,9 @@ export class Proposals {
 }
 
 /**
- * Returns the error for a request that was not applied in time. It names a known cause, such as a
- * lost leader or lost connections (etcd: server/etcdserver/server.go).
- * @param startedMillis when the request began, monotonic ms
+ * Returns the error for a request that was not applied in time. The error names the cause if it is
+ * known, such as a lost leader or lost connections (etcd: server/etcdserver/server.go).
+ * @param startedMillis monotonic time in ms at which the request began
  */
 function timeoutError(parts: RequestTimeoutParts, startedMillis: number): EtcdError {
   const { leadership, electionMillis } = parts;
@@ -178,8 +178,8 @@ function timeoutError(parts: RequestTimeoutParts, startedMillis: number): EtcdEr
 }
 
 /**
- * Whether this member has been connected, since the request began, to the members that the request
- * needed: the leader or, if this member is the leader, a quorum.
+ * Whether this member has had the necessary connections ever since the request began. A follower
+ * needs the leader, and the leader needs a quorum.
  */
 function isConnected(
   { cluster, leadership, transport }: RequestTimeoutParts,

@@ -12,9 +12,9 @@ export interface AppendQueueOptions {
 }
 
 /**
- * Writes entries to the write-ahead log. Appends that arrive during a write are written together by
- * the next one, with one sync. On a leader, the limits of `Proposals` bound the number of queued
- * appends. On a follower, the leader's limit on unacknowledged messages bounds it.
+ * Writes entries to the write-ahead log. Appends that arrive during a write are combined into the
+ * next write, with a single sync. On a leader, the limits of `Proposals` bound the number of queued
+ * appends. On a follower, this number is bounded by the leader's limit on unacknowledged messages.
  */
 export class AppendQueue {
   readonly #options: AppendQueueOptions;
@@ -68,7 +68,7 @@ export class AppendQueue {
     await wal.save(hardState, entries, { mayBlock: true });
     if (snapshotIndex === undefined) return;
     // `save` syncs only if there are new entries, a new term or a new vote. A snapshot may arrive
-    // without any of them.
+    // without any of these, so sync explicitly.
     await wal.sync();
     // Release older segments for deletion only after the sync: if the member crashes before the
     // sync, it still needs the old log.
@@ -76,8 +76,8 @@ export class AppendQueue {
   }
 
   /**
-   * Writes the file of a snapshot and then records the snapshot in the log. In the other order, the
-   * log could refer to a missing file after a crash.
+   * Writes the file of a snapshot and then records the snapshot in the log. If the order were
+   * reversed, the log could refer to a missing file after a crash.
    */
   async #saveSnapshot(snapshot: Snapshot): Promise<void> {
     const { index, term, confState } = snapshot;

@@ -43,13 +43,13 @@ interface OpenEntry {
  * Applies committed entries and snapshots in order. Raft limits the total size of the queued
  * entries.
  *
- * A large entry takes several turns of the event loop. The applied index does not include it until
- * it is complete, and readers do not see its changes before that.
+ * A large entry takes several turns of the event loop. Until the entry is completely applied, the
+ * applied index does not include it and readers do not see its changes.
  */
 export class ApplyQueue {
   readonly #options: ApplyQueueOptions;
   readonly #queue: Work[] = [];
-  /** Position in the entries of the first queue element. */
+  /** Index of the next entry to apply within the first queue element. */
   #position = 0;
   #applied: number;
   #isPaused = false;
@@ -79,7 +79,7 @@ export class ApplyQueue {
 
   /**
    * Waits for a snapshot installation and completes a partly applied entry. Never rejects: if an
-   * entry fails, the backend refuses to commit, and closing it reports the error.
+   * entry fails, the backend refuses to commit and reports the error when it is closed.
    */
   async settle(): Promise<void> {
     await this.#installing;
@@ -93,7 +93,7 @@ export class ApplyQueue {
     }
   }
 
-  /** Calls `act` as soon as no entry is partly applied; at once if that is already the case. */
+  /** Calls `act` as soon as no entry is partly applied, which may be immediately. */
   whenWhole(act: () => void): void {
     if (this.#open === undefined) act();
     else this.#whenWhole.push(act);

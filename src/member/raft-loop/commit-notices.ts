@@ -4,9 +4,10 @@ import { type Message, MessageType } from '../../raft/types.js';
 /** How long a commit notice may wait for the next entries, in ms. */
 const MAX_DELAY_MILLIS = 5;
 /**
- * If a delayed notice times out because no entries followed it, notices are not delayed for this
- * long, in ms. The client may be waiting for a watcher on the follower to see its previous write
- * before it writes again, and the follower needs the notice to deliver that event.
+ * How long notices are sent without delay after a delayed notice has timed out, in ms. A notice
+ * times out if no entries follow it. The client may be waiting for a watcher on the follower to see
+ * its previous write before it writes again, and the follower needs the notice to deliver that
+ * event.
  */
 const PAUSE_MILLIS = 250;
 /**
@@ -15,8 +16,8 @@ const PAUSE_MILLIS = 250;
  */
 const MIN_REPLACED_NOTICES = 16;
 /**
- * After a follower has forwarded a request, it gets its notices without delay for this long, in ms,
- * because its clients are waiting for it to apply their requests.
+ * How long a follower gets notices without delay after it has forwarded a request, in ms. Its
+ * clients are waiting for it to apply their requests.
  */
 const BUSY_MILLIS = 1000;
 
@@ -24,8 +25,8 @@ export interface CommitNoticesOptions {
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer' | 'defer'>;
   readonly transport: { send(messages: readonly Message[]): void };
   /**
-   * Whether a membership change is not applied yet. Notices are then not delayed: a member that is
-   * being removed can no longer receive notices once the leader has applied its removal.
+   * Whether a membership change is waiting to be applied. Notices are then not delayed: a member
+   * that is being removed can no longer receive notices once the leader has applied its removal.
    */
   readonly isChanging: () => boolean;
 }
@@ -39,26 +40,27 @@ interface HeldNotice {
  * Sends Raft's messages, and delays commit notices: messages that only tell a follower the new
  * commit index.
  *
- * - While entries follow each other quickly, a notice waits for the next entries, whose message
- *   carries the commit index too and replaces the notice. This halves the number of messages.
+ * - As long as entries arrive in quick succession, a notice waits for the next message with
+ *   entries. That message also carries the commit index, so it replaces the notice. This halves the
+ *   number of messages.
  * - Otherwise the notice is sent in the next turn of the event loop, after the responses to
  *   clients.
- * - It is sent at once to a follower that has recently forwarded a request, and to all followers
- *   while a membership change is not applied.
+ * - A notice is sent at once to a follower that has recently forwarded a request. It is sent at
+ *   once to all followers if a membership change is waiting to be applied.
  *
- * A notice may be lost without harm, like any message.
+ * Like any other message, a notice can safely be lost.
  */
 export class CommitNotices {
   readonly #options: CommitNoticesOptions;
-  /** The last notice for each follower. */
+  /** Maps a follower to the latest notice that is held back for it. */
   readonly #held = new Map<bigint, HeldNotice>();
-  /** When each follower last forwarded a request, monotonic ms. */
+  /** Maps a follower to the monotonic time in ms at which it last forwarded a request. */
   readonly #forwarded = new Map<bigint, number>();
-  /** When the last notice was made, monotonic ms. */
+  /** Monotonic time in ms at which the last notice was created. */
   #lastNotice = Number.NEGATIVE_INFINITY;
-  /** Until when notices do not wait for entries, monotonic ms. */
+  /** Notices do not wait for entries until this monotonic time, in ms. */
   #pausedUntil = Number.NEGATIVE_INFINITY;
-  /** Whether the last entries followed a notice quickly. */
+  /** Whether the latest entries were sent soon after a notice. */
   #isSteady = false;
   /** Number of notices that entries have replaced since a delayed notice was last sent. */
   #replaced = 0;
@@ -91,7 +93,10 @@ export class CommitNotices {
     this.#held.clear();
   }
 
-  /** Returns false if the message must be sent now. It then replaces any held notice. */
+  /**
+   * Holds a notice back. Returns false if the message must be sent now; in that case the message
+   * replaces any held notice.
+   */
   #hold(message: Message): boolean {
     const { clock, isChanging } = this.#options;
     const { to, entries } = message;
@@ -131,7 +136,7 @@ export class CommitNotices {
     this.#timer = this.#options.clock.setTimer(Math.max(1, left), () => this.#look());
   }
 
-  /** Returns whether any notice was sent. */
+  /** Sends the notices that are due. Returns whether there were any. */
   #sendDue(): boolean {
     this.#isDeferred = false;
     const now = this.#options.clock.monotonicMillis();

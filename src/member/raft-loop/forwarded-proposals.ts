@@ -14,9 +14,9 @@ interface Waiting {
 }
 
 /**
- * Keeps proposals of other members that arrive while this member cannot accept them, because the
- * leadership is being transferred or the next leader is not known yet. Raft would drop them, and
- * their clients would wait for a timeout.
+ * Buffers proposals from other members as long as this member cannot accept them, either because
+ * the leadership is being transferred or because the next leader is not known yet. Raft would drop
+ * these proposals, and their clients would wait for a timeout.
  */
 export class ForwardedProposals {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;

@@ -13,7 +13,7 @@ export interface WaitLimit {
   readonly timeoutError: () => Error;
 }
 
-/** Callers that wait until an index of the log is reached. */
+/** Tracks callers that are waiting for a log index to be reached. */
 export class IndexWaits {
   readonly #clock: Pick<Clock, 'setTimer'>;
   readonly #waits = new Set<IndexWait>();

@@ -4,10 +4,11 @@ import type { Logger } from '../../base/logger.js';
 const LATE_REPORT = /^entry at index \d+ missing from unstable log; ignoring$/;
 
 /**
- * Returns a logger for Raft. It writes messages about repeated storage reports at the debug level.
- * etcd never produces these messages, because it finishes one append before Raft returns the next.
- * Here several appends may be in progress, and each reports the last entry of the log, even if an
- * earlier append contained it. Under load about every second append would produce such a message.
+ * Returns a logger for Raft. Messages about entries that are reported as saved twice are logged at
+ * the debug level. etcd never produces these messages, because it finishes one append before Raft
+ * returns the next. Here several appends may be in progress, and each reports the last log entry as
+ * saved, even if an earlier append contained that entry. Under load about every second append would
+ * produce such a message.
  */
 export function raftLogger(logger: Logger): Logger {
   const wrap = (inner: Logger): Logger => ({

@@ -20,8 +20,7 @@ import type { StateMachine } from './state-machine.js';
 import { TickWatch } from './tick-watch.js';
 
 /**
- * Maximum number of messages from peers in the queue. Further ones are dropped, which Raft
- * tolerates.
+ * Maximum number of queued messages from peers. Further messages are dropped, which Raft tolerates.
  */
 export const MAX_RECEIVED_MESSAGES = 16_384;
 
@@ -36,7 +35,7 @@ export interface RaftLoopOptions {
   readonly wal: WalWriter;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** One tick of Raft, in ms. */
+  /** Duration of a Raft tick, in ms. */
   readonly tickMillis: number;
   /** Timeout of a linearizable read, in ms. */
   readonly readTimeoutMillis: number;
@@ -44,13 +43,14 @@ export interface RaftLoopOptions {
   readonly requests: RequestRegistry;
   readonly stateMachine: StateMachine;
   /**
-   * Time that one turn of the event loop may spend on a large entry, in ms. Undefined: the default.
+   * Time that one turn of the event loop may spend on a large entry, in ms. If undefined, the
+   * default applies.
    */
   readonly applySliceMillis?: number | undefined;
   readonly transport: MessageSender;
   readonly onSoftState: (state: SoftState) => void;
   /**
-   * Called once if the disk fails, or if the log and the state disagree. The member must then end.
+   * Called once if the disk fails, or if the log and the state disagree. The member must then stop.
    */
   readonly onFatal: (error: unknown) => void;
 }
@@ -60,7 +60,7 @@ export interface RaftLoopOptions {
  *
  * 1. The input of one turn of the event loop (messages, proposals, ticks, read requests) is passed
  *    to Raft together.
- * 2. Messages that do not depend on the disk are sent at once, while this member writes.
+ * 2. Messages that do not depend on the disk are sent at once, in parallel with the disk write.
  * 3. Entries for the write-ahead log wait until the current write ends. The next write takes all of
  *    them, with one sync.
  * 4. After a write, the loop reports to Raft that the entries are durable, so that Raft can commit
@@ -87,10 +87,10 @@ export class RaftLoop {
   /** Detects pauses of the process. */
   readonly ticks: TickWatch;
   #ticker: Timer | undefined;
-  /** The error for calls after the stop; undefined while the loop runs. */
+  /** The error with which a stopped loop rejects calls; undefined as long as the loop runs. */
   #stopError: { readonly error: unknown } | undefined;
 
-  /** @param applied the last applied index at the start: the index of the latest snapshot */
+  /** @param applied the initial applied index, which is the index of the latest snapshot */
   constructor(options: RaftLoopOptions, applied: number) {
     this.#options = options;
     this.ticks = new TickWatch(options.tickMillis, options.clock.monotonicMillis());
@@ -162,7 +162,7 @@ export class RaftLoop {
   }
 
   /**
-   * Queues a message of a peer for the end of this turn. Returns false if the queue is full or the
+   * Queues a peer's message until the end of this turn. Returns false if the queue is full or the
    * loop has stopped.
    */
   receive(message: Message): boolean {
@@ -206,7 +206,7 @@ export class RaftLoop {
   }
 
   /**
-   * Like {@link propose}, for a change of the configuration.
+   * Like {@link propose}, for a configuration change.
    * @param onDropped called if Raft refuses the entry, which is then never applied
    */
   proposeConfChange(id: bigint, change: ConfChange, onDropped: (error: unknown) => void): void {
@@ -224,7 +224,7 @@ export class RaftLoop {
    */
   linearizableRead(): Promise<void> {
     if (this.#stopError !== undefined) return Promise.reject(this.#stopError.error);
-    // Waits for the applied index have no timeout, so their number is limited here.
+    // Callers wait for the applied index without a timeout, so limit their number here.
     if (this.#appliedWaits.size + this.#reads.unapplied >= MAX_WAITING_READS) {
       return Promise.reject(etcdError('RequestTooManyRequests'));
     }
@@ -234,7 +234,7 @@ export class RaftLoop {
 
   readonly #whenApplied = (index: number): Promise<void> => this.whenApplied(index);
 
-  /** @throws EtcdError Stopped; the timeout error of the limit */
+  /** @throws EtcdError Stopped; the error of `limit` if its timeout expires */
   whenApplied(index: number, limit?: WaitLimit): Promise<void> {
     return index <= this.appliedIndex ? Promise.resolve() : this.#appliedWaits.wait(index, limit);
   }
@@ -258,7 +258,7 @@ export class RaftLoop {
     this.#schedule();
   }
 
-  /** Repeats the pending read requests. Called when a leader has committed an entry of its term. */
+  /** Retries the pending read requests. Called when a leader has committed an entry of its term. */
   retryReads(): void {
     this.#reads.askAgain();
   }
@@ -320,7 +320,7 @@ export class RaftLoop {
 
   #fail(error: unknown): void {
     if (this.#stopError !== undefined) return;
-    // The error itself goes to the log. Clients only learn that the server stops.
+    // The error itself is logged. Clients only learn that the server is stopping.
     this.#halt(etcdError('Stopped'));
     this.#options.onFatal(error);
   }
@@ -334,7 +334,7 @@ export class RaftLoop {
     this.#stepHeldSnapshot();
     this.#takeReady();
     this.#appends.write();
-    // Raft gives out committed entries in parts. The next part must not wait for other input.
+    // Raft returns committed entries in batches. The next batch must not wait for other input.
     if (this.#applies.hasWork) this.#schedule();
   }
 
@@ -361,8 +361,8 @@ export class RaftLoop {
     try {
       this.#options.node.step(message);
     } catch (error) {
-      // The message came from a removed member, or nobody can accept the proposal. Ignore it like a
-      // lost message.
+      // The message came from a removed member, or nobody can accept the proposal. Treat the
+      // message as lost.
       if (!(error instanceof RaftError)) throw error;
     }
   }
@@ -412,7 +412,7 @@ export class RaftLoop {
     this.#options.onSoftState(state);
   }
 
-  /** Rejects the reads that wait for an answer of the former leader. */
+  /** Rejects the reads that are waiting for an answer from the former leader. */
   failReads(error: unknown): void {
     this.#reads.failRound(error);
   }

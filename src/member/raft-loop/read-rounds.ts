@@ -4,9 +4,12 @@ import type { Clock, Timer } from '../../platform/clock.js';
 import { etcdError } from '../../proto/errors.js';
 import type { ReadState } from '../../raft/types.js';
 
-/** Time after which an unanswered request for a read index is repeated, in ms. */
+/** Time after which an unanswered read index request is retried, in ms. */
 export const READ_RETRY_MILLIS = 500;
-/** Maximum number of reads that wait for a round, and of reads that wait for an applied index. */
+/**
+ * Maximum number of waiting reads. The limit applies separately to reads that wait for a round and
+ * to reads that wait for an applied index.
+ */
 export const MAX_WAITING_READS = 100_000;
 
 export interface ReadMetrics {
@@ -42,16 +45,16 @@ interface ReadGroup {
 
 interface Round {
   readonly group: ReadGroup;
-  /** One context per request. An answer to any of them is valid. */
+  /** The context of each read index request of this round. An answer to any of them is valid. */
   readonly contexts: bigint[];
   retry: Timer;
   readonly timeout: Timer;
 }
 
 /**
- * Serves linearizable reads. One request for a read index serves all reads that were waiting when
- * it was sent. Later reads wait for the next round, because the index in the answer may be older
- * than the reads.
+ * Serves linearizable reads. In each round, one read index request serves all reads that were
+ * waiting when the request was sent. Later reads wait for the next round, because the index in the
+ * answer may be too old for them.
  */
 export class ReadRounds {
   readonly #options: ReadRoundsOptions;
@@ -69,7 +72,7 @@ export class ReadRounds {
     return this.#waiting !== undefined && this.#round === undefined;
   }
 
-  /** Number of reads that have their index and wait until it is applied. */
+  /** Number of reads that have received their read index and are waiting for it to be applied. */
   get unapplied(): number {
     return this.#unapplied;
   }
@@ -81,7 +84,7 @@ export class ReadRounds {
 
   /**
    * Resolves when the read can be served.
-   * @param whenApplied resolves when an index is applied; the same function for all reads
+   * @param whenApplied resolves when an index is applied; must be the same function for all reads
    */
   read(whenApplied: (index: number) => Promise<void>): Promise<void> {
     const group = this.#join();
@@ -100,7 +103,7 @@ export class ReadRounds {
     }
   }
 
-  /** Adds a read to the next round. Returns undefined if too many are waiting for it. */
+  /** Adds a read to the next round. Returns undefined if too many reads are already waiting. */
   #join(): ReadGroup | undefined {
     this.#waiting ??= newGroup();
     if (this.#waiting.reads >= MAX_WAITING_READS) return undefined;
@@ -108,7 +111,7 @@ export class ReadRounds {
     return this.#waiting;
   }
 
-  /** Starts a round for the waiting reads, unless one is running. */
+  /** Starts a round for the waiting reads, unless a round is already running. */
   begin(): void {
     const group = this.#waiting;
     if (group === undefined || this.#round !== undefined) return;
@@ -124,7 +127,7 @@ export class ReadRounds {
     this.#askOnce(round);
   }
 
-  /** Handles an answer of Raft. Ignores answers to earlier rounds. */
+  /** Handles an answer from Raft. Ignores answers to earlier rounds. */
   answer({ index, context }: ReadState): void {
     const round = this.#round;
     if (context.length !== 8) return;
@@ -137,8 +140,8 @@ export class ReadRounds {
   }
 
   /**
-   * Repeats the request. Raft drops read index requests that arrive before the leader has committed
-   * an entry of its term.
+   * Retries the read index request, because Raft drops requests that arrive before the leader has
+   * committed an entry of its term.
    */
   askAgain(): void {
     if (this.#round !== undefined) this.#askOnce(this.#round);

@@ -1,9 +1,7 @@
 import type { Steps } from '../../base/steps.js';
 import type { Entry, Snapshot } from '../../raft/types.js';
 
-/**
- * The state to which committed entries are applied. `RaftLoop` calls it in the order of the log.
- */
+/** The state to which committed entries are applied. `RaftLoop` calls its methods in log order. */
 export interface StateMachine {
   /**
    * Applies a committed entry. For a large entry, returns the remaining steps, which the caller
@@ -16,10 +14,14 @@ export interface StateMachine {
   /** Ends {@link hold}: the entry is applied completely. */
   release(): void;
   /**
-   * Returns a promise if the backend has too much to write. Nothing is applied until it resolves.
+   * Returns a promise if the backend has too much to write. Nothing is applied until the promise
+   * resolves.
    */
   backpressure(): Promise<void> | undefined;
-  /** Makes the file of a leader's snapshot durable. The snapshot's database is already stored. */
+  /**
+   * Saves the `.snap` file of a snapshot from the leader durably. The snapshot's database is
+   * already stored.
+   */
   saveSnapshot(snapshot: Snapshot): Promise<void>;
   /** Replaces the state with that of a saved snapshot. */
   install(snapshot: Snapshot): Promise<void>;

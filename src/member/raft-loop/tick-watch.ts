@@ -9,7 +9,7 @@ const MISSED_TICKS = 3;
 export class TickWatch {
   readonly #patienceMillis: number;
   #lastMillis: number;
-  /** Time of the last tick that came late. */
+  /** Time of the last tick that fired late. */
   #resumedMillis: number;
 
   constructor(tickMillis: number, nowMillis: number) {
@@ -23,7 +23,7 @@ export class TickWatch {
     this.#lastMillis = nowMillis;
   }
 
-  /** Whether the process ran without a pause from `sinceMillis` until now, monotonic ms. */
+  /** Whether the process ran without a pause since `sinceMillis`. Both times are monotonic ms. */
   wasSteady(sinceMillis: number, nowMillis: number): boolean {
     return (
       this.#resumedMillis < sinceMillis && nowMillis - this.#lastMillis <= this.#patienceMillis

@@ -17,7 +17,7 @@ export interface DatabaseImage {
   readonly bytes: number;
   readonly view: BackendSnapshot;
   /**
-   * Returns the contents of the file. Can be read only once. Other work gets its turn between
+   * Returns the contents of the file. They can be read only once. Other work can run between
    * blocks.
    */
   blocks(): AsyncGenerator<Buffer, void>;
@@ -25,10 +25,10 @@ export interface DatabaseImage {
 }
 
 /**
- * Opens the current state of the backend as a file that etcd can read. Reads one snapshot of the
- * backend twice: first to compute the length of the file, then for its contents. Writes continue
+ * Opens the current state of the backend as a file that etcd can read. Reads the same backend
+ * snapshot twice: first to compute the file size, then to produce the contents. Writes continue
  * meanwhile, and memory use doesn't grow with the data.
- * @param isAwaited checked from time to time; when it returns false, the result is undefined
+ * @param isAwaited called periodically; if it returns false, this function returns undefined
  */
 export async function openDatabaseImage(
   parts: DatabaseImageParts,

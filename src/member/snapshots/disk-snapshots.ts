@@ -16,11 +16,11 @@ export interface DiskSnapshotsOptions extends LogCompactorOptions {
   readonly backend: Backend;
   readonly wal: WalWriter;
   readonly localMemberId: bigint;
-  /** A snapshot is due when more than this many entries were applied since the last one. */
+  /** A snapshot is due when more than this many entries were applied since the last snapshot. */
   readonly snapshotCount: number;
   /**
-   * Records the current membership. The returned function writes it to the `.snap` file and
-   * resolves once that is durable.
+   * Records the current membership. The returned function writes the membership to the `.snap` file
+   * and resolves once the file is durable.
    */
   readonly captureFile: (point: SnapshotPoint) => () => Promise<void>;
   /** Removes the databases that leaders sent with snapshots older than `index`. */
@@ -31,8 +31,9 @@ export interface DiskSnapshotsOptions extends LogCompactorOptions {
 }
 
 /**
- * Takes snapshots on disk. Replay after a restart begins at the latest one, so older WAL segments
- * can be deleted. The backend is committed first, so that on disk it is never behind the snapshot.
+ * Takes snapshots on disk. Replay after a restart begins at the latest snapshot, so older WAL
+ * segments can be deleted. The backend is committed first, so that the database on disk is never
+ * behind the snapshot.
  */
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;
@@ -64,8 +65,8 @@ export class DiskSnapshots {
     if (!isDue && !(this.#isForced && index > this.#lastIndex)) return;
     this.#running = this.#save(index)
       .catch((error: unknown) => {
-        // A member that is stopping takes no more snapshots. Its next start replays a few more
-        // entries.
+        // A member that is stopping takes no more snapshots. It just replays a few more entries at
+        // its next start.
         if (!isEtcdError(error, 'Stopped')) this.#options.onFatal(error);
       })
       .finally(() => {
@@ -104,7 +105,7 @@ export class DiskSnapshots {
     // Until the backend is committed, only the log holds the latest changes.
     await backend.commit();
     await saveFile();
-    // After a crash, the log must not have a snapshot later than its recorded commit index.
+    // After a crash, the log must not contain a snapshot beyond the commit index stored in the log.
     await this.#options.whenCommitSaved(index);
     await wal.saveSnapshot(point);
     wal.releaseTo(index);

@@ -3,19 +3,19 @@ import type { Logger } from '../../base/logger.js';
 import type { MemoryStorage } from '../../raft/memory-storage.js';
 import type { ConfState } from '../../raft/types.js';
 
-/** Number of applied entries after which the log in memory is compacted again. */
+/** Number of applied entries after which the in-memory log is compacted again. */
 const CUT_ENTRIES = 100;
-/** Number of applied entries that the only member of a cluster keeps in memory. */
+/** Number of applied entries that a single-member cluster keeps in memory. */
 const ENTRIES_WHEN_ALONE = 100;
 /**
- * If the log of a cluster's only member exceeds this many bytes, no applied entries are kept.
+ * If the log of a single-member cluster exceeds this many bytes, no applied entries are kept.
  * Keeping large values makes the process grow, and a large write then spends most of its time
  * allocating memory.
  */
 const MAX_BYTES_WHEN_ALONE = 16 * 1024 * 1024;
 /**
- * Maximum size of the log that is kept for a member that receives a snapshot, in bytes. A transfer
- * may take hours, and the leader must not run out of memory meanwhile. Beyond this limit the log is
+ * Maximum number of log bytes to keep for a member that is receiving a snapshot. A transfer may
+ * take hours, and the leader must not run out of memory meanwhile. Beyond this limit the log is
  * compacted, and the member needs another snapshot.
  */
 export const MAX_KEPT_LOG_BYTES = 1024 * 1024 * 1024;
@@ -25,14 +25,14 @@ export interface LogCompactorOptions {
   readonly logger: Logger;
   /** Number of applied entries that stay in memory for members that lag behind. */
   readonly catchUpEntries: number;
-  /** Whether a member that receives a snapshot may still need entries that would be removed. */
+  /** Whether a member that is receiving a snapshot may still need entries that would be removed. */
   readonly needsLog: () => boolean;
   /** The configuration after the last applied change. */
   readonly confState: () => ConfState;
 }
 
 /**
- * Limits the length of the log in memory. Members that need removed entries get a snapshot instead.
+ * Limits the length of the in-memory log. Members that need removed entries get a snapshot instead.
  */
 export class LogCompactor {
   readonly #options: LogCompactorOptions;
@@ -51,7 +51,7 @@ export class LogCompactor {
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;
     const latest = index - catchUpEntries;
-    // Keep the whole log while it is short, so that a second member can catch up from it.
+    // Keep the whole log as long as it is short, so that a second member can catch up from it.
     if (latest < 1 && !isTooLarge) return;
     const least = this.#isAlone() ? Math.max(latest, index - ENTRIES_WHEN_ALONE) : latest;
     const cut = isTooLarge ? index : least;
@@ -66,7 +66,7 @@ export class LogCompactor {
     this.#cutAt = index;
   }
 
-  /** Whether no other member can lag behind, so that nobody will need the entries. */
+  /** Whether there is no other member that could lag behind and need the entries. */
   #isAlone(): boolean {
     const { voters, learners, votersOutgoing } = this.#options.confState();
     return voters.length + learners.length + votersOutgoing.length === 1;

@@ -7,8 +7,8 @@ import type { PeerTransport } from '../ports/peer-transport.js';
 import { openDatabaseImage } from './database-image.js';
 
 /**
- * Maximum number of snapshots that are sent at the same time. Each keeps a read transaction of the
- * backend open.
+ * Maximum number of snapshots that are sent at the same time. Each keeps a backend read transaction
+ * open.
  */
 const MAX_SNAPSHOTS_UNDER_WAY = 16;
 /**
@@ -17,8 +17,8 @@ const MAX_SNAPSHOTS_UNDER_WAY = 16;
  */
 const KEEP_LOG_MILLIS = 30_000;
 /**
- * Delays of reports to Raft about failed snapshots, in ms. Raft asks for the next snapshot as soon
- * as a failure is reported. The first failure is reported at once, the second after
+ * Delays before a failed snapshot is reported to Raft, in ms. Raft asks for the next snapshot as
+ * soon as a failure is reported. The first failure is reported at once, the second after
  * `FIRST_DELAY_MILLIS`. The delay doubles with each further failure in a row, up to
  * `MAX_DELAY_MILLIS`. Each attempt costs a commit and a pass over all data, so a member with a full
  * disk would otherwise keep its leader busy.
@@ -48,14 +48,14 @@ export interface OutgoingSnapshotsOptions {
   readonly report: (to: bigint, succeeded: boolean) => void;
 }
 
-/** Sends snapshots to members that need entries that the log no longer has. */
+/** Sends a snapshot to a member if the log no longer has the entries that the member needs. */
 export class OutgoingSnapshots {
   readonly #options: OutgoingSnapshotsOptions;
   #underWay = 0;
   #keepLogUntil = Number.NEGATIVE_INFINITY;
-  /** Number of consecutive failures, by member. */
+  /** Number of consecutive failures per member. */
   readonly #failures = new Map<bigint, number>();
-  /** Timers of delayed reports, by member. */
+  /** Maps a member to the timer of its delayed report. */
   readonly #delayed = new Map<bigint, Timer>();
   #isStopped = false;
 
@@ -70,7 +70,7 @@ export class OutgoingSnapshots {
 
   /** Sends the current state instead of the snapshot that Raft put into the message. */
   send(message: Message): void {
-    // Raft asks for a new snapshot, so a delayed report about the previous one is obsolete.
+    // Raft asks for a new snapshot, so a delayed report about the previous snapshot is obsolete.
     this.#dropReport(message.to);
     // Report the failure. Raft would otherwise wait for this snapshot forever and never send
     // another.

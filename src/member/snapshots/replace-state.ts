@@ -23,18 +23,18 @@ export interface ReplaceStateParts {
   readonly alarms: Restorable;
   readonly auth: Restorable;
   /**
-   * Called in the same turn of the event loop in which the new state replaces the old one. If it
-   * were called later, watchers could be sent a progress revision whose events they have not
-   * received.
+   * Called in the same turn of the event loop in which the new state replaces the old one. If this
+   * callback ran later, watchers could be sent a progress revision before they have received the
+   * events of that revision.
    */
   readonly onReplaced: () => void;
 }
 
 /**
  * Replaces all replicated state with the contents of a database file, which contains the state at
- * the given index. The old state is served until the file is read; then the new one replaces it
+ * the given index. The old state is served until the file is read; then the new state replaces it
  * within one turn of the event loop. Leases are restored before the keys attached to them.
- * @throws BboltError, DecodeError if the file is damaged; the old state stays
+ * @throws BboltError, DecodeError if the file is damaged; the old state is kept
  */
 export async function replaceState(
   parts: ReplaceStateParts,

@@ -1,16 +1,16 @@
 import type { Clock } from '../../platform/clock.js';
 
-/** Maximum time that background work may occupy the event loop at once, in ms. */
+/** Maximum time that background work may occupy the event loop without a break, in ms. */
 const TURN_MILLIS = 4;
 /** Ratio of the time given to waiting requests to the time given to the background work. */
 const SHARE_OF_OTHERS = 5;
 /**
- * A turn of the event loop that takes less time than this, in ms, is assumed to have processed no
- * requests. The background work then continues, because any pending requests are just waiting for
- * the disk.
+ * If a turn of the event loop takes less than this many milliseconds, it is assumed to have
+ * processed no requests. The background work then continues, because any pending requests are just
+ * waiting for the disk.
  */
 const IDLE_MILLIS = 0.2;
-/** Maximum number of turns of the event loop for which the background work pauses. */
+/** Maximum number of turns of the event loop that one pause of the background work may last. */
 const MAX_TURNS = 64;
 
 export interface TurnsParts {

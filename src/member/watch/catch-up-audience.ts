@@ -12,14 +12,17 @@ const RESPONSE_BYTES = 8 * 1024 * 1024;
  */
 const PASS_BYTES = 64 * 1024 * 1024;
 
-/** Watchers that want the same events from the same revision on, with the events found for them. */
+/**
+ * A group of watchers that want the same events from the same start revision, together with the
+ * events found for the group.
+ */
 export interface Cohort {
   readonly options: WatcherOptions;
   readonly minimumRevision: number;
   readonly watchers: Watcher[];
   readonly events: Buffer[];
   bytes: number;
-  /** Number of revisions among the events. */
+  /** Number of distinct revisions in `events`. */
   revisions: number;
   lastRevision: number;
   /** First revision that did not fit into the response. */
@@ -30,7 +33,7 @@ interface CohortsOfRange extends KeyRange {
   readonly cohorts: Map<string, Cohort>;
 }
 
-/** The watchers that one catch-up pass serves, by their keys. */
+/** The watchers that one catch-up pass serves, indexed by the keys that they watch. */
 export class CatchUpAudience {
   readonly cohorts: Cohort[] = [];
   readonly #ranges = new RangeIndex<CohortsOfRange>((range) => ({ ...range, cohorts: new Map() }));

@@ -10,18 +10,18 @@ import type { Watcher } from './watcher.js';
 const PASS_WATCHERS = 8192;
 /**
  * Maximum number of revisions that one pass reads. Watchers that need later revisions wait for
- * another pass, so that a watcher that is only slightly behind need not wait for a scan of the
- * whole history.
+ * another pass. With this limit, a watcher that is only slightly behind does not have to wait for a
+ * scan of the whole history.
  */
 const PASS_REVISIONS = 4096;
-/** Limits of one read from the store. */
+/** Limits for a single read from the store. */
 const PAGE = { events: 512, bytes: 2 * 1024 * 1024 };
 /**
  * Costs of reading from the store, per event and per kilobyte, in units of {@link TurnBudget}.
  */
 const READ_UNITS = 3;
 const KILOBYTE_UNITS = 1;
-/** Units of work in one turn of the event loop. */
+/** Units of work allowed per turn of the event loop. */
 const TURN_UNITS = 4096;
 
 export interface CatchUpOptions {
@@ -69,7 +69,7 @@ export class CatchUp {
     this.#slowWatchers.set(this.#watchers.size);
   }
 
-  /** Schedules the next step, unless no watcher is behind. */
+  /** Schedules the next step, if any watcher is behind. */
   schedule(): void {
     if (this.#isScheduled || this.#watchers.size === 0 || this.#isClosed) return;
     this.#isScheduled = true;
@@ -132,7 +132,7 @@ export class CatchUp {
       if (chosen >= PASS_WATCHERS || !stream.canCatchUp) continue;
       from ??= minimumRevision;
       if (minimumRevision < from || minimumRevision >= from + PASS_REVISIONS) continue;
-      // Move the watcher to the end, so that each pass serves those that have waited longest.
+      // Move the watcher to the end, so that each pass serves the longest-waiting watchers.
       this.#watchers.delete(watcher);
       this.#watchers.add(watcher);
       audience.add(watcher);

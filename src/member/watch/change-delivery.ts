@@ -7,7 +7,7 @@ import { variantOf, type WatcherOptions } from './watcher-options.js';
 
 /** Cost of reading a previous value, in units of {@link TurnBudget}. */
 const PREVIOUS_VALUE_UNITS = 5;
-/** Cost of queueing encoded events for a watcher, in the same units. */
+/** Cost of queueing encoded events for a watcher, in units of {@link TurnBudget}. */
 const WATCHER_UNITS = 1 / 8;
 
 export interface DeliveryContext {
@@ -15,8 +15,8 @@ export interface DeliveryContext {
   readonly watchers: WatcherGroup;
   readonly budget: TurnBudget;
   /**
-   * Sends the events of a revision to a watcher. If its queue is full, removes it from {@link
-   * watchers}.
+   * Sends the events of a revision to a watcher. If the queue of the watcher's stream is full,
+   * removes the watcher from {@link watchers}.
    */
   send(watcher: Watcher, revision: number, events: EventList): void;
 }

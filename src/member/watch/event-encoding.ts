@@ -7,8 +7,8 @@ import type { WatcherOptions } from './watcher-options.js';
 const EVENTS_PER_STEP = 512;
 
 /**
- * Encoded mvccpb.Event messages in order. Watchers with the same events share the list, so it is
- * encoded at most once.
+ * An ordered list of encoded mvccpb.Event messages. Watchers with the same events share the list,
+ * so it is encoded at most once.
  */
 export class EventList {
   readonly events: readonly Buffer[];
@@ -38,7 +38,7 @@ export class EventList {
     return this.length <= EVENTS_PER_STEP || this.#encoded !== undefined;
   }
 
-  /** Computes {@link encoded} for a long list in steps. */
+  /** Computes {@link encoded} in several steps if the list is long. */
   *prepare(budget: TurnBudget): Steps {
     if (this.isPrepared) return;
     const list = Buffer.allocUnsafe(eventListSize(this.events));

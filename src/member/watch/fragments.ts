@@ -1,10 +1,10 @@
 import { bytesFieldSize } from '../../proto/wire/fields.js';
 
 /**
- * Splits the events of a response into parts below `limitBytes`. Each part has at least one event,
- * even if that exceeds the limit, and a revision may be split (etcd:
+ * Splits the events of a response into parts smaller than `limitBytes`. Each part has at least one
+ * event, even if that event exceeds the limit. A revision may be split across parts (etcd:
  * server/etcdserver/api/v3rpc/watch.go).
- * @param limitBytes limit of the whole encoded response
+ * @param limitBytes size limit for the whole encoded response
  * @param overheadBytes length of the response without events
  */
 export function splitEvents(

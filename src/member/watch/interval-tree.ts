@@ -1,6 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 
-/** A half-open key range. If `end` is undefined, it reaches to the last key. */
+/** A half-open key range. If `end` is undefined, the range has no upper bound. */
 export interface KeyRange {
   readonly start: KeyText;
   readonly end: KeyText | undefined;
@@ -16,9 +16,10 @@ interface Node<Value extends KeyRange> {
 }
 
 /**
- * A set of key ranges. It finds the ranges that contain a key in O(log n) per range found. It is a
- * treap ordered by (start, end), and each node knows the greatest end of its subtree. The
- * priorities come from a fixed xorshift sequence, so the tree needs no random numbers from outside.
+ * A set of key ranges. It finds the ranges that contain a key in O(log n) per range found. The tree
+ * is a treap ordered by (start, end), and each node stores the greatest range end in its subtree.
+ * The priorities come from a fixed xorshift sequence, so the tree needs no external source of
+ * randomness.
  */
 export class IntervalTree<Value extends KeyRange> {
   #root: Node<Value> | undefined;

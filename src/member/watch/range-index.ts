@@ -2,8 +2,8 @@ import type { KeyText } from '../../base/bytes.js';
 import { IntervalTree, type KeyRange } from './interval-tree.js';
 
 /**
- * The watched keys: a single key, or all keys from `key` up to `range.end`, or up to the last key
- * if `range.end` is undefined.
+ * The watched keys: either a single key, or all keys from `key` up to `range.end`. If `range.end`
+ * is undefined, the range has no upper bound.
  */
 export interface WatchedKeys {
   readonly key: KeyText;
@@ -29,7 +29,7 @@ export class RangeIndex<Entry extends KeyRange> {
     return range === 'key' ? this.#byKey.get(key) : this.#byRange.get(rangeName(key, range.end));
   }
 
-  /** Returns the entry of these keys, and creates it if there is none. */
+  /** Returns the entry for the watched keys, creating it if necessary. */
   obtain(watched: WatchedKeys): Entry {
     const found = this.get(watched);
     if (found !== undefined) return found;
@@ -70,7 +70,7 @@ export class RangeIndex<Entry extends KeyRange> {
   }
 }
 
-/** Returns a unique name of a range. It includes the start key's length to be unambiguous. */
+/** Returns a unique name for a range. The length of the start key makes the name unambiguous. */
 function rangeName(start: KeyText, end: KeyText | undefined): string {
   return `${start.length}:${start}${end === undefined ? '' : `|${end}`}`;
 }

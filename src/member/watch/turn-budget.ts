@@ -5,7 +5,7 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 
 /**
  * Limits the work in one turn of the event loop. One unit is about the work of finding or sending
- * one event, one or two microseconds.
+ * one event, which takes one or two microseconds.
  */
 export class TurnBudget {
   readonly #clock: Pick<Clock, 'defer'>;
@@ -19,7 +19,7 @@ export class TurnBudget {
     this.#left = units;
   }
 
-  /** Counts work. Returns true if the rest must wait for another turn. */
+  /** Records work done. Returns true if the remaining work must wait for another turn. */
   spend(units: number): boolean {
     this.#left -= units;
     if (!this.#isTouched) {

@@ -12,13 +12,14 @@ import type { WatcherOptions } from './watcher-options.js';
 
 /** Maximum number of revisions in one catch-up response. */
 const CATCH_UP_REVISIONS = 1000;
-/** Work in one turn of the event loop, in units of {@link TurnBudget}. */
+/** Work allowed per turn of the event loop, in units of {@link TurnBudget}. */
 const TURN_UNITS = 1024;
 /**
- * Maximum number of events that wait for delivery. Beyond it, all watchers continue from the store.
+ * Maximum number of events that wait for delivery. If the limit is exceeded, all watchers catch up
+ * from the store instead.
  */
 const MAX_WAITING_EVENTS = 1_000_000;
-/** Number of watchers of a closed stream that are removed in one turn of the event loop. */
+/** Number of watchers to remove per turn of the event loop after a stream is closed. */
 const REMOVED_PER_TURN = 1000;
 
 export interface WatchMetrics {
@@ -26,7 +27,7 @@ export interface WatchMetrics {
   readonly watchers: Gauge;
   readonly slowWatchers: Gauge;
   readonly events: Counter;
-  /** Number of events in the queues of streams. */
+  /** Number of events queued in all streams. */
   readonly pendingEvents: Gauge;
 }
 
@@ -54,9 +55,9 @@ interface WaitingChange {
 /**
  * All watchers of a member. Synced watchers get a change in the same turn of the event loop as the
  * write, unless there are so many events or watchers that delivery takes several turns. Unsynced
- * watchers read older events from the store until they are synced. A watcher whose stream has no
- * room becomes unsynced. Each watcher gets its events once and in order. A revision is split only
- * for clients that accept fragments.
+ * watchers read older events from the store until they are synced. A watcher becomes unsynced if
+ * the queue of its stream is full. Each watcher gets its events once and in order. A revision is
+ * split only for clients that accept fragments.
  */
 export class WatchHub implements StreamRegistry {
   readonly #history: MvccHistory;
@@ -65,7 +66,7 @@ export class WatchHub implements StreamRegistry {
   readonly #synced = new WatcherGroup();
   readonly #catchUp: CatchUp;
   readonly #delivery: DeliveryContext;
-  /** The change that is being delivered to the synced watchers. Later ones wait in the list. */
+  /** The change that is being delivered to the synced watchers. Later changes wait in a list. */
   #current: WaitingChange | undefined;
   #last: WaitingChange | undefined;
   #waitingEvents = 0;
@@ -100,7 +101,7 @@ export class WatchHub implements StreamRegistry {
     return this.#history.currentRevision;
   }
 
-  /** @param onReady called when the stream's queue was empty and no longer is */
+  /** @param onReady called when the stream's queue becomes non-empty */
   newStream(onReady: () => void): WatchStream {
     this.#metrics.streams.inc();
     return new WatchStream(this, onReady);
@@ -176,7 +177,7 @@ export class WatchHub implements StreamRegistry {
     if (this.#waitingEvents > MAX_WAITING_EVENTS) this.resyncAll();
   }
 
-  /** Makes all watchers continue from the store, for example after it was replaced. */
+  /** Makes all watchers catch up from the store, for example after the store was replaced. */
   resyncAll(): void {
     const undelivered = this.#current?.change.revision ?? 0;
     this.#forgetChanges();
@@ -188,7 +189,7 @@ export class WatchHub implements StreamRegistry {
     }
   }
 
-  /** Cancels all watchers as if they had missed events that are compacted, for tests of clients. */
+  /** Cancels all watchers as if they had missed compacted events. Used for testing clients. */
   cancelAsCompacted(): void {
     this.resyncAll();
     this.#catchUp.cancelAll();

@@ -3,13 +3,13 @@ import type { Watcher, WatcherStream } from './watcher.js';
 import type { WatcherOptions } from './watcher-options.js';
 
 /**
- * Maximum number of responses with events in the queue of a stream. Even when this limit is
- * reached, a watcher with no queued response may queue one.
+ * Maximum number of event responses that a stream may queue. Even when this limit is reached, a
+ * watcher that has nothing queued may still add one response.
  */
 export const WATCH_STREAM_CAPACITY = 128;
-/** Bytes of queued events after which no further response is added. */
+/** Once the queued events reach this size in bytes, no further response is added. */
 const CAPACITY_BYTES = 64 * 1024 * 1024;
-/** Watchers of a stream read from the store only while at most this many responses are queued. */
+/** A stream's watchers catch up from the store only if at most this many responses are queued. */
 const CATCH_UP_LEVEL = WATCH_STREAM_CAPACITY / 2;
 
 /**
@@ -38,11 +38,11 @@ export interface StreamRegistry {
    * that starts at a future revision.
    */
   isCaughtUp(watcher: Watcher): boolean;
-  /** Schedules a catch-up pass, unless no watcher is behind. */
+  /** Schedules a catch-up pass, if any watcher is behind. */
   scheduleCatchUp(): void;
   /**
-   * Adds to the number of events that wait in the queues of streams. `events` is negative when
-   * events leave a queue.
+   * Adjusts the number of events queued in all streams. `events` is negative when events leave a
+   * queue.
    */
   addPending(events: number): void;
   /** Decreases the number of open streams by one. */
@@ -78,7 +78,10 @@ function controlMessage(watchId: bigint, revision: number): WatchMessage {
   };
 }
 
-/** A response with events. Very many may be queued, so it stores only the fields that vary. */
+/**
+ * A response with events. It stores only the fields that vary, because very many responses may be
+ * queued.
+ */
 class EventMessage implements WatchMessage {
   readonly watcher: Watcher;
   readonly revision: number;
@@ -118,8 +121,8 @@ class EventMessage implements WatchMessage {
 /**
  * A client's watch stream. Assigns ids to watchers and queues their responses in order. {@link
  * WATCH_STREAM_CAPACITY} limits the responses with events: if the queue is full, the watcher reads
- * the events from the store later. Responses to requests of the client are always queued, at most
- * one per request.
+ * the events from the store later. Responses to the client's own requests are always queued; there
+ * is at most one per request.
  */
 export class WatchStream implements WatcherStream {
   readonly #hub: StreamRegistry;
@@ -133,7 +136,7 @@ export class WatchStream implements WatcherStream {
   #queuedBytes = 0;
   #nextId = 0n;
 
-  /** @param onReady called when the queue was empty and no longer is */
+  /** @param onReady called when the queue becomes non-empty */
   constructor(hub: StreamRegistry, onReady: () => void) {
     this.#hub = hub;
     this.#onReady = onReady;
@@ -159,7 +162,8 @@ export class WatchStream implements WatcherStream {
   }
 
   /**
-   * Registers a watcher and queues its `created` response, which always precedes its events.
+   * Registers a watcher and queues its `created` response, which always precedes the watcher's
+   * events.
    * @param requestedId the id that the client requested; 0n assigns the next free id, starting with
    *   0
    */
@@ -178,7 +182,7 @@ export class WatchStream implements WatcherStream {
     this.#push({ ...controlMessage(watcher.id, this.#hub.currentRevision), created: true });
   }
 
-  /** Queues the refusal of a create request. The stream continues. */
+  /** Queues a response that refuses a create request. The stream stays open. */
   reject(reason: string): void {
     this.#push({
       ...controlMessage(NO_WATCHER, this.#hub.currentRevision),
@@ -198,9 +202,9 @@ export class WatchStream implements WatcherStream {
   }
 
   /**
-   * Queues a response to a progress request. There is none if the stream has no watchers, if one of
-   * them has not been sent all its events or was cancelled by a compaction, or if the client reads
-   * too slowly.
+   * Queues a response to a progress request. Queues nothing if the stream has no watchers, if any
+   * watcher has not been sent all its events or was cancelled by a compaction, or if the client
+   * reads too slowly.
    */
   requestProgress(): void {
     if (this.#watchers.size === 0 || this.#isBehind) return;
@@ -257,8 +261,8 @@ export class WatchStream implements WatcherStream {
   }
 
   /**
-   * Removes the next response and returns its watcher, if the response has the same events and
-   * revision as `message`.
+   * If the next response has the same events and revision as `message`, removes that response and
+   * returns its watcher.
    */
   takeSame(message: WatchMessage): Watcher | undefined {
     const next = this.#queue[this.#head];

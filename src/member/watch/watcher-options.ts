@@ -4,11 +4,11 @@ import type { KeyText } from '../../base/bytes.js';
 export interface WatcherOptions {
   readonly key: KeyText;
   /**
-   * `'key'` means only the key itself. Otherwise the range has all keys from `key` on that are less
-   * than `end`, or all from `key` on if `end` is undefined.
+   * `'key'` means only the key itself. Otherwise the range starts at `key` and ends before `end`.
+   * If `end` is undefined, the range has no upper bound.
    */
   readonly range: 'key' | { readonly end: KeyText | undefined };
-  /** First revision to send, or 0 for only the changes from now on. */
+  /** First revision to send, or 0 to send only future changes. */
   readonly startRevision: number;
   readonly excludesPuts: boolean;
   readonly excludesDeletes: boolean;
@@ -19,8 +19,8 @@ export interface WatcherOptions {
 }
 
 /**
- * Returns a number for the form in which a watcher gets events: with or without previous values,
- * with or without puts, and with or without deletions.
+ * Returns a number that identifies the form in which a watcher gets events: with or without
+ * previous values, with or without puts, and with or without deletions.
  */
 export function variantOf(options: WatcherOptions): number {
   return (

@@ -2,20 +2,20 @@ import type { EventList } from './event-encoding.js';
 import type { WatcherOptions } from './watcher-options.js';
 
 /**
- * State of a watcher. `synced` watchers get changes as they happen. `unsynced` ones read older
- * events from the store. `cancelled` ones needed a compacted revision, and stay registered until
- * the client cancels them. `gone` ones are no longer registered.
+ * State of a watcher. `synced` watchers get changes as they happen. `unsynced` watchers read older
+ * events from the store. `cancelled` watchers needed a compacted revision, and stay registered
+ * until the client cancels them. `gone` watchers are no longer registered.
  */
 export type WatcherState = 'synced' | 'unsynced' | 'cancelled' | 'gone';
 
 /** The stream of responses that a watcher belongs to; see `WatchStream`. */
 export interface WatcherStream {
   /**
-   * Whether events of its watchers should be read from the store now. This is false until half of
-   * the queue is free, so that many watchers are served by one pass over the store.
+   * Whether the stream's watchers should catch up from the store now. This is false until half of
+   * the queue is free, so that one pass over the store serves many watchers.
    */
   readonly canCatchUp: boolean;
-  /** Whether the queue has room for one more response with events for this watcher. */
+  /** Whether the queue has room for another event response for this watcher. */
   hasRoomFor(watcher: Watcher): boolean;
   /** Queues a response with events. Call it only if {@link hasRoomFor} returns true. */
   pushEvents(watcher: Watcher, revision: number, events: EventList): void;
@@ -35,6 +35,6 @@ export interface Watcher {
   state: WatcherState;
   /** Whether events were sent in the current progress interval. */
   sentSinceTick: boolean;
-  /** Number of this watcher's responses with events in the stream's queue. */
+  /** Number of event responses that this watcher has in the stream's queue. */
   queued: number;
 }

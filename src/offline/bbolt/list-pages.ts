@@ -28,8 +28,8 @@ export async function* listPages(file: BboltFile): AsyncGenerator<ListedPage> {
 }
 
 /**
- * Returns a function that tells whether a page is free. It uses the freelist. If the file stores no
- * freelist, a page counts as free if nothing refers to it.
+ * Returns a function that tells whether a page is free. The answer comes from the freelist. If the
+ * file stores no freelist, a page counts as free if nothing refers to it.
  */
 async function freePages(file: BboltFile): Promise<(id: number) => boolean> {
   const freelist = await file.freelist();

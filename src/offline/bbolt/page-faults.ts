@@ -12,7 +12,7 @@ import { PageKind } from '../../storage/bbolt/page.js';
 import { PageUse } from '../../storage/bbolt/page-use.js';
 import { BboltError } from './read-bbolt.js';
 
-/** A page to check, and the keys that its parent allows. */
+/** A page to check, and the key range that its parent allows. */
 interface Subtree {
   readonly page: number;
   readonly bounds: KeyBounds;
@@ -57,7 +57,8 @@ function faultOf(error: unknown): BboltError {
 /**
  * Checks a page and returns the subtrees below it: the children of a branch, or the buckets in a
  * leaf.
- * @param faults collects the errors of damaged buckets in a leaf that is otherwise intact
+ * @param faults if a leaf is intact except for damaged buckets, collects the errors of those
+ *   buckets
  * @throws BboltError if the page is damaged
  */
 async function subtreesOf(

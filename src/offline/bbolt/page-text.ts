@@ -115,7 +115,7 @@ function bucketText(value: Buffer): string {
   return `<pgid=${value.readBigUInt64LE(0)},seq=${value.readBigUInt64LE(8)}>`;
 }
 
-/** Whether bytes are valid UTF-8 and all characters are printable, by Go's rules. */
+/** Whether `bytes` is valid UTF-8 and all characters are printable, by Go's rules. */
 export function isText(bytes: Buffer): boolean {
   return isUtf8(bytes) && isPrintable(bytes.toString());
 }

@@ -5,7 +5,7 @@ export { BboltError } from '../../storage/bbolt/bbolt-error.js';
 export type { BboltBucket, BboltFile } from '../../storage/bbolt/bbolt-file.js';
 
 /**
- * Opens a file for `work` and closes it afterwards.
+ * Opens a file, passes it to `work`, and closes it afterwards.
  * @throws BboltError, ErrnoException
  */
 export async function readBboltFile<Result>(

@@ -4,7 +4,7 @@ import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageKind } from '../../storage/bbolt/page.js';
 import type { StoredPage } from '../../storage/bbolt/page-reader.js';
 
-/** Pages of one kind, and how much of them is used. */
+/** Totals for the pages of one kind, including the space in use. */
 interface PageTotals {
   pages: number;
   overflowPages: number;
@@ -22,7 +22,7 @@ export class TreeStatistics {
   inlineBuckets = 0;
   inlineBytes = 0;
   keys = 0;
-  /** Number of levels of the highest tree. */
+  /** Number of levels in the deepest tree. */
   depth = 0;
 
   async add(file: BboltFile, bucket: BboltBucket): Promise<void> {

@@ -27,7 +27,7 @@ export interface ExportOptions {
   readonly fs: Fs;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A data directory of etcdkit whose server is stopped. */
+  /** An etcdkit data directory. Its server must be stopped. */
   readonly dataDirectory: string;
   /** The WAL directory of the member. */
   readonly walDirectory: string;
@@ -35,9 +35,9 @@ export interface ExportOptions {
   readonly outputDirectory: string;
   readonly target: ExportTarget;
   readonly decodeMember: MemberSource['decodeMember'];
-  /** Locks a directory for this process. Rejects if a server of etcdkit uses it. */
+  /** Locks a directory for this process. Rejects if an etcdkit server is using the directory. */
   readonly takeDirectory: TakeDirectory;
-  /** Called from time to time with the bytes written or checked, and the total. */
+  /** Called periodically with the bytes written or checked, and the total. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
@@ -46,20 +46,20 @@ export interface ExportSummary {
   /** Raft index and term of the last entry in the database. */
   readonly index: number;
   readonly term: number;
-  /** Number of later log entries, which the database lacks. */
+  /** Number of log entries after `index`, which are not in the database yet. */
   readonly entries: number;
   /** Size of the database file. */
   readonly bytes: number;
 }
 
 /**
- * Converts a data directory of etcdkit into one that etcd 3.4 or later can use. The result is the
- * same member of the same cluster in the same term, with all keys, revisions, leases and users. Its
- * log begins with a snapshot of the database, because the original log may contain entries that
- * older releases cannot read. After the snapshot come the log entries that are not in the database
- * yet. The directory is written to a temporary name, checked, and then renamed, so that it is either
- * complete or absent. The source keeps its contents: only a temporary lock is added to it, and the
- * remains of a crash are removed.
+ * Converts an etcdkit data directory into a data directory that etcd 3.4 or later can use. The
+ * result is the same member of the same cluster in the same term, with all keys, revisions, leases
+ * and users. Its log begins with a snapshot of the database, because the original log may contain
+ * entries that older releases cannot read. The snapshot is followed by the log entries that are not
+ * in the database yet. The directory is written to a temporary name, checked, and then renamed, so
+ * that it is either complete or absent. The source directory is not changed, except that a
+ * temporary lock is added and leftovers from a crash are removed.
  * @throws ExportError, RestoreError (for the output), BackendOpenError, WalError, BboltError,
  *   DirectoryLockedError, ErrnoException
  */

@@ -11,8 +11,9 @@ import { ExportError } from './export-error.js';
 export type ExportTarget = '3.4' | '3.5';
 
 /**
- * Rows that would keep an older etcd from starting. These are the version rows, which the exported
- * cluster writes again, and the rows that tell 3.4 that a later release wrote the data.
+ * Rows that would keep an older etcd from starting. These are the version rows (the exported
+ * cluster writes them again) and the rows from which 3.4 would conclude that a later release wrote
+ * the data.
  */
 const LEFT_OUT: Readonly<Record<ExportTarget, ReadonlySet<string>>> = {
   '3.5': new Set(['meta/storageVersion', 'cluster/clusterVersion', 'cluster/downgrade']),
@@ -26,8 +27,8 @@ const LEFT_OUT: Readonly<Record<ExportTarget, ReadonlySet<string>>> = {
 };
 
 /**
- * Returns the content of the database file for a target. The snapshot must stay open while the
- * result is used.
+ * Returns the content of the database file for a target. The snapshot must stay open as long as the
+ * result is in use.
  */
 export function exportedImage(snapshot: BackendSnapshot, target: ExportTarget): ImageSource {
   const whole = backendImageSource(snapshot);

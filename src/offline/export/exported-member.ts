@@ -39,7 +39,7 @@ export interface MemberSource {
 }
 
 /**
- * Reads the log and the database of a member that is exported. The log is not repaired: nothing
+ * Reads the log and the database of the member to export. The log is not repaired, because nothing
  * after a torn record was ever acknowledged.
  * @throws ExportError, WalError
  */
@@ -48,7 +48,7 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
   const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
   const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
   // The log can be as large as the database, so load only the data of the entries after `index`.
-  // The database already contains the earlier ones.
+  // The database already contains the earlier entries.
   const log = await readWal(fs, walDirectory, start, { logger, dataAfter: index });
   const members = membersOf(source);
   if (index === 0 || log.hardState === undefined) {

@@ -20,8 +20,8 @@ interface Checked extends SnapshotFacts {
 
 /**
  * Checks that the `.snap` files of a member are valid, and that one of them covers the entries
- * before the first one in the log. A file without a record in the log is not a fault, because a
- * crash between the two writes can leave one.
+ * that precede the log. A file without a record in the log is not a fault, because a crash can
+ * occur between writing the file and writing the record.
  * @param isWhole whether the whole log was read
  * @throws ErrnoException
  */

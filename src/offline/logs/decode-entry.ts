@@ -23,7 +23,7 @@ export type EntryContent =
   /** A change of several members at once. etcd never proposes one. */
   | { readonly kind: 'conf2' };
 
-/** Decodes the data of an entry. Returns `unknown` if it has no known form. */
+/** Decodes the data of an entry. Returns `unknown` if the data has no known format. */
 export function decodeEntryContent({ type, data }: EntryFields): EntryContent {
   if (type === 1) return { kind: 'conf', change: tryDecode(CONF_CHANGE, data) };
   if (type === 2) return { kind: 'conf2' };
@@ -42,9 +42,7 @@ function tryDecode(schema: MessageSchema, bytes: Uint8Array): DecodedMessage | u
   }
 }
 
-/**
- * Names of request types for {@link EntryFilter}, and the field of InternalRaftRequest for each.
- */
+/** Maps the request type names of {@link EntryFilter} to fields of InternalRaftRequest. */
 const REQUEST_FIELDS: ReadonlyMap<string, string> = new Map([
   ['IRRRange', 'range'],
   ['IRRPut', 'put'],
@@ -56,7 +54,7 @@ const REQUEST_FIELDS: ReadonlyMap<string, string> = new Map([
   ['IRRLeaseCheckpoint', 'lease_checkpoint'],
 ]);
 
-/** The names that {@link entryFilter} accepts, in the order of etcd-dump-logs. */
+/** The names that {@link entryFilter} accepts, in the same order as in etcd-dump-logs. */
 export const ENTRY_TYPES: readonly string[] = [
   'ConfigChange',
   'Normal',

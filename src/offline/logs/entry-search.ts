@@ -3,7 +3,7 @@ import { INTERNAL_RAFT_REQUEST } from '../../proto/text/request-schemas.js';
 import type { EntryFilter } from './decode-entry.js';
 import { writtenKeys } from './written-keys.js';
 
-/** The kind of an entry that changes the members of the cluster. */
+/** The entry kind for membership changes. */
 const MEMBER_CHANGE = 'conf_change';
 
 /** The kinds that {@link searchFilter} knows: the names that `dump-logs -w json` prints. */
@@ -14,11 +14,11 @@ export const SEARCH_KINDS: readonly string[] = [
 
 /** What to look for in a log. An entry must match all criteria. */
 export interface EntrySearch {
-  /** Entries that write one of these keys. `end` is undefined for all keys from `key` on. */
+  /** Matches entries that write a key in this range. An undefined `end` means no upper bound. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;
   /** The user who sent the request. */
   readonly user?: string | undefined;
-  /** Some of {@link SEARCH_KINDS}; empty for all. */
+  /** A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. */
   readonly kinds: readonly string[];
 }
 

@@ -11,29 +11,33 @@ import type { SegmentName } from '../../storage/wal/segment-name.js';
 import { listSegments } from '../../storage/wal/segments.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 
-/** Pause between two polls of the end of the log. */
+/** Interval at which the log is polled for new records. */
 const POLL_MILLIS = 100;
 /** A write in progress can look like damage, so damage is reported only if it lasts this long. */
 const DAMAGE_MILLIS = 2_000;
 
 export interface FollowOptions {
-  /** Index of the first entry; undefined for only the entries written from now on. */
+  /** Index of the first entry to read. If undefined, only entries written from now on are read. */
   readonly from: number | undefined;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
-  /** Aborting it ends the reading. */
+  /** Reading stops when this signal is aborted. */
   readonly signal: AbortSignal;
-  /** Gets entries whose data is valid only during the call; reading waits for its promise. */
+  /**
+   * Called for each entry. The entry's data is valid only during the call. If the callback returns
+   * a promise, reading waits for it.
+   */
   readonly take: (entry: EntryFields) => void | Promise<void>;
   /**
-   * Called after each poll of the log, even if it found nothing new. `take` has then received all
-   * entries up to the end of the log, unless a record looks damaged.
+   * Called after each poll of the log, even if the poll found nothing new. `take` has then received
+   * all entries up to the end of the log, unless a record looks damaged.
    */
   readonly onPause: () => void | Promise<void>;
 }
 
 /**
- * Reads a log while a member writes it, over all following segments, until the signal is aborted.
- * Entries that were never committed are passed on, too, and later those that replace them.
+ * Reads a log while a member is writing it, and continues into new segments until the signal is
+ * aborted. Entries that are never committed are passed on too, followed later by the entries that
+ * replace them.
  * @throws WalError if the log is damaged or was removed; ErrnoException
  */
 export async function followLog(fs: Fs, directory: string, options: FollowOptions): Promise<void> {
@@ -42,12 +46,13 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
   const wanted = from ?? Number.POSITIVE_INFINITY;
   const start = all.findLast(({ index }) => index <= wanted) ?? all[0];
   if (start === undefined) throw new WalError('file-not-found', 'wal: file not found');
-  /** The last entry that was read. */
+  /** Position of the last entry that was read. */
   let done = { segment: start, offset: -1 };
   let isOld = from === undefined;
   const visit: RecordVisitor = ({ type, data }, { segment, offset }) => {
     if (type !== RecordType.Entry || isOld) return;
-    // After a damaged record, reading starts again where the last complete pass ended.
+    // After a damaged record, reading restarts where the last complete pass ended. Skip the entries
+    // that were already read.
     const { sequence } = done.segment;
     if (segment.sequence < sequence) return;
     if (segment.sequence === sequence && offset <= done.offset) return;
@@ -90,7 +95,7 @@ async function segmentsFrom(
   throw new WalError('file-not-found', `wal: ${name} was removed before it was read completely`);
 }
 
-/** Whether a record was written after the known end. Does not read the unused space after it. */
+/** Whether a record was written after the known end. Does not read the remaining unused space. */
 async function hasMore(
   fs: Fs,
   directory: string,

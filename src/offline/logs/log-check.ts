@@ -23,7 +23,7 @@ interface TermRun {
   readonly term: number;
 }
 
-/** The entries of a log. The indexes are 0 if there are none. */
+/** The range of entries in a log. The indexes are 0 if the log has no entries. */
 export interface LogExtent {
   readonly entries: number;
   readonly firstIndex: number;
@@ -31,7 +31,7 @@ export interface LogExtent {
   readonly lastTerm: number;
 }
 
-/** Checks that the records of a log are consistent with each other, without keeping them. */
+/** Checks that the records of a log are consistent with each other, without storing the records. */
 export class LogCheck {
   hardState: HardState = EMPTY_HARD_STATE;
   readonly snapshots: SnapshotRecord[] = [];
@@ -47,7 +47,7 @@ export class LogCheck {
     return this.#lastIndex;
   }
 
-  /** Zero if the log has no metadata. */
+  /** The member id and the cluster id; both are zero if the log has no metadata. */
   get identity(): WalIdentity {
     if (this.#metadata === undefined) return { memberId: 0n, clusterId: 0n };
     return decodeWalIdentity(this.#metadata);
@@ -67,7 +67,7 @@ export class LogCheck {
 
   /**
    * Checks the next record.
-   * @param place number of records before it in its segment
+   * @param place index of the record within its segment, starting at 0
    * @throws Contradiction, DecodeError
    */
   take({ type, data }: RecordFields, place: number): void {
@@ -143,8 +143,8 @@ export class LogCheck {
   }
 
   /**
-   * Handles a snapshot record. If the log neither contains the last entry of the snapshot nor
-   * begins after it, the snapshot came from the leader and replaces the whole log.
+   * Handles a snapshot record. If the log does not contain the snapshot's last entry and does not
+   * begin after that entry, the snapshot came from the leader and replaces the whole log.
    */
   #takeSnapshot(snapshot: SnapshotRecord): void {
     const { index, term } = snapshot;
@@ -161,7 +161,7 @@ export class LogCheck {
     this.#firstIndex = firstIndex;
   }
 
-  /** Returns undefined if the log does not contain the entry. */
+  /** Returns the term of an entry, or undefined if the log does not contain the entry. */
   #termAt(index: number): number | undefined {
     if (index > this.#lastIndex) return undefined;
     return this.#runs.findLast((run) => run.index <= index)?.term;

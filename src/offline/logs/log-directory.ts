@@ -24,7 +24,7 @@ export function snapDirectoryOf(dataDirectory: string): string {
 }
 
 /**
- * Returns the WAL directory that a path names: itself, or the one in a data directory.
+ * Returns the WAL directory inside `path` if `path` is a data directory, otherwise `path` itself.
  * @throws ErrnoException if the path does not exist or is not a directory
  */
 export async function findLogDirectory(fs: Fs, path: string): Promise<string> {
@@ -35,7 +35,7 @@ export async function findLogDirectory(fs: Fs, path: string): Promise<string> {
 }
 
 /**
- * Reads a `.snap` file. Does not rename a broken one, unlike a member when it starts.
+ * Reads a `.snap` file. Unlike a starting member, this function does not rename a broken file.
  * @throws SnapError, ErrnoException
  */
 export async function readSnapshotFile(fs: Fs, path: string): Promise<RaftSnapshot> {
@@ -100,9 +100,7 @@ export class KeptSegments implements SegmentFiles {
   }
 }
 
-/**
- * A file that can only be read. `close` does nothing, because {@link KeptSegments} closes the file.
- */
+/** A read-only file. `close` does nothing, because {@link KeptSegments} closes the file. */
 class LentFile implements FileHandle {
   readonly path: string;
   readonly #file: FileHandle;

@@ -35,18 +35,18 @@ interface Rewind {
 export interface LogOutline {
   readonly start: DumpStart;
   readonly segments: readonly SegmentName[];
-  /** Ids of the member and its cluster; zero if the log has none. */
+  /** Ids of the member and its cluster; zero if the log does not contain them. */
   readonly identity: WalIdentity;
   readonly hardState: HardState;
-  /** Index of the last entry, or of the start if there are no entries. */
+  /** Index of the last entry, or the start index if there are no entries. */
   readonly lastIndex: number;
   /** Set if the log ends within a record. */
   readonly torn: WalError | undefined;
-  /** Set if entries are missing. The outline ends there. */
+  /** Set if entries are missing. The outline ends at the gap. */
   readonly gap: WalError | undefined;
   /** Number of records. Records written later are not part of the outline. */
   readonly records: number;
-  /** Sorted by record and by index; each index is higher than the one before. */
+  /** Truncations, sorted by record number. Their indexes are strictly increasing. */
   readonly rewinds: readonly Rewind[];
 }
 
@@ -59,8 +59,8 @@ export interface OutlineOptions {
 class EnoughError extends Error {}
 
 /**
- * Reads a log for {@link readEntries} without keeping entries. Later entries replace earlier ones
- * with the same or a higher index, as when a member starts.
+ * Reads a log for {@link readEntries} without keeping entries. As during a member's startup, each
+ * entry replaces all previously written entries with the same or a higher index.
  * @throws WalError, ErrnoException
  */
 export async function readOutline(
@@ -70,7 +70,7 @@ export async function readOutline(
   start: DumpStart,
   { stopAtGap }: OutlineOptions,
 ): Promise<LogOutline> {
-  // Fails if the directory does not exist, which listSegments would treat as empty.
+  // Fail if the directory does not exist. `listSegments` would treat it as empty.
   await fs.readDirectory(directory);
   const all = await listSegments(fs, directory, silentLogger);
   const segments = segmentsFrom(all, start.index);
@@ -97,8 +97,9 @@ export async function readOutline(
 /**
  * Passes the entries of an outline to `take`, sorted by index. Only one chunk is in memory at a
  * time.
- * @param take gets entries whose data is valid only during the call; reading waits for its promise
- * @throws WalError, ErrnoException, and what `take` throws
+ * @param take called for each entry. The entry's data is valid only during the call. If the
+ *   callback returns a promise, reading waits for it
+ * @throws WalError, ErrnoException, and any error from `take`
  */
 export async function readEntries(
   files: KeptSegments,
@@ -133,7 +134,7 @@ class OutlineBuilder {
   lastIndex: number;
   records = 0;
   rewinds: Rewind[] = [];
-  /** Term of the entry at the start index, if the log contains it. */
+  /** Term of the entry at the start index, if the log contains that entry. */
   #termAtStart: number | undefined;
 
   constructor(start: DumpStart) {
@@ -181,15 +182,16 @@ class OutlineBuilder {
           `current entry[Index: ${index}, Term: ${term}], len(ents): ${this.lastIndex - start}`,
       );
     }
-    // An entry replaces all entries with higher indexes, even if it is itself before the start.
+    // An entry replaces all entries with higher indexes, even if its own index is below the start
+    // index.
     if (index <= this.lastIndex) this.#rewind(index);
     if (index > start) this.lastIndex = index;
     else this.#termAtStart = index === start ? term : undefined;
   }
 
   /**
-   * Handles a snapshot record. A snapshot that came from the leader replaces the whole log, while a
-   * snapshot that the member made itself replaces nothing. A snapshot came from the leader if the
+   * Handles a snapshot record. A snapshot that came from the leader replaces the whole log, whereas
+   * a snapshot that the member made itself replaces nothing. A snapshot came from the leader if the
    * log does not contain the snapshot's last entry.
    */
   #takeSnapshot(data: Buffer, position: RecordPosition): void {

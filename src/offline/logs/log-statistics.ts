@@ -14,7 +14,7 @@ const MAX_PREFIXES = 100_000;
 export interface Writes {
   puts: number;
   deletes: number;
-  /** Length of the keys and values. */
+  /** Total length of the keys and values. */
   bytes: number;
 }
 
@@ -26,7 +26,7 @@ export interface LogStatistics {
   /**
    * Writes per second since the first file of the log was completed. The rate is computed from the
    * files' timestamps, because etcd's entries have no timestamps. Undefined if the log has only one
-   * file, or if those times are unknown.
+   * file, or if the timestamps are unknown.
    */
   readonly perSecond: number | undefined;
 }
@@ -37,7 +37,7 @@ export interface StatisticsOptions {
 }
 
 /**
- * Adds up what the entries of a log write, by prefix of the keys (in latin1).
+ * Sums up the writes in a log per key prefix. Prefixes are Latin-1 strings.
  * @throws WalError, ErrnoException
  */
 export async function logStatistics(
@@ -82,7 +82,7 @@ function noWrites(): Writes {
   return { puts: 0, deletes: 0, bytes: 0 };
 }
 
-/** Returns the time between the last changes of two files, or 0 if it is unknown. */
+/** Returns the difference between the change times of two files in seconds, or 0 if unknown. */
 async function secondsBetween(fs: Fs, directory: string, first = '', last = ''): Promise<number> {
   const [from, to] = await Promise.all(
     [first, last].map((name) => fs.changedMillis?.(join(directory, name))),

@@ -21,7 +21,7 @@ export interface LogChoice {
   readonly dataDirectory: string;
   /** Index of the first entry. If undefined, start after a snapshot. */
   readonly startIndex: number | undefined;
-  /** Name of the `.snap` file to start with. If empty, the newest readable one. */
+  /** Name of the `.snap` file to start with. If empty, the newest readable file is used. */
   readonly snapshotName: string;
   /** Whether to stop at missing entries instead of failing. */
   readonly stopAtGap: boolean;
@@ -36,7 +36,7 @@ export interface OpenedLog {
   readonly outline: LogOutline;
 }
 
-/** The snapshot to start with cannot be read. */
+/** Thrown if the starting snapshot cannot be read. */
 export class SnapshotLoadError extends Error {
   override readonly name = 'SnapshotLoadError';
   /** Path of the file or directory. */
@@ -49,15 +49,15 @@ export class SnapshotLoadError extends Error {
 }
 
 /**
- * Finds the snapshot to start with and reads the log from there. Takes no locks and changes
- * nothing, because a member may be using the log.
+ * Finds the starting snapshot and reads the log from there. Takes no locks and changes nothing,
+ * because a member may be using the log.
  * @throws WalError, SnapshotLoadError, ErrnoException
  */
 export function openLog(fs: Fs, files: KeptSegments, choice: LogChoice): Promise<OpenedLog> {
   const { walDirectory, startIndex, stopAtGap } = choice;
   return readSettled(async () => {
     if (startIndex !== undefined) {
-      // Open the log at the entry before the first one wanted.
+      // Open the log at the entry before the first requested entry.
       const start = { index: Math.max(0, startIndex - 1), term: undefined };
       const outline = await readOutline(fs, files, walDirectory, start, { stopAtGap });
       return { snapshot: undefined, outline };
@@ -70,9 +70,9 @@ export function openLog(fs: Fs, files: KeptSegments, choice: LogChoice): Promise
 }
 
 /**
- * Opens all that is left of a log, without a snapshot.
+ * Opens all remaining segments of a log, without starting from a snapshot.
  * @param path a data directory or WAL directory
- * @param startIndex index of the first entry; older ones may be missing
+ * @param startIndex index of the first entry; older entries may be missing
  * @throws WalError, ErrnoException
  */
 export function openWholeLog(

@@ -19,14 +19,14 @@ const KINDS: ReadonlyMap<number, RawKind> = new Map([
   [RecordType.Snapshot, 'snapshot'],
 ]);
 
-/** A record as it is in the file, valid or not. */
+/** A record as stored in the file. It may be invalid. */
 export interface RawRecord extends RecordFields {
   /** Undefined if the type is unknown. */
   readonly kind: RawKind | undefined;
   readonly file: string;
   /** Offset of the record's length field in the file. */
   readonly offset: number;
-  /** The right CRC, if the one in the record is wrong. */
+  /** The correct CRC; set only if the stored CRC is wrong. */
   readonly computedCrc: number | undefined;
 }
 
@@ -39,7 +39,7 @@ export type RawEnd =
   | { readonly kind: 'torn' | 'damaged'; readonly fault: WalError };
 
 /**
- * Returns the names of the segments in a directory, and the other names.
+ * Lists a directory. Returns the names of the segments and the names of all other files.
  * @throws ErrnoException
  */
 export async function rawSegments(fs: Fs, directory: string): Promise<[string[], string[]]> {
@@ -49,9 +49,9 @@ export async function rawSegments(fs: Fs, directory: string): Promise<[string[],
 }
 
 /**
- * Reads all records of several files, even those with a wrong CRC. Each record contains the CRC of
- * all records up to it. A crc record sets the value from which the next records continue.
- * @throws ErrnoException, and what `take` throws
+ * Reads all records of several files, including records with a wrong CRC. Each record contains the
+ * CRC of all records up to it. A `crc` record sets the initial CRC for the records that follow it.
+ * @throws ErrnoException, and any error from `take`
  */
 export async function readRawRecords(
   fs: Fs,

@@ -16,24 +16,24 @@ import { WalError } from '../../storage/wal/wal-error.js';
 const CHUNK_BYTES = 1024 * 1024;
 /** Records start at offsets that are multiples of this number. */
 const FRAME_ALIGNMENT = 8;
-/** Records are accepted only if at least this many consecutive ones have matching CRCs. */
+/** Records are accepted only if at least this many consecutive records have matching CRCs. */
 const MIN_CHAIN = 2;
 
-/** Readable records after a damaged place. */
+/** Readable records that follow a damaged region. */
 export interface RecordsBehind {
   /** Offset of the first of these records in the file. */
   readonly offset: number;
   readonly records: number;
-  /** Indexes of the first and last entry among them; 0 if there is none. */
+  /** Indexes of the first and last entry in these records; 0 if they contain no entries. */
   readonly firstIndex: number;
   readonly lastIndex: number;
 }
 
 /**
- * Searches for records after a damaged place. Each record contains the running CRC, so each record
- * can be verified with the CRC of the record before it.
+ * Searches for records that follow a damaged region. Each record contains the running CRC, so each
+ * record can be verified with the CRC of the record before it.
  * @param from offset of the damaged record
- * @returns undefined if there are none
+ * @returns undefined if no records are found
  */
 export async function scanBehind(
   file: FileHandle,
@@ -106,7 +106,7 @@ async function readChain(
   return { offset, records, firstIndex, lastIndex, end: decoder.offset };
 }
 
-/** Reads the next record. Returns undefined if the bytes are not one. */
+/** Reads the next record. Returns undefined if the bytes do not form a record. */
 async function nextRecord(decoder: SegmentDecoder): Promise<RecordFields | undefined> {
   try {
     let status = decoder.next();

@@ -23,12 +23,13 @@ const CHUNK_BYTES = 1024 * 1024;
 /** Records start at offsets that are multiples of this number. */
 const FRAME_ALIGNMENT = 8;
 /**
- * How long to wait for a running member to finish a write that looks like damage, in milliseconds.
+ * How long to wait for a running member to finish a write, in milliseconds. An unfinished write can
+ * look like damage.
  */
 const SETTLE_MILLIS = 50;
 const MAX_LOOKS = 5;
 
-/** The place of a record that cannot be read. */
+/** The location of a record that cannot be read. */
 export interface LogDamage {
   readonly file: string;
   /** Offset of the record in the file. */
@@ -50,7 +51,7 @@ export interface SegmentFacts {
 export interface LogVerdict {
   readonly directory: string;
   readonly isSound: boolean;
-  /** The first damage. */
+  /** The first damage that was found. */
   readonly damage: LogDamage | undefined;
   /**
    * Set if the log ends within a record, as after a crash. Nothing that was acknowledged is lost,
@@ -79,8 +80,8 @@ export class NoLogError extends Error {
 type Progress = (done: number, total: number) => void;
 
 /**
- * Like {@link inspectLog}, for a member that may be running. Repeats the check until the log is
- * sound or the same damage is found twice in a row, but makes at most {@link MAX_LOOKS} checks. A
+ * Like {@link inspectLog}, for a member that may be running. Repeats the check until it finds no
+ * damage or the same damage is found twice in a row, but makes at most {@link MAX_LOOKS} checks. A
  * single check may find damage because a write is not visible all at once.
  * @throws NoLogError, ErrnoException
  */
@@ -96,9 +97,9 @@ export async function verifyLog(fs: Fs, path: string, onProgress?: Progress): Pr
 }
 
 /**
- * Checks the log in a data directory or WAL directory: record frames, CRCs, metadata, record types,
- * the order of files, entries, terms and commits, and the `.snap` files that its records name.
- * Takes no locks and changes nothing.
+ * Checks the log in a data directory or WAL directory: record frames, CRCs, metadata and record
+ * types; the order of files, entries, terms and commits; and the `.snap` files that the records
+ * refer to. Takes no locks and changes nothing.
  * @throws NoLogError, ErrnoException
  */
 export async function inspectLog(fs: Fs, path: string, onProgress?: Progress): Promise<LogVerdict> {
@@ -224,7 +225,7 @@ class LogVerifier {
     return end;
   }
 
-  /** Checks that a segment begins with the running CRC of the previous one. */
+  /** Checks that a segment begins with the running CRC of the previous segment. */
   #checkChain(type: number, crc: number): void {
     if (type !== RecordType.Crc || this.#crc === 0 || crc === this.#crc) return;
     throw new Contradiction(
@@ -271,16 +272,16 @@ interface SegmentProgress {
 }
 
 /**
- * Returns the place of damage. The CRC of a record does not cover its length field. A wrong padding
- * length in that field is only noticed at the next record, whose offset is then not aligned. In
- * that case the damage is attributed to the previous record.
+ * Returns the location of the damage. The CRC of a record does not cover its length field. A wrong
+ * padding length in that field is only noticed at the next record, whose offset is then not
+ * aligned. In that case the damage is attributed to the previous record.
  */
 function siteOf({ name, records, last, offset }: SegmentProgress, reason: string): LogDamage {
   if (offset % FRAME_ALIGNMENT === 0) return { file: name, offset, record: records + 1, reason };
   return { file: name, offset: last, record: records, reason: `wrong padding: ${reason}` };
 }
 
-/** Removes the place from etcd's message, because it is reported separately. */
+/** Removes the location from etcd's message, because the location is reported separately. */
 function withoutPlace(message: string): string {
   return message.replace(/: in file '[^']*' at position: \d+$/, '');
 }

@@ -8,17 +8,17 @@ const FIRST_BYTE = Buffer.of(0);
 export interface WrittenKeys {
   readonly isDelete: boolean;
   readonly key: Buffer;
-  /** The first key after the written ones; undefined for all keys from `key` on. */
+  /** Exclusive end of the written range; undefined if the range has no upper bound. */
   readonly end: Buffer | undefined;
   /** The new value; empty for a deletion. */
   readonly value: Buffer;
-  /** Whether a put keeps the value that the key has. */
+  /** Whether a put keeps the key's current value. */
   readonly keepsValue: boolean;
 }
 
 /**
  * Yields the writes of a request. For a transaction these are the writes of both branches, although
- * only one is carried out.
+ * only one branch is executed.
  */
 export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
   for (const [name, values] of request.values) {

@@ -28,7 +28,7 @@ export interface MemberDatabaseOptions {
 
 /**
  * Creates the database of a restored member from the database of an etcdkit member. A server may
- * write to that file meanwhile: all rows are read from the same committed state.
+ * write to the source file meanwhile, because all rows are read from the same committed state.
  * @throws RestoreError if the file is damaged, or is a copy made while its server wrote to it
  * @throws ErrnoException
  */

@@ -7,7 +7,7 @@ import { RestoreError } from './restore-target.js';
 /** The file to restore from. */
 export interface RestoreSource {
   readonly path: string;
-  /** Whether the file is the LMDB database of an etcdkit member. All others are bbolt files. */
+  /** Whether the file is the LMDB database of an etcdkit member. If not, it is a bbolt file. */
   readonly isLmdb: boolean;
 }
 
@@ -15,9 +15,9 @@ const OWN_DATABASE = 'db.lmdb';
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
 /**
- * Finds the file that a path refers to: a snapshot, a member's database, or a directory that
- * contains one.
- * @throws RestoreError if etcdkit has taken the member over and the file is its old etcd database
+ * Finds the file that a path refers to. The path may name a snapshot, a member's database, or a
+ * directory that contains a database.
+ * @throws RestoreError if the file is the old etcd database of a member that etcdkit has taken over
  * @throws DatabaseNotFoundError, DatabaseDamage, ErrnoException
  */
 export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource> {
@@ -42,7 +42,7 @@ async function requireCurrent(fs: Fs, path: string): Promise<void> {
   );
 }
 
-/** Returns the index of the last log entry that a database contains. */
+/** Returns the applied index of a database. */
 async function appliedIndex(fs: Fs, path: string): Promise<bigint> {
   const database = await openDatabase(fs, path);
   try {

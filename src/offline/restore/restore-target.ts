@@ -6,7 +6,7 @@ import type { Fs } from '../../platform/fs.js';
 /** A restore was refused or failed. `message` is etcd's text, if etcd has this error. */
 export class RestoreError extends Error {
   override readonly name = 'RestoreError';
-  /** What the user can try, if the message does not say it. */
+  /** Advice for the user, unless the message already contains it. */
   readonly hint: string | undefined;
 
   constructor(message: string, cause?: unknown, hint?: string) {
@@ -48,7 +48,7 @@ export class RestoreTarget {
 
   /**
    * Checks that the data directory is absent or empty, then that the WAL directory does not exist.
-   * The order and the messages are etcd's.
+   * The order of the checks and the messages are the same as in etcd.
    * @throws RestoreError
    */
   static async check(fs: Fs, dataDirectory: string, walDirectory: string): Promise<void> {
@@ -61,7 +61,8 @@ export class RestoreTarget {
   }
 
   /**
-   * Creates the temporary directories, and removes any that a killed earlier run left behind.
+   * Creates the temporary directories, and removes those left behind by an earlier run that was
+   * killed.
    * @throws RestoreError
    */
   static async prepare(
@@ -87,8 +88,8 @@ export class RestoreTarget {
   }
 
   /**
-   * Renames the directories to their final names. The log comes first, because a server would treat
-   * a data directory without a log as a new member.
+   * Renames the directories to their final names. The log is renamed first, because a server would
+   * treat a data directory without a log as a new member.
    * @throws RestoreError
    */
   async finish(): Promise<void> {
@@ -149,7 +150,7 @@ async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> 
   return { stages: [stage, walStage], snapDirectory, walDirectory, moves };
 }
 
-/** Returns whether a directory is absent or empty, apart from what an earlier run left there. */
+/** Returns whether a directory is absent or empty, ignoring leftovers from an earlier run. */
 async function isFree(fs: Fs, directory: string): Promise<boolean> {
   const stat = await fs.stat(directory);
   if (stat === undefined) return true;
@@ -159,8 +160,8 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
 }
 
 /**
- * Creates a directory and its missing parents, and syncs them. If that fails, removes what it
- * created.
+ * Creates a directory and its missing parents, and syncs them. On failure, removes the directories
+ * that it created.
  */
 async function makeDirectory(fs: Fs, path: string): Promise<void> {
   const made: string[] = [];

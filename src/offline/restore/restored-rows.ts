@@ -8,7 +8,7 @@ import { userKeyOf } from '../key-rows.js';
 export interface RestoredMember {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
-  /** The member as JSON: the value of its row and the context of its log entry. */
+  /** The member as JSON, used as the value of its row and as the context of its log entry. */
   readonly context: Buffer;
 }
 
@@ -32,7 +32,7 @@ export interface RowChanges {
 }
 
 /**
- * Returns the highest revision in the bucket `key`, or 0 if it is empty.
+ * Returns the highest revision in the bucket `key`, or 0 if the bucket is empty.
  * @throws BboltError
  */
 export async function latestRevision(file: BboltFile): Promise<number> {
@@ -61,7 +61,7 @@ export async function metaRows(file: BboltFile): Promise<Row[]> {
 }
 
 /**
- * Determines the changes of a restore.
+ * Determines which rows a restore changes.
  * @param meta rows of the bucket `meta`
  * @param bumped revision up to which everything is marked as compacted; undefined if revisions are
  *   not bumped
@@ -98,7 +98,8 @@ function restoredMeta(
   );
   rows.set('consistent_index', u64(peers.length));
   rows.set('term', u64(RESTORED_TERM));
-  // etcd keeps the old members in this row, although they do not exist in the new cluster.
+  // Replace the members in this row. etcd keeps the old members, although they do not exist in the
+  // new cluster.
   if (rows.has('confState')) rows.set('confState', confStateJson(peers));
   if (compacted !== undefined) rows.set('scheduledCompactRev', compacted);
   return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));
@@ -120,7 +121,7 @@ function sorted(rows: Row[]): Row[] {
 }
 
 /**
- * Yields the rows of a snapshot with the changes applied. Every row of `key` is checked.
+ * Yields the rows of a snapshot with the changes applied. Every row of the bucket `key` is checked.
  * @throws BboltError
  */
 export async function* restoredRows(

@@ -7,7 +7,7 @@ import type { FileHandle, Fs } from '../../platform/fs.js';
 import { fileChunks } from '../file-chunks.js';
 
 export interface EditCopyOptions {
-  /** Path of the file, which stays unchanged. */
+  /** Path of the original file, which stays unchanged. */
   readonly source: string;
   /** Path of the copy, which must not exist. */
   readonly output: string;

@@ -3,7 +3,7 @@ import { META_MAGIC, META_VERSION, metaChecksum, metaFault } from '../../storage
 import { PAGE_HEADER_BYTES, PageKind } from '../../storage/bbolt/page.js';
 import { META_FIELDS, readMetaRecord } from './meta-record.js';
 
-/** The fields of a meta page that can be changed, by bbolt's names. */
+/** The fields of a meta page that can be changed, keyed by their names in bbolt. */
 export const CHANGEABLE_FIELDS = {
   pageSize: META_FIELDS.pageSize,
   root: META_FIELDS.root,
@@ -28,7 +28,10 @@ export async function metaFaults(fs: Fs, path: string): Promise<(string | undefi
 /** The result of {@link updateMeta}. */
 export interface MetaUpdate {
   readonly isChanged: boolean;
-  /** The page sizes in the first meta page and in the changed one, if they differ. */
+  /**
+   * The page sizes stored in the first meta page and in the changed meta page; set only if they
+   * differ.
+   */
   readonly sizes: readonly [number, number] | undefined;
 }
 

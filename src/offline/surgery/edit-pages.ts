@@ -10,7 +10,7 @@ import { kindName } from '../bbolt/page-text.js';
 import { META_FIELDS, metaRecord, newerMeta } from './meta-record.js';
 import type { RawPage, RawPages } from './raw-pages.js';
 
-/** Copies a page with its overflow pages over another one. */
+/** Overwrites the page `to` with a copy of the page `from` and its overflow pages. */
 export async function copyPage(pages: RawPages, from: number, to: number): Promise<void> {
   const { header, bytes } = await pages.read(from);
   await pages.requirePage(to + header.overflow);
@@ -24,7 +24,9 @@ export async function revertMetaPage(pages: RawPages): Promise<void> {
   await copyPage(pages, 1 - newer.page, newer.page);
 }
 
-/** Makes both meta pages state that no freelist is stored. bbolt then finds the free pages itself. */
+/**
+ * Records in both meta pages that no freelist is stored. bbolt then finds the free pages itself.
+ */
 export async function abandonFreelist(pages: RawPages): Promise<void> {
   for (const id of [0, 1]) {
     const { bytes } = await pages.read(id);
@@ -36,8 +38,8 @@ export async function abandonFreelist(pages: RawPages): Promise<void> {
 }
 
 /**
- * Removes the elements from `start` up to but not including `end` from a leaf or branch page. -1
- * stands for the end of the page.
+ * Removes the elements from `start` up to but not including `end` from a leaf or branch page. An
+ * `end` of -1 means the end of the page.
  * @returns whether the file may now have unused pages that are missing from the freelist
  * @throws Error with bbolt's message
  */
@@ -77,7 +79,7 @@ function requireRange(start: number, end: number, count: number): void {
 }
 
 /**
- * Removes elements from a page and closes the gap. Only the elements that stay must be intact.
+ * Removes elements from a page and closes the gap. Only the remaining elements need to be intact.
  * @returns the length of the page's contents
  */
 function keepElements({ header, bytes }: RawPage, start: number, end: number): number {
@@ -112,7 +114,7 @@ function keepElements({ header, bytes }: RawPage, start: number, end: number): n
   return used;
 }
 
-/** Returns where the key and the value of an element are, relative to the element. */
+/** Returns the location of an element's key and value, relative to the element. */
 function dataPlace(element: Buffer, isLeaf: boolean): { offset: number; length: number } {
   if (!isLeaf) return { offset: element.readUInt32LE(0), length: element.readUInt32LE(4) };
   const length = element.readUInt32LE(8) + element.readUInt32LE(12);

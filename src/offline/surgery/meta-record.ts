@@ -17,16 +17,16 @@ export const META_FIELDS = {
   checksum: 56,
 } as const;
 
-/** Returns the meta record of a meta page, as a view. */
+/** Returns the meta record of a meta page, without copying it. */
 export function metaRecord(page: Buffer): Buffer {
   return page.subarray(PAGE_HEADER_BYTES, META_PAGE_BYTES);
 }
 
 /**
- * Reads the record of a meta page, valid or not.
+ * Reads the record of a meta page without validating it.
  * @param id 0 or 1
  * @param pageBytes the page size stored in meta page 0; ignored if `id` is 0
- * @throws Error `EOF` if the file ends before it
+ * @throws Error `EOF` if the file is too short
  */
 export async function readMetaRecord(
   file: FileHandle,
@@ -52,7 +52,7 @@ export async function newerMeta(file: FileHandle, pageBytes: number): Promise<Fo
     : { page: 0, record: first };
 }
 
-/** Whether the newer meta record names a stored freelist. */
+/** Whether the newer meta record points to a stored freelist. */
 export async function storesFreelist(file: FileHandle, pageBytes: number): Promise<boolean> {
   const { record } = await newerMeta(file, pageBytes);
   return record.readBigUInt64LE(META_FIELDS.freelist) !== NO_FREELIST;

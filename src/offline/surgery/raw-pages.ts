@@ -32,7 +32,7 @@ export class RawPages {
     this.#pageCount = readU64(meta, 40);
   }
 
-  /** @throws Error if the first meta page is not that of a bbolt file */
+  /** @throws Error if the file does not begin with a bbolt meta page */
   static async open(file: FileHandle): Promise<RawPages> {
     const page = await readExactly(file, 0, META_PAGE_BYTES);
     const meta = page.subarray(PAGE_HEADER_BYTES);
@@ -63,7 +63,7 @@ export class RawPages {
     return { header, bytes: await readExactly(this.file, at, length) };
   }
 
-  /** Writes a page to the place that its header states. */
+  /** Writes a page at the position given by the page id in its header. */
   async write(bytes: Buffer): Promise<void> {
     await this.file.write([bytes], decodePageHeader(bytes, 0).id * this.pageBytes);
   }
@@ -75,7 +75,7 @@ export class RawPages {
   }
 }
 
-/** @throws Error `EOF` if the file ends earlier */
+/** @throws Error `EOF` if the file is too short */
 export async function readExactly(file: FileHandle, at: number, length: number): Promise<Buffer> {
   const isWithin = at + length <= (await file.size());
   const bytes = isWithin ? await file.read(at, length) : undefined;

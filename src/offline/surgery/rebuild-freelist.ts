@@ -14,10 +14,10 @@ import { type BboltFile, readBboltFile } from '../bbolt/read-bbolt.js';
 const ID_BYTES = 8;
 
 /**
- * Finds the free pages of a file without a stored freelist, and stores them like a bbolt
- * transaction: the older meta page is replaced.
+ * Finds the free pages of a file that has no stored freelist, and stores a new freelist. Like a
+ * bbolt transaction, this replaces the older meta page.
  * @param file the same file as `path`, open for writing
- * @throws BboltError if a tree is damaged, because its free pages are then unknown
+ * @throws BboltError if a tree is damaged, because the free pages are then unknown
  */
 export async function rebuildFreelist(fs: Fs, path: string, file: FileHandle): Promise<void> {
   await readBboltFile(fs, path, async (source) => {
