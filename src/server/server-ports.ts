@@ -9,7 +9,7 @@ import { CAN_REUSE_PORT } from './http/listener.js';
 import { PortMultiplexer, type WebSocketListener } from './http/port-multiplexer.js';
 import { bindListeners, type ListenerGroup, type ServerTls } from './listeners.js';
 
-/** The handlers for gRPC calls, HTTP requests of clients, and metrics requests. */
+/** The handlers for gRPC calls, client HTTP requests, and metrics requests. */
 export interface ClientHandlers {
   readonly rpc: RpcTransport;
   readonly http: RequestListener;
@@ -28,7 +28,7 @@ export interface ServerPortsOptions {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Limits the number of connections of all listeners together. */
+  /** Limits the total number of connections across all listeners. */
   readonly room: ConnectionRoom;
   /** Handles the requests on the peer listeners. */
   readonly peerHandler: RequestListener;
@@ -42,8 +42,7 @@ export class ServerPorts {
   readonly #options: ServerPortsOptions;
   readonly #peers: PortMultiplexer;
   /**
-   * Serves gRPC. Also serves HTTP, unless `--listen-client-http-urls` sets separate listeners for
-   * it.
+   * Serves gRPC. Also serves HTTP, unless `--listen-client-http-urls` sets separate HTTP listeners.
    */
   readonly #clients: PortMultiplexer;
   readonly #clientHttp: PortMultiplexer;
@@ -85,7 +84,7 @@ export class ServerPorts {
     });
   }
 
-  /** @throws ListenError, or Error with etcd's text for TLS without a certificate */
+  /** @throws ListenError, or an Error with etcd's message if a TLS listener has no certificate */
   async bind(tls: ServerTls): Promise<BoundAddresses> {
     const { config, logger } = this.#options;
     if (config.socketReusePort && CAN_REUSE_PORT) {

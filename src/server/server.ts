@@ -56,22 +56,26 @@ export interface StartServerOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly platform?: ServerPlatform;
-  /** Version of the runtime for the metrics, for example `node20.20.2`. */
+  /** Runtime version that the metrics report, for example `node20.20.2`. */
   readonly runtimeVersion: string;
-  /** Writes the audit log for `--audit-log=-`. If absent, that setting is an error. */
+  /** Writes the audit log for `--audit-log=-`. If absent, `--audit-log=-` is an error. */
   readonly stdout?: (text: string) => void;
   /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
   readonly transport?: TransportKind | undefined;
-  /** Number of cores that the server may use, for the default of `--threads`; default: 1. */
+  /**
+   * Number of cores that the server may use (default: 1). Determines the default of `--threads`.
+   */
   readonly cores?: number | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.
    */
   readonly readOnlyReason?: string | undefined;
-  /** Connects to the discovery service; absent: discovery is not supported. */
+  /** Connects to the discovery service. If absent, discovery is not supported. */
   readonly connectDiscovery?: ConnectDiscovery | undefined;
-  /** Aborting it stops the server. If the server is still starting, `startServer` rejects. */
+  /**
+   * Aborting this signal stops the server. If the server is still starting, `startServer` rejects.
+   */
   readonly signal?: AbortSignal | undefined;
   /** Called when the server has stopped because its member failed. */
   readonly onFatal: (error: unknown) => void;
@@ -84,9 +88,9 @@ export interface EtcdServer {
    * path of a unix socket.
    */
   readonly clientAddresses: readonly string[];
-  /** The same for `--listen-metrics-urls`. */
+  /** The bound address for each of `--listen-metrics-urls`, in the same format. */
   readonly metricsAddresses: readonly string[];
-  /** The watchers of clients. */
+  /** The watchers that clients have created. */
   readonly watches: WatchHub;
   /**
    * Stops serving clients, then stops the member. When the promise resolves, all acknowledged
@@ -99,7 +103,7 @@ export interface EtcdServer {
   kill(): Promise<void>;
 }
 
-/** Options and objects that the steps of the start share. */
+/** Options and objects shared by the startup steps. */
 interface Setup extends StartServerOptions {
   readonly platform: ServerPlatform;
   readonly metrics: ServerMetrics;
@@ -112,7 +116,7 @@ interface Setup extends StartServerOptions {
  * Starts a server: binds its listeners, opens the data directory, joins the cluster, and serves
  * clients once the cluster knows the member.
  * @throws ListenError, DirectoryLockedError, DataDirectoryError, WalError, BackendOpenError, or an
- *   Error with etcd's text; nothing is left running then
+ *   Error with etcd's message. Nothing is left running after an error.
  */
 export async function startServer(options: StartServerOptions): Promise<EtcdServer> {
   const { config, platform = nodePlatform, runtimeVersion, onFatal } = options;
@@ -137,7 +141,7 @@ export async function startServer(options: StartServerOptions): Promise<EtcdServ
   }
 }
 
-/** Runs the steps of the start. What must be undone at the stop is added to `shutdown.cleanups`. */
+/** Runs the startup steps and registers their cleanup functions in `shutdown.cleanups`. */
 async function start(setup: Setup): Promise<EtcdServer> {
   const { config, logger, platform, metrics, shutdown } = setup;
   const { clock } = platform;
@@ -201,8 +205,8 @@ async function start(setup: Setup): Promise<EtcdServer> {
   }
   const profiles = await openProfiles(setup);
   const clientUrls = advertisedClientUrls(config, addresses.client);
-  // `publish` waits for a leader, and without a majority of the members there is none. An abort
-  // must end this wait.
+  // `publish` waits for a leader, and no leader is elected without a majority of the members. An
+  // abort must end this wait.
   setup.signal?.throwIfAborted();
   setup.signal?.addEventListener('abort', () => {
     // The caller of `startServer` or `stop` gets the error.
@@ -276,8 +280,8 @@ async function startTracing(
 }
 
 /**
- * Returns undefined if the main thread serves the connections of clients. The code for threads is
- * loaded only if it is needed.
+ * Returns undefined if the main thread serves all client connections. The threading code is loaded
+ * only if it is needed.
  */
 async function openConnectionThreads(
   options: ThreadedServer & Pick<Setup, 'transport' | 'cores'>,
@@ -392,7 +396,7 @@ async function openOwnMember(
   return opened;
 }
 
-/** Compares this member's data with that of its peers, because it may have become corrupt. */
+/** Compares this member's data with its peers' data to detect corruption. */
 async function checkKeys(member: LocalMember, logger: Logger): Promise<void> {
   try {
     await new CorruptionChecker(member, logger).initialCheck();

@@ -23,12 +23,12 @@ export class Shutdown {
     this.#options = options;
   }
 
-  /** The error with which the member failed or was killed; undefined otherwise. */
+  /** Holds the error if the member failed or was killed; undefined otherwise. */
   get failure(): { readonly error: unknown } | undefined {
     return this.#failure;
   }
 
-  /** @throws the error with which the member failed, if it did */
+  /** @throws the member's error, if the member has failed */
   throwFailure(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
@@ -51,7 +51,7 @@ export class Shutdown {
     );
   }
 
-  /** Stops like a killed process, without the graceful steps for clients and other members. */
+  /** Stops like a killed process, skipping the graceful shutdown for clients and other members. */
   kill(): Promise<void> {
     this.#failure ??= { error: new Error('the server was killed') };
     return this.stop();

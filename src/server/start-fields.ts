@@ -77,8 +77,8 @@ export function startFields(
 }
 
 /**
- * Returns the settings for the first start. On a restart the members and the token are empty,
- * because they have no effect: the member reads its cluster from its data directory.
+ * Returns the bootstrap settings. On a restart the member list and the token are empty, because
+ * they have no effect: the member reads its cluster from its data directory.
  */
 function bootstrapFields(config: ServerConfig, isRestart: boolean): LogFields {
   const members = [...config.initialCluster].flatMap(([name, urls]) =>

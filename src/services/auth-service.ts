@@ -143,7 +143,10 @@ function questions(options: AuthServiceOptions, log: AuthLog): RpcMethod[] {
   ];
 }
 
-/** The only method that does not determine the caller. Its log entry contains no caller either. */
+/**
+ * Creates the Authenticate method, the only one that does not identify the caller. Its log entry
+ * contains no caller either.
+ */
 function authenticate(options: AuthServiceOptions, passwords: PasswordWork): RpcMethod {
   const { member, tokens, clock, logger } = options;
   const logInOptions: LogInOptions = {
@@ -166,9 +169,9 @@ function authenticate(options: AuthServiceOptions, passwords: PasswordWork): Rpc
 }
 
 /**
- * Whether the cluster may contain members of 3.4. They ignore the hashed password in an entry, and
- * would accept any password for that user. So the entry must contain the plain password, and each
- * member hashes it when it applies the entry, as 3.4 does.
+ * Whether the cluster may contain etcd 3.4 members. They ignore the hashed password in an entry,
+ * and would accept any password for that user. So the entry must contain the plain password, and
+ * each member hashes it when it applies the entry, as 3.4 does.
  */
 function hashesAtApply({ member: { cluster } }: Pick<AuthServiceOptions, 'member'>): boolean {
   const { version } = cluster;
@@ -188,7 +191,7 @@ async function hashAddedPassword(
   // With `no_password`, keep any given password out of the log.
   if (request.options?.noPassword === true) return { ...request, password: '', hashedPassword: '' };
   requireHashable(request.password);
-  // Check the permission first: hashing is expensive.
+  // Check the permission first, because hashing is expensive.
   await callers.admin(context);
   if (hashesAtApply({ member })) return { ...request, hashedPassword: '' };
   return { ...request, password: '', hashedPassword: await passwords.hash(request.password) };

@@ -6,9 +6,9 @@ import type { TokenProvider } from '../member/auth/token-provider.js';
 import type { Clock } from '../platform/clock.js';
 import { etcdError } from '../proto/errors.js';
 
-/** Interval between checks whether an unknown token has become known, ms. */
+/** Interval between lookups of a token that is not known yet, in ms. */
 const RETRY_MILLIS = 20;
-/** Maximum number of calls that wait for their token to become known; further ones are refused. */
+/** Maximum number of calls that wait for their token to become known. Further calls are refused. */
 export const MAX_TOKEN_WAITS = 1000;
 const BEARER = 'Bearer ';
 
@@ -28,7 +28,7 @@ export interface CallersOptions {
   readonly trustsCertificates: boolean;
 }
 
-/** Determines the user who makes a call. */
+/** Identifies the user who makes a call. */
 export class Callers {
   readonly #options: CallersOptions;
   #waits = 0;
@@ -61,7 +61,7 @@ export class Callers {
 
   /**
    * Like {@link admin}, for a request that another member forwards.
-   * @param authorization the token that the client sent to that member; undefined: none
+   * @param authorization the token that the client sent to that member, if any
    * @throws EtcdError InvalidAuthToken, UserEmpty, UserNotFound, PermissionDenied
    */
   adminWithToken(authorization: string | undefined, signal: AbortSignal): Promise<Caller> {
@@ -124,7 +124,7 @@ export class Callers {
 
   /**
    * Waits until the log-in that created the token is applied. The client chooses the index in the
-   * token, so the entry may never exist; the wait is limited.
+   * token, so that log entry may never exist. The wait therefore has a timeout.
    */
   async #lookUpLater(token: string, index: number, { signal }: CallContext): Promise<Caller> {
     const { clock, appliedIndex, timeoutMillis } = this.#options;
@@ -150,7 +150,7 @@ function told(caller: Caller, context: CallContext): Caller {
   return caller;
 }
 
-/** Returns the token in the metadata of a call. It may be invalid. */
+/** Returns the token in the metadata of a call, without validating it. */
 export function tokenOf({ metadata }: CallContext): string | undefined {
   const text = metadata.get('token') ?? metadata.get('authorization');
   return text?.startsWith(BEARER) ? text.slice(BEARER.length) : text;

@@ -25,7 +25,7 @@ export function requiresLeader({ metadata }: CallContext): boolean {
   return wantsLeader(metadata);
 }
 
-/** Refuses a call that requires a leader while there is none. */
+/** Refuses a call that requires a leader if the member has no leader. */
 export function requireLeaderCheck(member: Pick<LocalMember, 'leaderId'>): RpcCheck {
   return (context) => {
     if (requiresLeader(context) && member.leaderId === 0n) throw etcdError('NoLeader');
@@ -33,8 +33,8 @@ export function requireLeaderCheck(member: Pick<LocalMember, 'leaderId'>): RpcCh
 }
 
 /**
- * Wraps methods so that the checks run first. Used if there is an audit log, because it must also
- * contain the calls that a check refuses.
+ * Wraps methods so that the checks run first. Used if there is an audit log, because that log must
+ * also contain the calls that a check refuses.
  */
 export function guardedMethods(
   methods: readonly RpcMethod[],

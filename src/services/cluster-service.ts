@@ -42,7 +42,8 @@ export function clusterService(options: ClusterServiceOptions): RpcMethod[] {
     }),
     unaryMethod(definitions.memberUpdate, async ({ ID, peerURLs }, context) => {
       await callers.admin(context);
-      // Like etcd, do not validate or normalize these URLs, unlike those of a new member.
+      // Like etcd, do not validate or normalize these URLs. That is done only when a member is
+      // added.
       return answer(await membership.update(ID, peerURLs));
     }),
     unaryMethod(definitions.memberPromote, async ({ ID }, context) => {

@@ -35,7 +35,7 @@ export function electionService(calls: LocalCalls): RpcMethod[] {
   ];
 }
 
-/** Continues a leadership that an earlier call won. */
+/** Resumes an election that an earlier call won. */
 async function resume(
   calls: LocalCalls,
   leader: LeaderKey | undefined,

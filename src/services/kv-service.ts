@@ -46,7 +46,7 @@ export interface KvServiceOptions {
   readonly callers: Callers;
   /** Maximum number of operations in one branch of a transaction. */
   readonly maxTxnOps: number;
-  /** Maximum size of a request, bytes. RangeStream aims at messages of about this size. */
+  /** Maximum size of a request, in bytes. Also the target size of a RangeStream message. */
   readonly maxRequestBytes: number;
   readonly observer: ReadObserver;
 }
@@ -98,7 +98,7 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
 interface KvParts extends KvServiceOptions {
   readonly reads: LongReads;
   readonly waitingGets: SharedWait;
-  /** How puts and transactions of anonymous callers are proposed and answered. */
+  /** Settings for proposing and answering the puts and transactions of anonymous callers. */
   readonly put: KnownRequest;
   readonly txn: KnownRequest;
 }
@@ -137,7 +137,7 @@ function proposePut(
   return proposeWrite(parts, parts.put, request, payload, context);
 }
 
-/** Proposes a request of a frequent kind and returns its response. */
+/** Proposes one of the common write requests and returns its response. */
 function proposeWrite(
   { member, callers }: KvParts,
   known: KnownRequest,
@@ -261,7 +261,7 @@ function keyCounts({ results }: TxnResult): number[] {
   return results.map(({ kind, value }) => (kind === 'range' ? value.keyValues.length : 0));
 }
 
-/** Describes the response of a slow read-only transaction in the log. */
+/** Summarizes the response of a slow read-only transaction for the log. */
 function txnSummary(counts: readonly number[], bytes: number, revision: number) {
   const ranges = counts.map((count) => `range_response_count:${count}`).join(' ');
   return { summary: `responses:<${ranges}> size:${bytes}`, count: counts.length, revision };
@@ -314,7 +314,7 @@ async function rangeStream(
     if (chunk === undefined) break;
     if (signal.aborted) return;
     member.authorizer.requireUnchanged(caller);
-    // A chunk in which no key existed at this revision needs no message.
+    // Send no message for a chunk that has no keys at this revision.
     if (chunk.keyValues.length === 0 && chunk.summary === undefined) continue;
     if (!stream.send(encodeChunk(member, chunk))) await drained(stream, signal);
   }

@@ -10,14 +10,14 @@ const LOOKS_WITHOUT_LEADER = 3;
 
 export interface LeaderLossOptions {
   readonly clock: Pick<Clock, 'setPeriodic'>;
-  /** Interval between checks: an election timeout, ms. */
+  /** Interval between checks, in ms. It equals the election timeout. */
   readonly intervalMillis: number;
   readonly hasLeader: () => boolean;
   /** The streams that require a leader. */
   readonly streams: OpenStreams;
 }
 
-/** Ends streams that require a leader once the member has been without one for some time. */
+/** Ends streams that require a leader once the member has had no leader for some time. */
 export class LeaderLoss {
   readonly #options: LeaderLossOptions;
   #looks = 0;

@@ -19,7 +19,7 @@ import { ReadTurns } from './reads/read-turns.js';
 
 /**
  * Maximum number of queued keep-alive requests of one stream. A client sends one request per lease
- * every third of its TTL, so a longer queue means that it is flooding the server.
+ * every third of its TTL, so a longer queue means that the client is flooding the server.
  */
 const MAX_QUEUED_KEEP_ALIVES = 100_000;
 
@@ -50,7 +50,8 @@ export function leaseService(member: LocalMember, callers: Callers): RpcMethod[]
       const time = await member.leases.timeToLive(ID, keys);
       // etcd answers with TTL -1 for an unknown lease, not with an error.
       if (time === undefined) return [{ header, ID, TTL: -1 }];
-      // Check again: keys that this caller may not read could have been attached in the meantime.
+      // Check again, because the lease may have gained keys that this caller is not allowed to
+      // read.
       if (keys) member.authorizer.requireLeaseRead(caller, ID);
       const { ttlSeconds, grantedTtlSeconds } = time;
       const first: Partial<LeaseTimeToLiveResponse> = {

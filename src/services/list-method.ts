@@ -11,7 +11,8 @@ const PART_ITEMS = 1024;
 
 /**
  * Creates a unary method whose response can have a list of any length. `handle` returns the
- * response in parts, see {@link inParts}. They are encoded over several turns of the event loop.
+ * response in parts (see {@link inParts}). The parts are encoded over several turns of the event
+ * loop.
  */
 export function listMethod<Request, Response>(
   definition: RpcDefinition<Request, Response, 'unary'>,
@@ -35,7 +36,7 @@ export function listMethod<Request, Response>(
 }
 
 /**
- * Returns a message in parts. The first one contains the fields of `first`, and each has up to
+ * Returns a message in parts. The first part contains the fields of `first`. Each part has up to
  * {@link PART_ITEMS} items of the list.
  */
 export function* inParts<Message, Item>(

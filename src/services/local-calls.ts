@@ -10,8 +10,8 @@ import { LocalStream } from './local-stream.js';
 const NEVER_ABORTED = new AbortController().signal;
 
 /**
- * Calls methods of other services on behalf of a client. They run through the same handlers with
- * the client's metadata, so that permissions, quota and request checks apply.
+ * Calls methods of other services on behalf of a client. The calls run through the same handlers
+ * with the client's metadata, so that permissions, quota and request checks apply.
  */
 export class LocalCalls {
   readonly #methods: ReadonlyMap<string, RpcMethod>;

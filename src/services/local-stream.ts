@@ -5,7 +5,8 @@ const QUEUE_HIGH = 16;
 
 /**
  * A stream whose client runs in this process. Iterate over it to read the responses. The iteration
- * ends when the stream is closed, or when the service ends it; an error of the service is thrown.
+ * ends when the stream is closed, or when the service ends it. If the service fails, the iteration
+ * throws its error.
  */
 export class LocalStream implements ServerStream {
   readonly context: CallContext;

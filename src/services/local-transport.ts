@@ -27,9 +27,9 @@ export interface LocalClient {
   readonly metadata: CallMetadata;
   /** Remote address as `host:port`. */
   readonly peer: string;
-  /** Time until the deadline, ms; undefined: none. */
+  /** Time until the deadline, in ms. Undefined if there is no deadline. */
   readonly timeoutMillis: number | undefined;
-  /** Aborted when the client has gone. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 }
 
@@ -39,8 +39,8 @@ interface Served {
 }
 
 /**
- * Serves calls inside the process, with the checks, limits, metrics and audit lines of calls that
- * arrive by gRPC.
+ * Serves calls inside the process, with the same checks, limits, metrics and audit lines as gRPC
+ * calls.
  */
 export class LocalTransport {
   readonly #options: LocalTransportOptions;
@@ -57,8 +57,8 @@ export class LocalTransport {
   }
 
   /**
-   * Calls a unary method. Ends at the deadline, or when the client has gone, even if the handler
-   * continues.
+   * Calls a unary method. The call ends at the deadline or when the client disconnects, even if the
+   * handler continues.
    * @throws the error of a check or the handler; RpcError ResourceExhausted if the request is too
    *   large; EtcdError ContextDeadlineExceeded, ContextCanceled
    */
@@ -81,7 +81,10 @@ export class LocalTransport {
     }
   }
 
-  /** Opens a stream. Iterate over it to read the responses; an error of the service is thrown. */
+  /**
+   * Opens a stream. Iterate over it to read the responses. If the service fails, the iteration
+   * throws its error.
+   */
   open(path: string, client: LocalClient): LocalStream {
     const { method, observer } = this.#find(path);
     if (method.kind === 'unary') throw new Error(`${path} is no stream`);
@@ -131,7 +134,9 @@ function checkSize({ length }: Buffer, maxBytes: number): void {
   throw new RpcError(GrpcCode.ResourceExhausted, text);
 }
 
-/** The context of one call. Its signal is aborted at the deadline and when the client has gone. */
+/**
+ * The context of one call. Its signal is aborted at the deadline or when the client disconnects.
+ */
 class LocalCall implements IdentifiedCall {
   readonly method: string;
   readonly metadata: CallMetadata;
@@ -188,8 +193,8 @@ class LocalCall implements IdentifiedCall {
 }
 
 /**
- * A stream whose messages are counted. It ends with an error at the deadline, or when the client
- * has gone.
+ * A stream whose messages are counted. It ends with an error at the deadline or when the client
+ * disconnects.
  */
 class ObservedStream extends LocalStream {
   readonly #observer: MethodObserver;

@@ -19,7 +19,8 @@ import { sendSnapshot } from './snapshot-stream.js';
 
 /**
  * The service etcdserverpb.Maintenance.
- * @param serving reports NOT_SERVING during a defragmentation; undefined to report no change
+ * @param serving reports NOT_SERVING during a defragmentation; if undefined, the serving status
+ *   stays unchanged
  */
 export function maintenanceService(
   member: LocalMember,
@@ -36,8 +37,8 @@ export function maintenanceService(
     unaryMethod(definitions.alarm, async (request, context) => {
       const isQuestion = request.action === AlarmRequest_AlarmAction.GET;
       const caller = await (isQuestion ? callers.known(context) : callers.admin(context));
-      // GET requests go through the Raft log, too, so that they return every alarm that was
-      // acknowledged before.
+      // GET requests go through the Raft log, too, so that they return every previously
+      // acknowledged alarm.
       const payload = AlarmRequest.encode(request).finish();
       const { alarms } = await member.propose('alarm', request, payload, caller);
       return { header: member.header(), alarms: [...alarms] };

@@ -19,8 +19,8 @@ export function decodeRequest<Request>(decode: (bytes: Buffer) => Request, bytes
 }
 
 /**
- * Creates a unary method with the generated codecs. Methods that are called often are created
- * without it, because hand-written codecs are faster.
+ * Creates a unary method with the generated codecs. Frequently called methods do not use this
+ * function, because hand-written codecs are faster.
  */
 export function unaryMethod<Request, Response>(
   definition: RpcDefinition<Request, Response, 'unary'>,

@@ -2,8 +2,8 @@ import type { CallContext, RpcMethod, ServerStream } from '../grpc/transport.js'
 
 /**
  * Keeps track of open streams, which may never end by themselves. The server ends all of them when
- * it stops, and those that require a leader when there is none. An error with code Unavailable
- * makes clients continue on another member at once.
+ * it stops. When the member has no leader, the server ends the streams that require one. An error
+ * with code Unavailable makes clients continue on another member at once.
  */
 export class OpenStreams {
   readonly #streams = new Set<ServerStream>();
@@ -45,7 +45,7 @@ export class OpenStreams {
     for (const stream of this.#streams) stream.end(error);
   }
 
-  /** Ends all streams, and those that begin later. */
+  /** Ends all open streams, and any stream that is opened later. */
   close(error: unknown): void {
     this.#closed = { error };
     this.endAll(error);

@@ -19,7 +19,7 @@ import { decodeRequest } from './methods.js';
 import type { LongReads } from './reads/long-reads.js';
 import type { ReadObserver } from './reads/read-observer.js';
 
-/** Dependencies of the method Range. */
+/** Dependencies of the Range method. */
 export interface RangeParts {
   readonly member: LocalMember;
   readonly callers: Callers;
@@ -29,14 +29,14 @@ export interface RangeParts {
   readonly waitingGets: SharedWait;
 }
 
-/** A range request with its times, in monotonic milliseconds. */
+/** A range request with its timestamps, in monotonic milliseconds. */
 interface RangeCall {
   readonly request: RangeRequest;
   /** The encoded request. */
   readonly bytes: Buffer;
   readonly context: CallContext;
   readonly arrived: number;
-  /** When the leader had confirmed the read; the time of arrival if it need not be confirmed. */
+  /** When the leader confirmed the read, or the arrival time if no confirmation was needed. */
   readonly agreed: number;
 }
 
@@ -59,7 +59,7 @@ export function range(
   return get;
 }
 
-/** A request that contains only a key. It resolves to the response. */
+/** A linearizable request that contains only a key. The object resolves to the response. */
 class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
   readonly #parts: RangeParts;
   readonly #bytes: Buffer;
@@ -103,8 +103,8 @@ class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
 }
 
 /**
- * Answers a request for the newest revision of one key without decoding it. Returns undefined if
- * that is not possible, for example because the key does not exist.
+ * Answers a request for the newest revision of one key, without decoding the request. Returns
+ * undefined if that is not possible, for example because the key does not exist.
  */
 function plainGet(
   { member, reads, observer }: RangeParts,
@@ -157,7 +157,7 @@ async function anyRange(
   return agreedRange(parts, { request, bytes, context, arrived, agreed });
 }
 
-/** Executes a range request once the leader has confirmed it, or if it needs no confirmation. */
+/** Executes a range request that the leader has confirmed or that needs no confirmation. */
 async function agreedRange(parts: RangeParts, call: RangeCall): Promise<ResponseMessage> {
   const { callers, reads, observer } = parts;
   const { request, context } = call;
@@ -211,7 +211,7 @@ function rangeAtOnce(
   return accounted;
 }
 
-/** Returns undefined if the request wants anything but the newest revision of an existing key. */
+/** Returns undefined unless the request asks for the newest revision of one existing key. */
 function encodeKey(member: LocalMember, request: RangeRequest): EncodedRange | undefined {
   if (request.revision > 0 || !isPlainRange(request)) return undefined;
   const { reader } = member.store;
@@ -221,7 +221,7 @@ function encodeKey(member: LocalMember, request: RangeRequest): EncodedRange | u
   return response && { response, rows: 1, fetched: 1 };
 }
 
-/** Executes a range with any options. Returns undefined if it is too large. */
+/** Executes a range with any options. Returns undefined if the range is too large. */
 function encodeRange(member: LocalMember, request: RangeRequest): EncodedRange | undefined {
   const found = executeRangeWithin(member.store.reader, request, AT_ONCE);
   if (found === undefined) return undefined;
@@ -230,7 +230,7 @@ function encodeRange(member: LocalMember, request: RangeRequest): EncodedRange |
   return { response, rows: keyValues.length, fetched: keyValues.length };
 }
 
-/** Describes the response of a slow range in the log. */
+/** Summarizes the response of a slow range for the log. */
 function summary(count: number, bytes: number, revision: number) {
   return { summary: `range_response_count:${count} size:${bytes}`, count, revision };
 }

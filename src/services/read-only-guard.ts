@@ -38,8 +38,8 @@ const READS: ReadonlySet<string> = new Set(
 );
 
 /**
- * Methods for which it depends on the request whether they change anything. Each is mapped to a
- * function that returns whether a request is read-only.
+ * Methods that either read or write, depending on the request. Maps each method to a function that
+ * tells whether a request is read-only.
  */
 const IS_READ: ReadonlyMap<string, (request: Buffer) => boolean> = new Map([
   [kv.txn.path, (request) => changesNothing(TxnRequest.decode(request))],
@@ -83,7 +83,10 @@ function changesNothing({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** Whether a request is let through. A malformed one is, because the service refuses it anyway. */
+/**
+ * Whether a request is allowed. Malformed requests are allowed, because the service refuses them
+ * anyway.
+ */
 function passes(isRead: (request: Buffer) => boolean, request: Buffer): boolean {
   try {
     return isRead(request);

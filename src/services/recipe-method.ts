@@ -28,8 +28,8 @@ export function unknownError(error: unknown): RpcError {
 }
 
 /**
- * Returns the lease for a lock or election request. For lease 0 it grants one of 60 s, which
- * nothing renews.
+ * Returns the lease for a lock or election request. If the lease id is 0, grants a 60 s lease that
+ * is never renewed.
  */
 export async function contendingLease(
   calls: LocalCalls,

@@ -16,15 +16,15 @@ import { BinaryReader } from '../proto/wire/reader.js';
 export interface RequestStatsOptions {
   readonly clock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;
   readonly logger: Logger;
-  /** Requests that take longer are logged as warnings, ms. */
+  /** Requests that take longer than this many ms are logged as warnings. */
   readonly warningMillis: number;
-  /** Whether to log all requests as debug messages. Slow ones then cause no warnings. */
+  /** Whether to log all requests as debug messages. Slow requests then cause no warnings. */
   readonly logsAll: boolean;
 }
 
 /**
- * Adds to each unary method a recorder that logs slow requests with etcd's field names. The lines
- * contain keys, but no values.
+ * Adds a recorder to each unary method. The recorder logs slow requests with etcd's field names.
+ * The log lines contain keys, but no values.
  */
 export function withRequestStats(
   methods: readonly RpcMethod[],
@@ -57,7 +57,7 @@ class RequestStats implements UnaryRecorder {
   readonly #path: string;
   readonly #options: RequestStatsOptions;
   readonly #clock: RequestStatsOptions['clock'];
-  /** Requests that take longer are logged, ms. */
+  /** Requests that take longer than this many ms are logged. */
   readonly #loggedMillis: number;
 
   constructor(path: string, options: RequestStatsOptions) {
@@ -118,7 +118,7 @@ interface Description {
 
 type Describe = (request: Buffer, response: ResponseMessage | undefined) => Description;
 
-/** For all methods except ranges, puts, deletions and transactions. */
+/** The description for all methods except ranges, puts, deletions and transactions. */
 const UNKNOWN: Description = { requests: -1, requestBytes: -1, responses: -1, content: '' };
 
 const { range, put, deleteRange, txn } = SERVICES.kv;
@@ -176,7 +176,7 @@ function describeTxn(request: Buffer, response: ResponseMessage | undefined): De
 }
 
 /**
- * Returns a number field of a response; 0 if it is missing.
+ * Returns a numeric field of a response, or 0 if the field is missing.
  * @param part the piece of a large response that contains the field
  */
 function numberField(

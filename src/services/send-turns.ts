@@ -1,13 +1,16 @@
 import type { Clock } from '../platform/clock.js';
 
-/** Units of work per turn of the event loop. One unit is a small response, a few microseconds. */
+/**
+ * Units of work per turn of the event loop. One unit is the cost of a small response: a few
+ * microseconds.
+ */
 const TURN_UNITS = 1024;
 /** Fixed cost of passing data to a connection, in units. */
 const SENDER_UNITS = 6;
 
 /** A stream with responses to send. */
 export interface Sender {
-  /** Sends responses worth at most about `units`, and returns how many units of work that was. */
+  /** Sends responses for up to about `units` units of work. Returns the number of units used. */
   send(units: number): number;
 }
 

@@ -22,7 +22,7 @@ import type { ReadObserver } from './reads/read-observer.js';
 import { ServingStatus } from './serving-status.js';
 import { type WatchSendMetrics, watchService } from './watch-service.js';
 
-/** A gRPC message may be this much larger than the maximum request size, bytes. */
+/** A gRPC message may exceed the maximum request size by this many bytes. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 
 export interface ServicesOptions {
@@ -41,7 +41,7 @@ export interface ServicesOptions {
   readonly watchMetrics: WatchSendMetrics;
   readonly tokens: TokenProvider;
   readonly passwordHasher: PasswordHasher;
-  /** Cost of new password hashes, 4 to 31. */
+  /** bcrypt cost of new password hashes, 4 to 31. */
   readonly bcryptCost: number;
   /** Whether the common name of a verified client certificate is the user name. */
   readonly trustsCertificates: boolean;
@@ -84,7 +84,7 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
   return [...services, ...lockService(calls), ...streams.track(electionService(calls))];
 }
 
-/** Creates the object that determines the caller of each request. */
+/** Creates the object that identifies the caller of each request. */
 export function newCallers({
   member,
   tokens,

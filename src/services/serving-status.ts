@@ -7,7 +7,7 @@ const { SERVING, NOT_SERVING } = HealthCheckResponse_ServingStatus;
 export class ServingStatus {
   readonly #logger: Logger;
   readonly #listeners = new Set<() => void>();
-  /** Number of pieces of work that run in {@link suspend}. */
+  /** Number of {@link suspend} calls in progress. */
   #suspensions = 0;
 
   constructor(logger: Logger) {

@@ -4,9 +4,9 @@ import type { EventList } from '../member/watch/event-encoding.js';
 import type { Watcher } from '../member/watch/watcher.js';
 import { eventResponseSize, writeEventResponse } from '../proto/hot/watch.js';
 
-/** Maximum size of the events in a response that is encoded here, bytes. */
+/** Maximum size in bytes of the events in a response that is encoded here. */
 export const SHARED_RESPONSE_EVENT_BYTES = 4096;
-/** Approximate maximum size of the responses that are encoded together, bytes. */
+/** Approximate maximum size in bytes of the responses that are encoded together. */
 const TOGETHER_BYTES = 64 * 1024;
 
 /** Encoded responses that deliver the same events to several watchers of a stream. */
@@ -17,12 +17,12 @@ interface Encoded {
 }
 
 /**
- * Encodes in one step the responses that deliver the same events to several watchers of a stream.
- * Streams whose watchers have the same ids share the encoded bytes. This is common, because clients
- * let the server choose the ids, which start at 0.
+ * When several watchers of a stream receive the same events, encodes all their responses in one
+ * step. Streams whose watchers have the same ids share the encoded bytes. This is common, because
+ * clients let the server choose the ids, which start at 0.
  */
 export class SharedResponses {
-  /** The last result for each list of events. */
+  /** The most recently encoded responses for each list of events. */
   readonly #last = new WeakMap<EventList, Encoded>();
 
   /** Returns the maximum number of watchers for one call of {@link encode}. */

@@ -77,7 +77,8 @@ async function sendImage(
 }
 
 /**
- * Encodes a message up to the bytes of its blob, which is the last field and thus needs no copy.
+ * Encodes the part of a message that precedes the blob's bytes. The blob is the last field, so it
+ * can be sent without a copy.
  */
 function beforeBlob(remainingBytes: number, version: string, blobBytes: number): Buffer {
   const message = { header: undefined, remainingBytes, blob: EMPTY_BYTES, version };

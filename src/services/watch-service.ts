@@ -37,14 +37,14 @@ export interface WatchServiceOptions {
   readonly random: Pick<Random, 'float'>;
   /** Encodes a response header with this revision and the current term. */
   readonly encodeHeader: (revision: number) => Uint8Array;
-  /** Interval between progress responses, for watchers that request them, ms. */
+  /** Interval in ms between progress responses, for watchers that request them. */
   readonly progressIntervalMillis: number;
-  /** Responses larger than this are split, for watchers that allow it, bytes. */
+  /** Responses larger than this many bytes are split if the watcher allows fragments. */
   readonly fragmentLimitBytes: number;
   readonly metrics?: WatchSendMetrics | undefined;
 }
 
-/** Durations of sending responses, seconds: etcd_debugging_server_watch_send_loop_*. */
+/** Time spent sending responses, in seconds: etcd_debugging_server_watch_send_loop_*. */
 export interface WatchSendMetrics {
   /** Time to send a response with events. */
   readonly sendEventsSeconds: Histogram;
@@ -52,7 +52,7 @@ export interface WatchSendMetrics {
   readonly sendPerEventSeconds: Histogram;
   /** Time to send a response without events. */
   readonly sendControlSeconds: Histogram;
-  /** Time to search for the watchers to which a progress response must be sent. */
+  /** Time to find the watchers that need a progress response. */
   readonly sendProgressSeconds: Histogram;
 }
 
@@ -81,7 +81,7 @@ const SHARED_LIST_BYTES = 16 * 1024;
 /** Bytes per unit of work. One unit is the cost of encoding and sending one small response. */
 const BYTES_PER_UNIT = 4096;
 
-/** As a range end, a single zero byte means all keys from the start key on. */
+/** As a range end, a single zero byte selects all keys >= the start key. */
 const FROM_KEY_END: KeyText = '\0';
 
 /** The smallest possible key. */
@@ -222,7 +222,7 @@ class WatchSession implements Sender {
 
   /**
    * The permission is checked with the range end that the client sent. `watcherOptions` turns `\0`
-   * into an undefined end, which the check would take for a single key; the client would then
+   * into an undefined end, which the check would mistake for a single key; the client would then
    * receive the events of all later keys, too.
    */
   #createFor(caller: Caller, request: WatchCreateRequest): void {
@@ -315,7 +315,7 @@ class WatchSession implements Sender {
     );
   }
 
-  /** Sends a response, and those that follow it in the queue with the same events. */
+  /** Sends a response together with the next queued responses that have the same events. */
   #respondToAll(message: WatchMessage, first: Watcher, header: Uint8Array): number {
     const { events } = message;
     const watchers = [first];
@@ -359,7 +359,7 @@ const TOLD_REASONS: ReadonlySet<EtcdErrorName> = new Set([
   'UserEmpty',
 ] as const);
 
-/** Returns why a watcher was refused, in the format in which Go prints a status. */
+/** Returns why a watcher was refused, formatted the way Go prints a status. */
 function refusalOf(error: unknown): string {
   const isTold = error instanceof EtcdError && TOLD_REASONS.has(error.reason);
   return grpcErrorText(isTold ? error : etcdError('PermissionDenied'));

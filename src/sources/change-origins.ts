@@ -12,14 +12,14 @@ export interface OriginalChange extends KeyChange {
 
 /**
  * Annotates each change of one key with the request that made it.
- * @param writes the requests in the log that may have changed the key, in their order
+ * @param writes the requests in the log that may have changed the key, in log order
  */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,
   writes: readonly LoggedWrite[],
 ): AsyncGenerator<readonly OriginalChange[]> {
-  // Only the latest changes can be in the log, and at most as many as the log has writes. Buffer
-  // that many changes, and yield older ones without an origin.
+  // The log can contain only the latest changes, at most one per logged write. Buffer that many
+  // changes, and yield older changes without an origin.
   let waiting: KeyChange[] = [];
   let bytes = 0;
   for await (const changes of batches) {

@@ -36,8 +36,8 @@ export interface ClusterSourceOptions {
   /** Keys that the user may read; default: all. */
   readonly scope?: SourceRange | undefined;
   /**
-   * Whether the member may answer from its local data, which may be slightly stale. This also works
-   * without a leader. Default: false.
+   * Whether the member may answer from its local data, which may be slightly stale. Such reads also
+   * work without a leader. Default: false.
    */
   readonly serializable?: boolean | undefined;
   readonly clock?: Pick<Clock, 'monotonicMillis' | 'setPeriodic'> | undefined;

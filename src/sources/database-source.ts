@@ -29,16 +29,16 @@ import {
 
 export interface DatabaseSourceOptions {
   readonly fs: Fs;
-  /** A database file, a snapshot, or a directory with one. */
+  /** A database file, a snapshot, or a directory that contains a database. */
   readonly path: string;
-  /** What the user typed; default: the path. */
+  /** The name that the user typed. Default: the path. */
   readonly name?: string | undefined;
-  /** A directory for temporary files that nobody else uses. */
+  /** A private directory for temporary files. */
   readonly temporary: string;
-  /** The only keys that will be read; fewer keys need less time. Default: all. */
+  /** Limits the keys that can be read. A smaller scope is faster. Default: all keys. */
   readonly scope?: SourceRange | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
-  /** Whether to compare a snapshot with its hash while it is read. Default: false. */
+  /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
 }
 
@@ -49,8 +49,8 @@ interface Index {
 }
 
 /**
- * Keys in a database file. The file is sorted by revision, so the first read in the order of the
- * keys builds a {@link KeyRowIndex}. Changes are read without it.
+ * Keys in a database file. The file is sorted by revision, so the first read in key order builds a
+ * {@link KeyRowIndex}. Reading changes does not need that index.
  */
 export class DatabaseSource implements KeySource {
   readonly kind = 'database';
@@ -60,8 +60,8 @@ export class DatabaseSource implements KeySource {
   readonly #database: ReadableDatabase;
   #index: Promise<Index> | undefined;
   /**
-   * All indexes, including unfinished ones and those of replaced databases, because reads may still
-   * use them.
+   * All indexes created so far. Unfinished indexes and indexes of replaced databases are kept,
+   * because reads may still use them.
    */
   readonly #created: KeyRowIndex[] = [];
   readonly #closing = new AbortController();
@@ -76,7 +76,7 @@ export class DatabaseSource implements KeySource {
     this.#hashCheck?.catch(() => {});
   }
 
-  /** @throws what openDatabase throws */
+  /** @throws the errors of `openDatabase` */
   static async open(options: DatabaseSourceOptions): Promise<DatabaseSource> {
     const { fs, path, temporary } = options;
     return new DatabaseSource(options, await ReadableDatabase.open(fs, path, temporary));
@@ -194,7 +194,7 @@ export class DatabaseSource implements KeySource {
     return building;
   }
 
-  /** Yields the rows of the scope in the order of their revisions. */
+  /** Yields the rows within the scope, in revision order. */
   async *#keyRows(
     database: Database,
     onProgress: DatabaseSourceOptions['onProgress'],
@@ -234,7 +234,7 @@ async function pageOf(
   return { found, rest: next && { key: keyBytes(next.key), rangeEnd: range.rangeEnd } };
 }
 
-/** Yields the row of each key that a read at `revision` returns. */
+/** Yields, for each key, the row that is visible at `revision`. */
 async function* visible(
   rows: KeyRowIndex,
   { start, end }: RangeBounds,

@@ -12,13 +12,11 @@ import { appliedIndex } from './logged-writes.js';
 import { isWithin, type RangeBounds } from './range-bounds.js';
 import { ALL_KEYS, type KeySource } from './source.js';
 
-/** Maximum number of revisions, counted back from the current one, that are compared with a log. */
+/** Maximum number of revisions that are compared with a log, counted back from the current one. */
 export const MAX_REVISIONS = 1_000_000;
 /** Maximum number of consecutive entries without effect, such as failed transactions. */
 const MAX_SKIPPED = 10_000;
-/**
- * Maximum number of attempts to read the revision of a running member without a commit in between.
- */
+/** Maximum number of attempts to read a running member's revision without a concurrent commit. */
 const MAX_LOOKS = 10;
 
 /** The first change of a revision. */
@@ -32,7 +30,7 @@ interface RevisionChange {
 interface PossibleWrite {
   readonly isDelete: boolean;
   readonly keys: RangeBounds;
-  /** Undefined if the put keeps the value. */
+  /** Undefined if the put keeps the existing value. */
   readonly checksum: number | undefined;
 }
 
@@ -50,7 +48,7 @@ interface WritingEntry {
  * last change.
  * @param path a data directory or WAL directory
  * @param source the database of that directory
- * @returns the revision of each entry, by index
+ * @returns a map from the index of each entry to its revision
  * @throws EtcdError Compacted if revision `from` was compacted; RangeError if too many revisions
  *   follow it
  */

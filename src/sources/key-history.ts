@@ -20,8 +20,8 @@ export interface KeyChange extends SourceChange {
 }
 
 /**
- * Yields the changes in a range that have not been compacted, in the order of their revisions, each
- * with the value that it replaced. Memory use is bounded regardless of the number of keys.
+ * Yields the uncompacted changes of a range in revision order. Each change includes the value that
+ * it replaced. Memory use is bounded regardless of the number of keys.
  * @param revisions the source's revisions, which tell how far back values can be read
  */
 export async function* keyHistory(

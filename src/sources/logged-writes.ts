@@ -40,12 +40,12 @@ export interface RequestOrigin {
   readonly user: string;
   /**
    * The request was sent at this time or later, in ms since 1970. etcd's log contains no times, but
-   * the id of a request contains the time at which the member that received it had started.
+   * a request id contains the start time of the member that received the request.
    */
   readonly notBefore: number | undefined;
 }
 
-/** A put. A field is undefined if the put keeps the value or the lease of the key. */
+/** A put. A field is undefined if the put keeps the key's existing value or lease. */
 interface LoggedPut {
   readonly valueHash: string | undefined;
   readonly lease: bigint | undefined;
@@ -58,14 +58,13 @@ export interface LoggedWrite extends RequestOrigin {
   readonly deletes: boolean;
   /** The lease that was revoked, which deletes its keys. */
   readonly revokedLease: bigint | undefined;
-  /** The mod_revision that the key must have had, if the request asks for one. */
+  /** The mod_revision that the key must have had, if the request specifies one. */
   readonly expectedRevision: number | undefined;
 }
 
 /**
- * Reads the log's requests that may have changed a key, in log order, but only the latest 10,000.
- * Leaves out requests that the member's database has not applied yet. The log may belong to a
- * running member.
+ * Returns the latest 10,000 logged requests that may have changed a key, in log order. Leaves out
+ * requests that the member's database has not applied yet. The log may belong to a running member.
  * @param path a data directory or WAL directory
  * @throws WalError, ErrnoException
  */
@@ -89,8 +88,8 @@ export async function loggedWrites(fs: Fs, path: string, key: Buffer): Promise<L
 }
 
 /**
- * Returns the index of the last entry that was applied to the database that belongs to a log.
- * Returns infinity if the database is missing or damaged, or does not record the index.
+ * Returns the applied index of the database that belongs to a log. Returns infinity if the database
+ * is missing or damaged, or does not record the index.
  */
 export async function appliedIndex(fs: Fs, walDirectory: string): Promise<number> {
   try {
@@ -215,5 +214,5 @@ export function timeOf(id: bigint): number | undefined {
   return times < 0 ? undefined : low + times * span;
 }
 
-/** A clock may have been ahead by this much. */
+/** Maximum amount by which a member's clock is assumed to have been ahead. */
 const MAX_CLOCK_ERROR_MILLIS = 24 * 60 * 60 * 1000;

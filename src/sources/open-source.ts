@@ -11,14 +11,14 @@ import type { KeySource } from './source.js';
 export interface OpenSourceOptions
   extends Omit<DatabaseSourceOptions, 'path'>,
     Pick<ClusterSourceOptions, 'callOptions'> {
-  /** Returns a client of the server at an endpoint. The caller of {@link openSource} closes it. */
+  /** Returns a client for an endpoint. The caller of {@link openSource} closes it. */
   readonly connect: (endpoint: string) => Promise<Client>;
 }
 
 /**
- * Opens what a user named: an endpoint, a database file, a snapshot, a data directory or a WAL
- * directory. The files may belong to a running server.
- * @throws what openDatabase and replayLog throw
+ * Opens the source that a user named: an endpoint, a database file, a snapshot, a data directory or
+ * a WAL directory. The files may belong to a running server.
+ * @throws the errors of `openDatabase` and `replayLog`
  */
 export async function openSource(name: string, options: OpenSourceOptions): Promise<KeySource> {
   const { fs, connect } = options;
@@ -29,7 +29,10 @@ export async function openSource(name: string, options: OpenSourceOptions): Prom
   return DatabaseSource.open({ ...options, name, path: await replayed(path, options) });
 }
 
-/** Returns the data directory of a WAL directory if it has a database, otherwise undefined. */
+/**
+ * Returns the data directory that contains the WAL directory `path`. Returns undefined if `path` is
+ * not a WAL directory, or if the data directory has no database.
+ */
 async function databaseOfLog(fs: Fs, path: string): Promise<string | undefined> {
   if (!(await isLog(fs, path))) return undefined;
   const dataDirectory = join(path, '..', '..');

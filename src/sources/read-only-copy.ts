@@ -21,7 +21,7 @@ const CHUNK_ROWS = 2_000;
 export interface CopyDataOptions {
   /** A snapshot, a database file or a data directory. */
   readonly source: string;
-  /** The last revision that the copy has; undefined for all. */
+  /** The last revision to copy. If undefined, all revisions are copied. */
   readonly atRevision: number | undefined;
   /** Whether the copy can be read without a login. */
   readonly withoutAuth: boolean;
@@ -37,19 +37,19 @@ export interface CopiedData {
   readonly dataDirectory: string;
   /** The current revision of the copy. */
   readonly revision: number;
-  /** What could not be read. */
+  /** The parts of the source that could not be read. */
   readonly damage: readonly SourceDamage[];
 }
 
-/** The source does not have the revision of {@link CopyDataOptions.atRevision}. */
+/** Thrown if the source does not have the revision {@link CopyDataOptions.atRevision}. */
 export class RevisionMissingError extends Error {
   override readonly name = 'RevisionMissingError';
 }
 
 /**
- * Creates a data directory with the keys, leases and users of a source, which may be damaged or in
- * use by a server. The source is not changed.
- * @throws RevisionMissingError if the revision does not exist, and what `restoreSnapshot` throws
+ * Creates a data directory with the keys, leases and users of a source. The source may be damaged
+ * or in use by a server, and it is not changed.
+ * @throws RevisionMissingError if the revision does not exist; the errors of `restoreSnapshot`
  */
 export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
   const { source, directory, atRevision } = options;
@@ -108,7 +108,7 @@ async function restore(
   }
 }
 
-/** Removes what the copy must not have. */
+/** Deletes the revisions after `atRevision`, and disables authentication if requested. */
 async function amend(
   directory: string,
   { atRevision, withoutAuth }: CopyDataOptions,

@@ -18,7 +18,7 @@ import { nodeFs } from '../platform/node-fs.js';
 import { salvageDatabase } from './salvage.js';
 import type { SourceDamage } from './source.js';
 
-/** Maximum number of attempts to copy a database without a commit in the meantime. */
+/** Maximum number of attempts to copy a database without a concurrent commit. */
 const MAX_COPIES = 5;
 /** Limits of a batch of rows. */
 const BATCH_ROWS = 1000;
@@ -45,7 +45,7 @@ export class ReadableDatabase {
     this.#database = database;
   }
 
-  /** @throws what openDatabase throws, unless rows can still be read */
+  /** @throws the errors of `openDatabase`, unless some rows can still be read */
   static async open(fs: Fs, path: string, temporary: string): Promise<ReadableDatabase> {
     try {
       return new ReadableDatabase(fs, temporary, await openDatabase(fs, path));
@@ -79,8 +79,8 @@ export class ReadableDatabase {
   }
 
   /**
-   * Checks the hash at the end of a snapshot, which also finds wrong bytes within values. Adds to
-   * {@link damage} if it is wrong.
+   * Verifies the hash at the end of a snapshot. This also detects corrupt bytes within values. Adds
+   * an entry to {@link damage} if the hash does not match.
    */
   async checkHash(signal: AbortSignal): Promise<void> {
     const { kind, path: file, bytes } = this.#database;
@@ -97,7 +97,7 @@ export class ReadableDatabase {
     }
   }
 
-  /** Changes when the database is replaced; what was read before may then differ. */
+  /** Changes when the database is replaced. Earlier reads may not match the new database. */
   get generation(): number {
     return this.#replaced.length;
   }
@@ -125,8 +125,8 @@ export class ReadableDatabase {
   }
 
   /**
-   * Yields what `pick` returns for the rows of the bucket `key`, in the order of their revisions. If
-   * the database is replaced meanwhile, continues with the new one.
+   * Yields what `pick` returns for the rows of the bucket `key`, in revision order. If the database
+   * is replaced meanwhile, continues with the new one.
    * @param pick returns undefined for rows to leave out; it must not keep the row itself
    */
   async *rows<T>(
@@ -178,7 +178,7 @@ export class ReadableDatabase {
    * @throws `failure` if a replacement would not help
    */
   async #replace(database: Database, failure: unknown): Promise<void> {
-    // Another reader has replaced it meanwhile.
+    // Another reader has replaced the database meanwhile.
     if (this.#database !== database) return;
     // Reads that fail at the same time share one replacement.
     this.#replacing ??= this.#openReplacement(database, failure).finally(() => {
@@ -221,7 +221,7 @@ async function isChangedNow(database: Database): Promise<boolean> {
 }
 
 /**
- * Copies a database to which a server writes.
+ * Copies a database that a server is writing to.
  * @throws DatabaseChangedError if there was a commit during each copy
  */
 async function copySettled(fs: Fs, { path }: Database, directory: string): Promise<string> {

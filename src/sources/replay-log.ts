@@ -30,7 +30,7 @@ const NO_VOTERS = {
   autoLeave: false,
 };
 
-/** The first entries of a log are gone, and there is no database with their changes. */
+/** Thrown if the first entries of a log are gone and no database contains their changes. */
 export class LogStartMissingError extends Error {
   override readonly name = 'LogStartMissingError';
 }
@@ -71,13 +71,13 @@ export async function replayLog(fs: Fs, path: string, directory: string): Promis
   return join(directory, LMDB_FILE_NAME);
 }
 
-/** The replicated state of a member without Raft and without clients. */
+/** The replicated state of a member, without Raft or clients. */
 class Replay {
   readonly #backend: LmdbBackend;
   readonly #store: MvccStore;
   readonly #entries: EntryApplier;
   readonly #voters = new Set<bigint>();
-  /** The revision of the last compaction that was left out. */
+  /** The revision of the last compaction that was skipped. */
   #compactRevision = 0;
 
   private constructor(backend: LmdbBackend, store: MvccStore, entries: EntryApplier) {
@@ -127,7 +127,7 @@ class Replay {
     return new Replay(backend, store, entries);
   }
 
-  /** Number of members that vote. */
+  /** Number of voting members. */
   get voters(): number {
     return this.#voters.size;
   }
@@ -143,8 +143,8 @@ class Replay {
       return;
     }
     if (request?.kind === 'txn' && readsPast(TxnRequest.decode(request.request))) {
-      // Apply the skipped compaction now, because the original transaction failed if it read a
-      // compacted revision.
+      // Apply the skipped compaction now, because a transaction that reads a compacted revision
+      // must fail, as it did originally.
       const { compactRevision } = this.#store;
       if (this.#compactRevision > compactRevision) await this.#store.compact(this.#compactRevision);
     }

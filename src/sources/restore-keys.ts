@@ -10,9 +10,9 @@ export interface RestoreKeysOptions {
 }
 
 /**
- * Yields the writes that bring back the keys of a range that existed in `past` and are gone now. A
- * write has no effect if another client changes its key in the meantime. Keys that were created
- * after `past` are kept.
+ * Yields the writes that restore the keys in a range that existed in `past` but have been deleted
+ * since. A write has no effect if another client changes its key in the meantime. Keys that were
+ * created after `past` are kept.
  */
 export async function* restoringWrites(
   past: SourceState,

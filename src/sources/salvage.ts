@@ -10,9 +10,9 @@ import { LMDB_FILE_NAME, LmdbBackend } from '../storage/backend/lmdb.js';
 import type { SourceDamage } from './source.js';
 
 /**
- * Copies the readable revisions of a damaged database to a new database, together with the mark of
- * the last compaction if that is readable. Also finds rows on pages that are no longer in use, so
- * keys that were deleted before the last compaction may reappear.
+ * Copies the readable revisions of a damaged database to a new database, together with the last
+ * compaction mark if it is readable. Also finds rows on pages that are no longer in use, so keys
+ * that were deleted before the last compaction may reappear.
  * @param report called for the first fault, and for each page and row that cannot be read
  * @returns the path of the new database
  */

@@ -28,9 +28,9 @@ export interface ContentDifference {
 }
 
 /**
- * Yields the keys whose value or lease differs between two states, with both values, in batches in
- * the order of the keys. Two revisions of a cluster are compared without reading the values of keys
- * that did not change.
+ * Yields the keys whose value or lease differs between two states, together with both values. The
+ * keys come in batches, in key order. Two revisions of a cluster are compared without reading the
+ * values of keys that did not change.
  */
 export async function* sourceDifferences(
   before: SourceState,

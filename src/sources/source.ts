@@ -43,10 +43,10 @@ export interface PageRequest {
   readonly keysOnly?: boolean | undefined;
 }
 
-/** Some keys of a range as they were at one revision. */
+/** One page of a range's keys, as they were at one revision. */
 export interface KeyPage {
   readonly revision: number;
-  /** In the order of their keys. */
+  /** Sorted by key. */
   readonly keyValues: readonly KeyValue[];
   /** The part of the range that was not read; undefined after the last key. */
   readonly rest: SourceRange | undefined;
@@ -70,7 +70,7 @@ export interface SourceChange {
   readonly keyValue: KeyValue;
 }
 
-/** What a source could not read. */
+/** A part of a source that could not be read. */
 export interface SourceDamage {
   readonly file: string;
   readonly offset: number | undefined;
@@ -89,24 +89,24 @@ export type SourceKind = 'cluster' | 'database';
  */
 export interface KeySource {
   readonly kind: SourceKind;
-  /** What the user typed, for messages. */
+  /** The name that the user typed. Used in messages. */
   readonly name: string;
   revisions(): Promise<SourceRevisions>;
   page(request: PageRequest): Promise<KeyPage>;
   /**
-   * Returns the keys of a page that are known so far, without values, while {@link page} still has
-   * to read the whole source. Only sources that are not sorted by key have this method.
+   * Returns the keys of a page that are known so far, without values. Useful when {@link page} must
+   * first read the whole source. Only sources that are not sorted by key have this method.
    */
   pageSoFar?(request: PageRequest): Promise<KeyPage>;
   /** Counts the keys of a range. */
   count(range: SourceRange, revision?: number | undefined): Promise<number>;
   /** Yields the keys of a range at a revision, in order, with hashes instead of values. */
   summaries(range: SourceRange, revision?: number | undefined): AsyncIterable<LiveEntry>;
-  /** Returns keys that {@link summaries} yielded for a revision, with their values. */
+  /** Fetches the values for entries that {@link summaries} yielded at `revision`. */
   fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]>;
-  /** Yields the changes of a range in the order of their revisions, in batches. */
+  /** Yields the changes of a range in batches, in revision order. */
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
-  /** What could not be read so far. */
+  /** The unreadable parts that have been found so far. */
   readonly damage: readonly SourceDamage[];
   /**
    * Waits for the background check of the source to finish. That check may add entries to

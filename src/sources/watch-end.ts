@@ -3,7 +3,7 @@ import type { WatchUpdate } from '../client/watcher.js';
 import type { Clock, Timer } from '../platform/clock.js';
 
 /**
- * Interval at which progress is requested. A server does not answer such a request while it still
+ * Interval at which progress is requested. A server does not answer such a request as long as it
  * has old events to send.
  */
 const PROGRESS_MILLIS = 100;
@@ -13,7 +13,7 @@ const PROGRESS_MILLIS = 100;
  * every 100 ms.
  */
 const QUIET_MILLIS = 500;
-/** Time without any update after which `onSilent` is called. Some proxies report no progress. */
+/** `onSilent` is called after this long without any update. Some proxies report no progress. */
 const SILENT_MILLIS = 5_000;
 
 /**
@@ -27,7 +27,7 @@ const FIXED_IN: ReadonlyMap<number, number> = new Map([
 
 /**
  * Returns whether a server reports the progress of a watch only after it has sent all old events.
- * Releases before 3.4.25 and 3.5.8 report it at once.
+ * Releases before 3.4.25 and 3.5.8 report progress immediately.
  */
 export function reportsProgressInOrder(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number);
@@ -46,7 +46,7 @@ export interface WatchEndOptions {
   readonly onSilent: () => void;
 }
 
-/** Finds out when a watch that started in the past has delivered all events up to a revision. */
+/** Detects when a watch that started in the past has delivered all events up to a revision. */
 export class WatchEnd {
   readonly #options: WatchEndOptions;
   readonly #timer: Timer;
@@ -70,7 +70,7 @@ export class WatchEnd {
     const last = events.at(-1)?.kv;
     if (last !== undefined) {
       this.#lastEvent = now;
-      // All events of a revision come in one update.
+      // All events of a revision arrive in one update.
       return last.modRevision >= revision;
     }
     const isCurrent = (header?.revision ?? 0) >= revision;

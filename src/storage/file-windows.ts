@@ -2,7 +2,7 @@ import type { FileHandle } from '../platform/fs.js';
 
 /** Maximum number of windows kept in memory. */
 const MAX_WINDOWS = 32;
-/** A window is not overwritten before at least this many others were read. */
+/** A window is not overwritten until at least this many other windows have been read. */
 export const KEPT_WINDOWS = 16;
 
 /** A window that is being read. */
@@ -16,20 +16,20 @@ export interface FileWindowsOptions {
   readonly readsAhead?: boolean;
   /**
    * Reuse the memory of evicted windows, which saves a lot of garbage collection in a scan of a
-   * whole file. Views are then valid until {@link KEPT_WINDOWS} other windows were read. Default
-   * false.
+   * whole file. Views are then valid until {@link KEPT_WINDOWS} other windows have been read.
+   * Default false.
    */
   readonly reuses?: boolean;
 }
 
 /**
  * Reads short ranges of a file through a bounded cache of larger windows, because neighbouring
- * ranges are mostly read together.
+ * ranges are usually read together.
  */
 export class FileWindows {
   readonly #file: Pick<FileHandle, 'read'>;
   readonly #windowBytes: number;
-  /** Windows by number, least recently used first. */
+  /** The cached windows, keyed by number, least recently used first. */
   readonly #windows = new Map<number, Buffer>();
   readonly #readsAhead: boolean;
   readonly #reuses: boolean;
@@ -40,7 +40,9 @@ export class FileWindows {
   #isComing = false;
   #last = -1;
 
-  /** @param windowBytes length of a window; a range must not cross the boundary between two */
+  /**
+   * @param windowBytes length of a window; a range must not cross the boundary between two windows
+   */
   constructor(
     file: Pick<FileHandle, 'read'>,
     windowBytes: number,

@@ -1,4 +1,4 @@
-/** Program of a connection thread: serves the connections that the main thread passes to it. */
+/** Entry point of a connection thread. Serves the connections that the main thread passes to it. */
 import { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { parentPort, type Transferable, workerData } from 'node:worker_threads';
@@ -21,8 +21,9 @@ import type {
 import { openThreadTls } from './thread-tls.js';
 
 /**
- * This thread blocks while more than this many bytes of its records are waiting for the main thread
- * to read them. Its clients then have to wait, just as if the main thread served them itself.
+ * Maximum total size in bytes of the records that the main thread has not read yet. Above this
+ * limit the connection thread blocks. Its clients then have to wait, just as if the main thread
+ * served them itself.
  */
 const MAX_UNREAD_BYTES = 32 * 1024 * 1024;
 
@@ -73,7 +74,7 @@ const transport = new ForwardingTransport(
   },
   forwarder,
 );
-/** The connections by the id that the main thread gave them. */
+/** The connections, keyed by the id that the main thread assigned. */
 const sockets = new Map<number, Socket>();
 /** The subset of `sockets` whose TLS handshake is in progress. */
 const undecided = new Set<Socket>();

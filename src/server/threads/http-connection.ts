@@ -5,8 +5,8 @@ import { PortStream } from './port-stream.js';
 import type { HttpClient } from './thread-messages.js';
 
 /**
- * A client's HTTP connection for which another thread terminates TLS. It implements the members of
- * `TLSSocket` that the HTTP handlers use.
+ * A client's HTTP connection whose TLS is terminated by another thread. This class implements the
+ * members of `TLSSocket` that the HTTP handlers use.
  */
 export class HttpConnection extends PortStream {
   readonly encrypted = true;

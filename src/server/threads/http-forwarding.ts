@@ -24,7 +24,7 @@ export function forwardConnection(socket: TLSSocket, tell: Tell): void {
   // `destroy` would discard the part of a response that a slow client has not received yet.
   main.once('close', () => socket.destroySoon());
   socket.once('close', () => main.destroy());
-  // A client that disconnects is not an error of the server.
+  // A client disconnect is not a server error.
   socket.on('error', () => main.destroy());
 }
 
@@ -32,10 +32,11 @@ export function forwardConnection(socket: TLSSocket, tell: Tell): void {
 export function requestForwarder(tell: Tell): RequestListener {
   return (request, response) => {
     const { method, url: path } = request;
-    // Node throws an error if a request without a body announces trailers. No handler reads them.
+    // Drop the `trailer` header: Node throws if a request without a body announces trailers, and no
+    // handler reads trailers.
     const { trailer: _trailer, ...headers } = request.headers;
     const refuse = (status: number): void => {
-      // Destroying the response would leave the HTTP/2 stream open.
+      // Send a status instead of destroying the response, which would leave the HTTP/2 stream open.
       if (!response.headersSent) response.writeHead(status);
       response.end();
     };

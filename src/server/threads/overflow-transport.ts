@@ -8,8 +8,8 @@ import type { RpcTransport } from '../../grpc/transport.js';
 export const MAX_LOCAL_CONNECTIONS = 16;
 
 /**
- * Serves up to {@link MAX_LOCAL_CONNECTIONS} connections on the main thread, and passes further
- * ones to connection threads. The threads start when they are first needed.
+ * Serves up to {@link MAX_LOCAL_CONNECTIONS} connections on the main thread, and passes additional
+ * connections to connection threads. The threads start when they are first needed.
  */
 export class OverflowTransport implements RpcTransport {
   readonly #local: RpcTransport;
@@ -38,7 +38,7 @@ export class OverflowTransport implements RpcTransport {
     await Promise.all([this.#local.close(graceMillis), this.#threads?.close(graceMillis)]);
   }
 
-  /** Returns the threads if they are to serve `socket`. Otherwise counts it as local. */
+  /** Returns the threads if they should serve `socket`. Otherwise counts the socket as local. */
   #place(socket: Socket): RpcTransport | undefined {
     if (this.#isClosing || socket.destroyed) return undefined;
     if (this.#localConnections >= MAX_LOCAL_CONNECTIONS) {

@@ -9,7 +9,7 @@ type PortMessage = Uint8Array | 'end' | 'next';
 export class PortStream extends Duplex {
   readonly #port: MessagePort;
   #onTaken: (() => void) | undefined;
-  /** Whether the other side waits for `next`. */
+  /** Whether the other side is waiting for `next`. */
   #owesNext = false;
   #isOtherSideClosed = false;
 

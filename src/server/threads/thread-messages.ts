@@ -4,13 +4,13 @@ import type { ForwardedMethod } from '../../grpc/threads/forwarding-transport.js
 import type { KeepAliveOptions } from '../../grpc/transport-options.js';
 import type { ThreadTls } from './thread-tls.js';
 
-/** Settings with which a connection thread is started. */
+/** Startup settings of a connection thread. */
 export interface ConnectionThreadSettings {
   readonly methods: readonly ForwardedMethod[];
   readonly maxReceiveBytes: number;
   readonly maxConcurrentStreams: number;
   readonly keepAlive: KeepAliveOptions;
-  /** Undefined if the clients use no TLS. */
+  /** Undefined if clients do not use TLS. */
   readonly tls: ThreadTls | undefined;
   /** Whether TLS connections also serve requests other than gRPC calls. */
   readonly servesHttp: boolean;

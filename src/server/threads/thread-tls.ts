@@ -13,7 +13,10 @@ export interface ThreadTls {
   readonly config: TlsConfig;
   readonly certFile: string;
   readonly keyFile: string;
-  /** The trusted CAs (PEM); `system` for those of the system; undefined: no client certificates. */
+  /**
+   * The trusted CAs as PEM, or `system` for the system's CAs. Undefined if client certificates are
+   * not used.
+   */
   readonly trusted: string | undefined;
   readonly ciphers: string | undefined;
 }
@@ -30,7 +33,10 @@ export function threadTls(tls: ListenerTls, config: TlsConfig): ThreadTls {
   };
 }
 
-/** Returns the settings for this thread. Like the main thread, it reads renewed certificates. */
+/**
+ * Returns the TLS settings for this thread. Like the main thread, this thread picks up renewed
+ * certificates.
+ */
 export async function openThreadTls(settings: ThreadTls, readFile: ReadFile): Promise<ListenerTls> {
   const { config, certFile, keyFile, trusted, ciphers } = settings;
   return {

@@ -21,7 +21,7 @@ export interface ThreadedTransportOptions extends RpcTransportOptions {
   readonly program: URL;
   readonly duplicate: DuplicateSocket;
   readonly logger: Logger;
-  /** Undefined if clients use no TLS. */
+  /** Undefined if clients do not use TLS. */
   readonly tls?: ThreadTls | undefined;
   readonly room?: ConnectionRoom | undefined;
   /** Serves HTTP/1 on a connection. If absent, TLS connections accept only gRPC. */
@@ -29,8 +29,8 @@ export interface ThreadedTransportOptions extends RpcTransportOptions {
 }
 
 /**
- * Serves connections on worker threads, which do the work of TLS, HTTP/2 and compression. The
- * methods run on this thread. Each connection stays on one thread.
+ * Serves connections on worker threads, which handle TLS, HTTP/2 and compression. The RPC handlers
+ * run on this thread. Each connection stays on one thread.
  */
 export class ThreadedTransport implements RpcTransport {
   readonly #options: ThreadedTransportOptions;

@@ -3,7 +3,7 @@ import type { MethodObserver, RpcObserver } from '../../grpc/rpc-observer.js';
 import type { CallContext } from '../../grpc/transport.js';
 import { GrpcCode } from '../../proto/errors.js';
 
-/** Codes that are failures of the server. Others are caused by the client. */
+/** Status codes that indicate a server failure. The other codes are caused by the client. */
 const FAILURES: ReadonlySet<GrpcCode> = new Set([
   GrpcCode.Unknown,
   GrpcCode.DeadlineExceeded,
@@ -13,7 +13,7 @@ const FAILURES: ReadonlySet<GrpcCode> = new Set([
   GrpcCode.DataLoss,
 ]);
 
-/** Names of the codes in the specification of gRPC, such as `INVALID_ARGUMENT`. */
+/** Maps each status code to its name in the gRPC specification, such as `INVALID_ARGUMENT`. */
 const CODE_NAMES: ReadonlyMap<GrpcCode, string> = new Map(
   Object.entries(GrpcCode).map(([name, code]) => [
     code,

@@ -31,7 +31,7 @@ import {
 import { TracedStream } from './traced-stream.js';
 import type { Tracing } from './tracing.js';
 
-/** How long a stop waits until the remaining spans are sent, ms. */
+/** How long shutdown waits for the remaining spans to be sent, in ms. */
 const CLOSE_MILLIS = 2000;
 
 export interface OpenTracingOptions {
@@ -71,7 +71,10 @@ export function openTracing({ config, clock, logger }: OpenTracingOptions): Trac
   return new OpenTelemetryTracing(provider, clock, logger);
 }
 
-/** Wraps an exporter so that the first of several failed exports in a row is logged. */
+/**
+ * Wraps an exporter to log failed exports. Of several consecutive failures, only the first is
+ * logged.
+ */
 function reportingExporter(exporter: SpanExporter, logger: Logger, address: string): SpanExporter {
   let isFailing = false;
   return {

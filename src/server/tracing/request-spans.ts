@@ -20,13 +20,13 @@ import {
 } from '../../proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../proto/services.js';
 
-/** Name and attributes of the span of a request, as in etcd. */
+/** Name and attributes of a request's span, as in etcd. */
 export interface RequestSpan {
   readonly name: string;
   readonly attributes: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** Reads a request. Throws if it is malformed or invalid; it then gets no span. */
+/** Reads a request. Throws if the request is malformed or invalid; such a request gets no span. */
 export type ReadRequestSpan = (request: Buffer) => RequestSpan;
 
 const { kv, lease } = SERVICES;

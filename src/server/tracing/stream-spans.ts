@@ -4,7 +4,7 @@ import { BinaryReader } from '../../proto/wire/reader.js';
 import { type ReadRequestSpan, type RequestSpan, watchSpan } from './request-spans.js';
 import type { StreamFollower } from './traced-stream.js';
 
-/** Starts a span below the span of the call. */
+/** Starts a child of the call's span. */
 export type StartSpan = (span: RequestSpan) => Span;
 
 /** Returns undefined if `read` throws. The service itself refuses such a malformed request. */
@@ -21,7 +21,7 @@ export interface SpanFollower extends StreamFollower {
   closed(): void;
 }
 
-/** Adds a span for the only request of a stream. It lasts until the stream closes. */
+/** Adds a span for the only request of a stream. The span lasts until the stream closes. */
 export class SingleRequestSpan implements SpanFollower {
   readonly #start: StartSpan;
   readonly #read: ReadRequestSpan;
@@ -69,10 +69,12 @@ export class RenewalSpans implements SpanFollower {
   }
 }
 
-/** Adds a span for each watcher. It lasts until the watcher is cancelled or the stream closes. */
+/**
+ * Adds a span for each watcher. The span lasts until the watcher is cancelled or the stream closes.
+ */
 export class WatcherSpans implements SpanFollower {
   readonly #start: StartSpan;
-  /** Spans of the create requests without a response. */
+  /** Spans of the create requests that have not been answered yet. */
   readonly #created: Span[] = [];
   readonly #open = new Map<bigint, Span>();
 

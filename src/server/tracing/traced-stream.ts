@@ -2,13 +2,15 @@ import type { CallContext, ServerStream } from '../../grpc/transport.js';
 
 /** Follows the messages of a stream. */
 export interface StreamFollower {
-  /** Called for each request message; must call `deliver`, which passes it to the handler. */
+  /**
+   * Called for each request message; must call `deliver`, which passes the message to the handler.
+   */
   received(message: Buffer, deliver: () => void): void;
   /** Called before each response message is sent. */
   sent?(message: Uint8Array): void;
 }
 
-/** A stream whose messages a {@link StreamFollower} sees first. */
+/** A stream that shows each message to a {@link StreamFollower} before passing it on. */
 export class TracedStream implements ServerStream {
   readonly #inner: ServerStream;
   readonly #follower: StreamFollower;

@@ -8,7 +8,7 @@ export interface Tracing {
    * return negative numbers, because the wrapper uses them to identify traced calls.
    */
   observe(observer: RpcObserver): RpcObserver;
-  /** Wraps methods so that the spans that their handlers create belong to the span of the call. */
+  /** Wraps methods so that spans created by their handlers become children of the call's span. */
   traceCalls(methods: readonly RpcMethod[]): RpcMethod[];
   /** Wraps methods so that their requests get the same spans as in etcd. */
   traceRequests(methods: readonly RpcMethod[]): RpcMethod[];

@@ -9,9 +9,9 @@ import type { MvccStore } from '../../storage/mvcc/store.js';
 import { ReadTurns } from './read-turns.js';
 import { BEGIN_AGAIN, ResponseMemory, type ResponseShare } from './response-memory.js';
 
-/** Responses of at least this size count towards the memory limit, bytes. */
+/** Responses of at least this many bytes count towards the memory limit. */
 const LARGE_BYTES = 64 * 1024;
-/** Memory is reserved in portions of this size, bytes. */
+/** Memory is reserved in portions of this many bytes. */
 const PORTION_BYTES = 1024 * 1024;
 
 /** A read that takes several turns of the event loop. */
@@ -48,8 +48,8 @@ export class LongReads {
   }
 
   /**
-   * Runs a long read. It waits in a queue while too many large responses are being built. It may be
-   * restarted, and then reads the state that is current at that time.
+   * Runs a long read. The read is queued as long as too many large responses are being built. It
+   * may be restarted, in which case it sees the state at the time of the restart.
    */
   async run({ signal }: CallContext, read: LongRead): Promise<LargeMessage> {
     for (let isAlone = false; ; ) {
@@ -72,7 +72,7 @@ export class LongReads {
     }
   }
 
-  /** Encodes a large response, whose contents are already in memory, over several turns. */
+  /** Encodes a large response over several turns. Its contents are already in memory. */
   async encode(steps: Steps<MessagePieces>): Promise<LargeMessage> {
     const message = await this.turns.finish(steps);
     return new LargeMessage(message.take(), message.length, () => {});

@@ -11,9 +11,9 @@ import { rangeText, txnText } from '../../proto/text/logged-request.js';
 export type ReadKind = 'Range' | 'ReadonlyTxn';
 
 export interface ReadMetrics {
-  /** Records how long a range took in the store, seconds: etcd_server_range_duration_seconds. */
+  /** Records how long a range took in the store, in seconds: etcd_server_range_duration_seconds. */
   readonly observeRange: (seconds: number, succeeded: boolean) => void;
-  /** Records how long a read took, seconds: etcd_server_request_duration_seconds. */
+  /** Records how long a read took, in seconds: etcd_server_request_duration_seconds. */
   readonly observeRead: (kind: ReadKind, seconds: number, succeeded: boolean) => void;
   readonly slowApplies: Counter;
 }
@@ -25,7 +25,7 @@ export interface ReadObserverOptions {
   readonly logger: Logger;
   /** Default: none. */
   readonly metrics?: ReadMetrics | undefined;
-  /** Reads that take longer are logged, ms. */
+  /** Reads that take longer than this many ms are logged. */
   readonly warningMillis: number;
 }
 
@@ -35,14 +35,14 @@ export interface SlowRead {
   /** The encoded request. */
   readonly request: Buffer;
   readonly arrived: number;
-  /** When the leader confirmed the read; the time of arrival if no confirmation was needed. */
+  /** When the leader confirmed the read, or the arrival time if no confirmation was needed. */
   readonly agreed: number;
   /** When the read from the store began, after all waiting; undefined if it was not measured. */
   readonly begun: number | undefined;
   readonly ended: number;
   /** The response as text, without keys and values. */
   readonly summary: string;
-  /** Number of keys of a range, or of results of a transaction. */
+  /** Number of keys in a range, or number of results in a transaction. */
   readonly count: number;
   readonly revision: number;
 }
@@ -92,7 +92,7 @@ export class ReadObserver {
   }
 
   /**
-   * Records what was read from the store.
+   * Records how long a read from the store took.
    * @param begun the result of {@link begin}
    * @returns the current time; if the read was not measured, the shared time of its batch
    */
@@ -115,9 +115,9 @@ export class ReadObserver {
 
   /**
    * Records a successful read.
-   * @param started when the measured time began
+   * @param started when the measurement began
    * @param arrived when the request arrived
-   * @returns whether it was so slow that it must be passed to {@link report}
+   * @returns whether the read was so slow that it must be passed to {@link report}
    */
   finished(kind: ReadKind, started: number, now: number, arrived: number = started): boolean {
     const { metrics, warningMillis } = this.#options;
@@ -150,8 +150,8 @@ export class ReadObserver {
   }
 
   /**
-   * Logs a warning about a slow read, and a trace of its steps. Each of the two is logged only if
-   * the read exceeded the threshold for it.
+   * Logs a warning about a slow read, and a trace of its steps. The warning and the trace each have
+   * their own threshold, and are logged only if the read exceeded it.
    */
   report(read: SlowRead): void {
     const { kind, request, arrived, agreed, begun, ended, summary, count, revision } = read;

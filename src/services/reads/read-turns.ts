@@ -10,8 +10,8 @@ const BYTES_PER_KEY = 2048;
 
 /**
  * Divides each turn of the event loop between reads and other work. When the reads of a turn have
- * used their share, further reads wait, in order, for another turn. Their number is limited by the
- * number of open calls.
+ * used their share, further reads wait, in order, for another turn. The number of waiting reads is
+ * limited by the number of open calls.
  */
 export class ReadTurns {
   readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
@@ -46,8 +46,8 @@ export class ReadTurns {
   }
 
   /**
-   * Adds the cost of a read. It is estimated, because reading the clock would cost as much as a
-   * small read.
+   * Adds the cost of a read. The cost is estimated, because reading the clock would cost as much as
+   * a small read.
    */
   spend(keys: number, bytes: number): void {
     this.#keys += keys + bytes / BYTES_PER_KEY;

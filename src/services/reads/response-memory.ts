@@ -2,13 +2,13 @@ import type { Clock } from '../../platform/clock.js';
 import { memoryLimit } from '../../platform/memory-limit.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 
-/** Share of the memory of the machine or container that all large responses together may use. */
+/** Fraction of the machine's or container's memory that large responses may use in total. */
 const MEMORY_SHARE = 0.5;
 /** Maximum number of large responses that are built at the same time; others wait. */
 const MAX_GROWING = 4;
 /** Maximum number of requests that wait for memory; further ones are refused. */
 const MAX_WAITING = 1000;
-/** Time after which a request that waits for memory is refused, ms. */
+/** Maximum time in ms that a request waits for memory before it is refused. */
 const MAX_WAIT_MILLIS = 20_000;
 
 /** Thrown to make a read start again: an older read needs its memory, or the store was replaced. */
@@ -21,11 +21,12 @@ interface Waiter {
   readonly admit: () => void;
 }
 
-/** The memory reserved for one large response, from its first row until it was sent. */
+/** The memory reserved for one large response, from its first row until it has been sent. */
 export interface ResponseShare {
   /**
-   * Reserves memory as the response grows. Returns undefined if there is room, else a promise that
-   * resolves when there is. It rejects after a timeout, or if the call is aborted.
+   * Reserves memory as the response grows. Returns undefined if the memory is available now.
+   * Otherwise returns a promise that resolves once it is available. The promise rejects after a
+   * timeout, or if the call is aborted.
    * @throws BEGIN_AGAIN; RpcError ResourceExhausted if the response can never fit
    */
   growTo(bytes: number): Promise<void> | undefined;
@@ -38,7 +39,7 @@ export interface ResponseShare {
 }
 
 /**
- * Limits the memory of all large responses together. Requests wait for memory in order, and are
+ * Limits the total memory of all large responses. Requests wait for memory in order, and are
  * refused after a timeout. Several responses are built at the same time; if memory runs short, only
  * the oldest continues. The others release their memory and start again, so they cannot block each
  * other.
@@ -61,8 +62,8 @@ export class ResponseMemory {
   }
 
   /**
-   * Reserves memory for a complete response. Returns undefined if there is not enough, or if other
-   * requests are waiting for it.
+   * Reserves memory for a complete response. Returns undefined if there is not enough memory, or if
+   * other requests are waiting for memory.
    */
   take(bytes: number): ResponseShare | undefined {
     const isFull = this.#usedBytes + bytes > this.capacity;
@@ -75,7 +76,7 @@ export class ResponseMemory {
   /**
    * Waits until another large response may be built.
    * @param isAlone whether to wait until no other response is being built
-   * @throws RpcError ResourceExhausted; the reason of the signal
+   * @throws RpcError ResourceExhausted; the signal's abort reason
    */
   async begin(signal: AbortSignal, isAlone: boolean): Promise<ResponseShare> {
     signal.throwIfAborted();
@@ -139,7 +140,7 @@ export class ResponseMemory {
     return growing < (isAlone ? 1 : MAX_GROWING) && this.#usedBytes < this.capacity;
   }
 
-  /** Continues the requests for which there is room now. */
+  /** Resumes the waiting requests that now fit into the limits. */
   #advance(): void {
     const [oldest] = this.#growing;
     if (oldest?.admit !== undefined && this.#usedBytes + oldest.wanted <= this.capacity) {
@@ -178,7 +179,7 @@ export class ResponseMemory {
 
 class Share implements ResponseShare {
   bytes = 0;
-  /** Amount of memory that the response is waiting for, bytes. */
+  /** Amount of memory that the response is waiting for, in bytes. */
   wanted = 0;
   admit: (() => void) | undefined;
   readonly signal: AbortSignal | undefined;

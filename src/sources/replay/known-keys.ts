@@ -4,7 +4,7 @@ import {
   Compare_CompareResult as CompareResult,
 } from '../../proto/gen/etcdserverpb/rpc.js';
 
-/** What a log tells about a key. */
+/** What is known about a key from the log. */
 interface KnownKey {
   readonly exists: boolean;
   /** A lower bound for the mod revision of the key. */
@@ -51,7 +51,7 @@ export class KnownKeys {
     this.#revision = Math.max(this.#revision, revision);
   }
 
-  /** Returns the result that a comparison had; undefined if the log does not tell. */
+  /** Returns the result that a comparison had; undefined if the log does not reveal it. */
   resultOf(compare: Compare): boolean | undefined {
     const { key, rangeEnd, result, targetUnion } = compare;
     const known = this.#keys.get(keyText(key));
@@ -63,7 +63,7 @@ export class KnownKeys {
   }
 }
 
-/** Whether a comparison asks if the key does not exist. */
+/** Whether a comparison tests for a missing key. */
 export function asksIfMissing({ result, targetUnion }: Compare): boolean {
   if (result !== CompareResult.EQUAL || targetUnion === undefined) return false;
   const { $case, value } = targetUnion;

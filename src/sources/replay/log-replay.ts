@@ -55,7 +55,7 @@ export interface LogReplayOptions {
   readonly callOptions: () => CallOptions;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   readonly pace: Pace;
-  /** Aborting it ends the waiting; further entries are ignored. */
+  /** Aborting this signal ends any wait. Further entries are then ignored. */
   readonly signal: AbortSignal;
 }
 
@@ -65,15 +65,15 @@ export interface ReplayCounts {
   /** Number of requests that the other cluster refused, keyed by error message. */
   readonly refused: Map<string, number>;
   /**
-   * Transactions that failed their comparisons in the other cluster, although the log does not show
-   * that they originally did.
+   * Number of transactions whose comparisons failed in the other cluster, although the log does not
+   * show that they failed originally.
    */
   otherBranch: number;
-  /** Leases whose grant is not in the log. */
+  /** Number of leases whose grant is not in the log. */
   unknownLeases: number;
   /** Number of skipped entries, such as compactions and user changes, keyed by kind. */
   readonly leftOut: Map<string, number>;
-  /** The longest time by which a request was sent too late, ms. */
+  /** The longest delay of a request behind its scheduled time, in ms. */
   lateMillis: number;
 }
 
@@ -92,7 +92,7 @@ export class LogReplay {
   };
   readonly #options: LogReplayOptions;
   readonly #translator = new RequestTranslator();
-  /** The leases of the log, with their ids in the other cluster. */
+  /** Maps the id of each lease in the log to its lease in the other cluster. */
   readonly #leases = new Map<bigint, { readonly id: bigint; readonly end: () => void }>();
   readonly #inFlight = new Map<Promise<void>, readonly RangeBounds[]>();
   #failure: unknown;
@@ -129,7 +129,7 @@ export class LogReplay {
     else await this.#revoke(LeaseRevokeRequest.decode(request.request).ID);
   }
 
-  /** Waits for all answers. Leases end after their time to live, as if their owners were gone. */
+  /** Waits for all answers. Leases then expire after their TTL, as if their owners were gone. */
   async end(): Promise<void> {
     await Promise.all(this.#inFlight.keys());
     for (const { end } of this.#leases.values()) end();
@@ -198,7 +198,9 @@ export class LogReplay {
     await this.#grant({ ID: id, TTL: UNKNOWN_TTL });
   }
 
-  /** Renews a lease until the log revokes it, because the log does not contain the renewals. */
+  /**
+   * Keeps a lease alive until the log revokes it. The log does not contain the original renewals.
+   */
   #keep(logged: bigint, id: bigint): void {
     const renewals = this.#options.client.lease.keepAlive(id);
     this.#leases.set(logged, { id, end: () => void renewals.return?.() });
@@ -206,7 +208,8 @@ export class LogReplay {
 
   async #revoke(logged: bigint): Promise<void> {
     const lease = this.#leases.get(logged);
-    // The revocation deletes keys that earlier requests may still be writing.
+    // Wait for earlier requests, because they may still be writing keys that the revocation
+    // deletes.
     await Promise.all(this.#inFlight.keys());
     lease?.end();
     this.#leases.delete(logged);

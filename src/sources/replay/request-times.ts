@@ -31,13 +31,13 @@ export class RequestTimes {
 
   /** Whether most of the ids seen so far contain times. */
   get areKnown(): boolean {
-    // Many requests may arrive in the same millisecond.
+    // Weight the counter restarts, because many requests may arrive in the same millisecond.
     return this.#restarted * MAX_PER_MILLISECOND > this.#continued;
   }
 }
 
 /**
- * Returns whether the entries of a log tell when their requests were sent.
+ * Returns whether the entries of a log record when their requests were sent.
  * @param read passes all entries to a function
  */
 export async function logHasTimes(

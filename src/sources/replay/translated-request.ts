@@ -11,7 +11,7 @@ import {
 import { boundsOf, type RangeBounds } from '../range-bounds.js';
 import { asksIfMissing, KnownKeys } from './known-keys.js';
 
-/** A write of a log. */
+/** A write request from a log. */
 export type LoggedRequest =
   | { readonly kind: 'put'; readonly request: PutRequest }
   | { readonly kind: 'deleteRange'; readonly request: DeleteRangeRequest }
@@ -26,8 +26,8 @@ export type TranslatedRequest = LoggedRequest & {
 /**
  * Translates the writes of a log for another cluster, where keys have different revisions and
  * leases have different ids. Most transactions compare the revision of a key with the revision that
- * the client has read. Such a comparison is taken as true, unless the log shows that the key was
- * changed since.
+ * the client has read. Such a comparison is assumed to be true, unless the log shows that the key
+ * was changed after that read.
  */
 export class RequestTranslator {
   readonly #keys = new KnownKeys();
@@ -82,8 +82,8 @@ export class RequestTranslator {
       success: translated(txn.success),
       failure: translated(txn.failure),
     };
-    // It is unknown here whether the operations of nested transactions take effect, or the failure
-    // branch if some comparisons are undecided. So forget the keys that they may change.
+    // Nested transactions may or may not take effect. The same is true of the failure branch if
+    // some comparisons are undecided. So forget the keys that these operations may change.
     const isNested = ({ request: operation }: RequestOp) => operation?.$case === 'requestTxn';
     this.#forget([...txn.success, ...txn.failure].filter(isNested));
     if (refuted === undefined && open.length > 0) this.#forget(txn.failure);
@@ -171,7 +171,7 @@ export function leasesOf({ kind, request }: LoggedRequest): bigint[] {
   });
 }
 
-/** Returns the keys on which the effect of a request depends, and those that it may change. */
+/** Returns the keys that a request depends on or may change. */
 export function touchedKeys({ kind, request }: LoggedRequest): RangeBounds[] {
   if (kind === 'put') return [boundsOf({ key: request.key, rangeEnd: EMPTY_BYTES })];
   return kind === 'deleteRange' ? [boundsOf(request)] : transactionKeys(request);

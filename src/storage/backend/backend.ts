@@ -44,8 +44,8 @@ export function mapBuckets<T>(make: (bucket: Bucket) => T): Record<Bucket, T> {
 }
 
 /**
- * The database cannot be opened: permission is denied, the file is damaged or belongs to another
- * program, or the native module is missing.
+ * Thrown if the database cannot be opened: permission is denied, the file is damaged or belongs to
+ * another program, or the native module is missing.
  */
 export class BackendOpenError extends Error {
   readonly path: string;
@@ -149,8 +149,8 @@ export interface Backend {
   append(bucket: Bucket, rows: DeferredRows<Buffer>): void;
   delete(bucket: Bucket, key: Uint8Array): void;
   /**
-   * Sets a function that is called before each commit and writes what must be in the same batch
-   * (consistent index, term, ConfState). It may call `put` and `delete`.
+   * Sets a function that is called before each commit to write the rows that must be in the same
+   * batch (consistent index, term, ConfState). The function may call `put` and `delete`.
    */
   setPreCommitHook(hook: () => void): void;
   /**
@@ -165,7 +165,7 @@ export interface Backend {
   hold(): void;
   release(): void;
   /**
-   * Returns undefined while the disk keeps up with the writes. Otherwise too many writes are
+   * Returns undefined as long as the disk keeps up with the writes. Otherwise too many writes are
    * waiting for a commit, and the producer must await the promise before it writes more.
    */
   backpressure(): Promise<void> | undefined;
@@ -176,13 +176,13 @@ export interface Backend {
   snapshot(): Promise<BackendSnapshot>;
   size(): BackendSize;
   /**
-   * Rewrites the database without its free pages. Commits wait until it is done; reads and writes
-   * do not.
+   * Rewrites the database without its free pages. Commits wait until the rewrite is done, but reads
+   * and writes continue.
    */
   defragment(): Promise<void>;
   /**
-   * Replaces all contents by those of `source`, durably. After a crash the backend has either the
-   * old or the new contents, never a mixture.
+   * Durably replaces all contents with the rows of `source`. After a crash the backend has either
+   * the old or the new contents, never a mixture.
    *
    * While the source is being read, the old contents stay readable and writable. The switch then
    * happens in one turn of the event loop:
@@ -192,7 +192,7 @@ export interface Backend {
    *   otherwise the next pre-commit hook would write old values into the new contents.
    *
    * If the source throws or the new contents cannot be written, the old contents stay and the error
-   * is passed on. If a later step fails, such as `adopt`, the backend commits nothing any more.
+   * is passed on. If a later step fails, such as `adopt`, the backend stops committing.
    */
   replaceWith(source: RowSource, adopt?: () => void): Promise<void>;
   /** Commits pending writes and closes the backend. */

@@ -5,8 +5,8 @@ export interface BatchLimits {
   /** Milliseconds from the first write of a batch to its commit; default 100. */
   readonly batchIntervalMillis?: number;
   /**
-   * Number of writes after which a batch is committed at the end of the event loop's turn; default
-   * 10,000.
+   * A batch with this many writes is committed at the end of the current turn of the event loop.
+   * Default: 10,000.
    */
   readonly batchLimit?: number;
 }
@@ -51,7 +51,7 @@ export class BatchTimer {
     this.#timer = this.#clock.setTimer(0, this.#onDue);
   }
 
-  /** Restarts the count, after the batch was sealed or when the backend closes. */
+  /** Restarts the count. Called after the batch is sealed, and when the backend closes. */
   reset(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

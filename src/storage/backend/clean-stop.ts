@@ -3,13 +3,14 @@ import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../platform/fs.js';
 import { LMDB_PAGE_BYTES, META_PAGES } from './lmdb-page.js';
 
-/** Name of the file next to the database that records a clean stop. */
+/** Name of the file that records a clean stop. It is stored next to the database. */
 const RECORD_NAME = 'clean-stop';
 
 /**
- * Identifies the state of a database file without reading all of it: its length, the time of its
- * last change, and a checksum of the two meta pages, which contain the numbers of the last
- * transactions. Returns undefined if the file system does not report the time of changes.
+ * Identifies the state of a database file without reading all of it. The fingerprint consists of
+ * the file's length, its change time (ctime), and a checksum of the two meta pages, which contain
+ * the numbers of the last transactions. Returns undefined if the file system does not report change
+ * times.
  */
 async function fingerprint(fs: Fs, path: string): Promise<string | undefined> {
   const changed = await fs.changedMillis?.(path);
@@ -54,7 +55,10 @@ export async function hasCleanStop(fs: Fs, path: string): Promise<boolean> {
   }
 }
 
-/** Removes the record, so that the next start checks the file unless another clean stop follows. */
+/**
+ * Removes the clean-stop record, so that the next start checks the database unless another clean
+ * stop follows.
+ */
 export async function removeCleanStop(fs: Fs, path: string): Promise<void> {
   if ((await fs.stat(recordPath(path))) !== undefined) await fs.remove(recordPath(path));
 }

@@ -18,7 +18,7 @@ interface Waiter<T> {
   readonly reject: (error: Error) => void;
 }
 
-/** Producers that wait until fewer writes are buffered. */
+/** The promise on which producers wait until fewer writes are buffered. */
 interface Relief {
   readonly promise: Promise<void>;
   readonly waiter: Waiter<void>;
@@ -175,8 +175,8 @@ export class CommitQueue {
   }
 
   /**
-   * Waits for the commit in progress and starts no other until {@link resume}. Rejects if a commit
-   * failed.
+   * Waits for the commit in progress and starts no new commit until {@link resume}. Rejects if a
+   * commit failed.
    */
   async pause(): Promise<void> {
     this.#paused = true;
@@ -231,7 +231,9 @@ export class CommitQueue {
     }
   }
 
-  /** Ends the pending batch and starts its commit unless an older batch comes first. */
+  /**
+   * Ends the pending batch and starts its commit, unless an older batch must be committed first.
+   */
   #seal(snapshots: Waiter<BackendSnapshot>[] = []): void {
     try {
       this.#preCommitHook();

@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { isSystemError } from '../../platform/errno.js';
 import type { Fs } from '../../platform/fs.js';
 
-/** Name of the file for the test write. If a crash leaves it, the next start removes it. */
+/** Name of the file for the test write. If a crash leaves it behind, the next start removes it. */
 const PROBE_NAME = 'db.tmp.probe';
 /**
  * Length of the test write, in bytes. A disk that accepted only a part of LMDB's last write has

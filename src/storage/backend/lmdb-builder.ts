@@ -9,8 +9,8 @@ import { RowOrderCheck } from './row-source.js';
 const BUILDING_SUFFIX = '.new';
 
 /**
- * Where a new LMDB file is built before it replaces the one at `path`. Such a file is left over
- * only after a crash.
+ * Returns the path at which a new LMDB file is built before it replaces the file at `path`. Such a
+ * file is left over only after a crash.
  */
 export function buildingPath(path: string): string {
   return path + BUILDING_SUFFIX;
@@ -21,9 +21,9 @@ const TRANSACTION_BYTES = 4 * 1024 * 1024;
 const TRANSACTION_ROWS = 10_000;
 
 /**
- * Creates an LMDB file from `source`. It is built under a temporary name and renamed when it is
- * complete and synced. After a crash only the temporary file can be left, which the next call or
- * the next start removes.
+ * Creates an LMDB file from `source`. The file is built under a temporary name and renamed when it
+ * is complete and synced. A crash can leave only the temporary file behind. The next call or the
+ * next start removes that file.
  *
  * @throws BackendOpenError if `path` exists
  * @throws any error of `source`
@@ -42,7 +42,7 @@ export async function createLmdbDatabase(fs: Fs, path: string, source: RowSource
   await fs.syncDirectory(dirname(path));
 }
 
-/** Removes the database of a member, which must not be open, and the record of its last stop. */
+/** Removes a member's database and its clean-stop record. The database must not be open. */
 export async function removeLmdbDatabase(fs: Fs, path: string): Promise<void> {
   await removeLmdbFile(fs, path);
   await removeCleanStop(fs, path);
@@ -69,8 +69,8 @@ export async function buildLmdbFile(fs: Fs, path: string, source: RowSource): Pr
 }
 
 /**
- * LMDB reports a full disk as an I/O error, because the write was cut short. A test write at the
- * end of the file finds out whether the disk is full.
+ * Checks whether the disk is full by making a test write at the end of the file. LMDB itself
+ * reports a full disk as an I/O error, because the write was only partial.
  *
  * @throws ErrnoException ENOSPC if the disk is full
  */

@@ -21,7 +21,8 @@ import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
 
 /**
  * Address space reserved for the file, in bytes. It is twice the largest quota that etcd
- * recommends. If the file outgrows it, lmdb-js maps the file again, which is slower but works.
+ * recommends. If the file outgrows this space, lmdb-js maps the file again, which is slower but
+ * works.
  */
 const MAP_BYTES = 2 ** 34;
 
@@ -40,7 +41,7 @@ export const MAX_SNAPSHOTS = 500;
  */
 const PART_PAUSE_MILLIS = 4;
 
-/** Leaf pages read in one turn of the event loop. */
+/** Number of leaf pages read in one turn of the event loop. */
 const LEAVES_PER_TURN = 1000;
 
 /** Number of slots in LMDB's reader table, for the snapshots and for the backend's own reads. */
@@ -102,7 +103,7 @@ interface EnvironmentStats extends TableStats {
 }
 
 export interface LmdbEnvironmentOptions {
-  /** Never wait for the disk. A power failure may then lose commits and damage the file. */
+  /** Whether to skip syncing to disk. A power failure may then lose commits and damage the file. */
   readonly noSync: boolean;
   /** Called once the file is mapped into memory. If it throws, the file is not opened. */
   readonly onMapped?: ((path: string) => void) | undefined;
@@ -127,7 +128,7 @@ export class LmdbEnvironment {
   readonly #snapshots = new Set<LmdbView>();
   #onLastSnapshotClosed: (() => void) | undefined;
   #rootClosed: Promise<void> | undefined;
-  /** No committed key of the bucket `key` is greater than this one. */
+  /** An upper bound for the committed keys of the bucket `key`. */
   #lastKey: KeyText;
   readonly #meter = new SizeMeter();
   /** Whether the file's list of free pages is known to be non-empty. */
@@ -185,8 +186,9 @@ export class LmdbEnvironment {
   }
 
   /**
-   * Commits a batch and resolves when it is durable. After a crash either all of it is there or
-   * nothing. While the commit runs, reads of `current` may see some of its rows before the others.
+   * Commits a batch and resolves when it is durable. The batch survives a crash either completely
+   * or not at all. While the commit runs, reads of `current` may see some of its rows before the
+   * others.
    */
   async write(batch: WriteBuffer): Promise<void> {
     const { key: table, meta } = this.#tables;
@@ -215,7 +217,7 @@ export class LmdbEnvironment {
     if (last !== undefined && last > this.#lastKey) this.#lastKey = last;
   }
 
-  /** Removes the rows of a batch that a crash interrupted, and then the marker that recorded it. */
+  /** Removes the rows of a batch that a crash interrupted, and then the batch's marker. */
   async #dropUnfinishedBatch(): Promise<void> {
     const { key: table, meta } = this.#tables;
     const start = meta.getBinaryFast(WRITTEN_AHEAD_KEY);
@@ -251,10 +253,11 @@ export class LmdbEnvironment {
   }
 
   /**
-   * Commits a small transaction first if the file's list of free pages is empty, to avoid a bug in
-   * LMDB. A compacted copy has an empty list. If the first transaction on such a copy frees more
-   * pages than fit into one page of the list, about 250, LMDB looks for the last entry of the empty
-   * list, reads far outside of the page, and either crashes or writes a corrupt list.
+   * Works around an LMDB bug by committing a small transaction first if the file's freelist is
+   * empty, as it is in a compacted copy. The bug occurs if the first transaction on such a copy
+   * frees more pages than one freelist page can list (about 250). LMDB then looks for the last
+   * entry of the empty list, reads far outside the page, and either crashes or writes a corrupt
+   * list.
    */
   async #beginFreeList(): Promise<void> {
     const { free } = this.#root.getStats() as EnvironmentStats;
@@ -321,7 +324,7 @@ export class LmdbEnvironment {
     return this.#meter.measure(overflowPages, this.#fileSize());
   }
 
-  /** Measures the lengths of all stored values if the file has many large ones. */
+  /** Measures the lengths of all stored values if the file has many large values. */
   async #meterValues(): Promise<void> {
     const { overflowPages } = this.#tables.key.getStats() as TableStats;
     if (!SizeMeter.isNeeded(overflowPages, this.#fileSize().allocated)) return;
@@ -338,7 +341,7 @@ export class LmdbEnvironment {
 
   #fileSize(): BackendSize {
     const stats = this.#root.getStats() as EnvironmentStats;
-    // The two meta pages, the list of tables, the list of free pages, and the tables.
+    // Count the two meta pages, the list of tables, the list of free pages, and the tables.
     let used = 2 + pagesOf(stats.root) + pagesOf(stats.free);
     for (const bucket of BUCKETS) {
       used += pagesOf(this.#tables[bucket].getStats() as TableStats);

@@ -34,13 +34,14 @@ const WINDOW_PAGES = 256;
 export interface LmdbCheckOptions {
   /** Check the leaf pages too. Default false. */
   readonly leaves?: boolean;
-  /** Called now and then with the position reached in the file and its length, in bytes. */
+  /** Called periodically with the current position in the file and the file's length, in bytes. */
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
 /**
- * Checks an LMDB file without LMDB: both meta pages, all branch pages, and that every page in use
- * lies within the file. This reads one page of 4 KiB for about 140 pages of data.
+ * Checks an LMDB file without using LMDB. Checks both meta pages and all branch pages, and verifies
+ * that every page in use lies within the file. This reads about one 4 KiB page per 140 pages of
+ * data.
  *
  * With `leaves` it also checks all leaf pages and the first page of each value that has its own
  * pages, which takes about as long as reading the file once. Damage inside keys and values is found
@@ -92,7 +93,7 @@ class LmdbFileChecker {
    * pages.
    */
   readonly #values = new Map<number, number>();
-  /** Total number of rows according to the records of the trees. */
+  /** Total number of rows according to the tree records. */
   #expectedRows = 0;
   #lastPage = 0;
   #transaction = 0;

@@ -48,8 +48,8 @@ export interface LmdbWalkOptions {
   /** Iterate from the highest key to the lowest. Default false. */
   readonly reverse?: boolean | undefined;
   /**
-   * Whether the caller uses rows only until it requests the next ones, which saves memory. Default
-   * false.
+   * Whether the memory of rows may be reused once the caller requests the next rows. This saves
+   * memory. Default false.
    */
   readonly reuses?: boolean | undefined;
 }
@@ -79,13 +79,13 @@ interface KeyBounds {
 }
 
 /**
- * Reads an LMDB file without LMDB, which would map the file and trust its contents. It takes no
- * lock, never writes, checks everything it reads, and uses an amount of memory that does not depend
- * on the file's size.
+ * Reads an LMDB file without using LMDB, which would map the file and trust its contents. This
+ * class takes no lock, never writes, checks everything it reads, and uses an amount of memory that
+ * does not depend on the file's size.
  *
- * A file that a server is writing to stays readable as long as a process holds a read transaction
- * of LMDB (see {@link pinLmdbFile}). Without such a transaction, pages that were overwritten in the
- * meantime are reported as an error.
+ * A file that a server is writing to stays readable as long as a process holds an LMDB read
+ * transaction (see {@link pinLmdbFile}). Without such a transaction, pages that were overwritten in
+ * the meantime are reported as an error.
  */
 export class LmdbFile {
   readonly path: string;
@@ -101,8 +101,9 @@ export class LmdbFile {
   }
 
   /**
-   * @throws LmdbFileError if it is not an LMDB file, or if a meta page or a root page is damaged
-   * @throws ErrnoException if it cannot be read
+   * @throws LmdbFileError if the file is not an LMDB file, or if a meta page or a root page is
+   *   damaged
+   * @throws ErrnoException if the file cannot be read
    */
   static async open(fs: Fs, path: string): Promise<LmdbFile> {
     const file = await fs.open(path, { read: true });
@@ -130,7 +131,7 @@ export class LmdbFile {
     return (await readNewestMeta(this.#file)).transaction !== this.meta.transaction;
   }
 
-  /** Iterates over the tables in the order of their names. */
+  /** Iterates over the tables, sorted by name. */
   async *tables(options: LmdbWalkOptions = {}): AsyncGenerator<LmdbFileTable> {
     const scan = { ...options, windows: this.#windows };
     for await (const { page, nodes } of this.#leaves(this.meta.tables, scan)) {
@@ -145,7 +146,7 @@ export class LmdbFile {
     }
   }
 
-  /** Iterates over the rows of a tree in the order of their keys, at most one leaf page at a time. */
+  /** Iterates over the rows of a tree in key order, at most one leaf page at a time. */
   async *rows(tree: LmdbTree, options: LmdbWalkOptions = {}): AsyncGenerator<Row[]> {
     const reuses = options.reuses === true;
     const windows = reuses
@@ -292,8 +293,8 @@ export class LmdbFile {
 
   /**
    * Checks that the newest root page has the transaction number of the meta page. Every commit
-   * writes at least one root page, so a different number means that a meta page is damaged. Its
-   * tree could then be an old state.
+   * writes at least one root page, so a different number means that a meta page is damaged. That
+   * meta page could then point to an outdated tree.
    */
   async #requireNewestRoots(): Promise<void> {
     const { transaction, isFirst, tables, freePages } = this.meta;

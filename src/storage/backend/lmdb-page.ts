@@ -7,7 +7,7 @@ import type { RowVisitor } from './backend.js';
  * machines.
  */
 export const LMDB_PAGE_BYTES = 4096;
-/** LMDB's reader table has the name of the database file with this suffix. */
+/** The file name of LMDB's reader table is the database's file name plus this suffix. */
 export const LOCK_SUFFIX = '-lock';
 /** Number of meta pages: pages 0 and 1. */
 export const META_PAGES = 2;
@@ -20,38 +20,41 @@ const MAGIC_OFFSET = 24;
 export const LmdbPageKind = { branch: 0x01, leaf: 0x02, overflow: 0x04, meta: 0x08 } as const;
 
 /**
- * Page header: page number 8 bytes, transaction 8, padding 2, flags 2, lower 2, upper 2. `lower`
- * and `upper` bound the free space. They, and the node offsets that follow the header, count from
- * the end of the header. An overflow page has its number of pages (4 bytes) in place of the bounds.
+ * Page header: page number (8 bytes), transaction (8), padding (2), flags (2), lower (2), upper
+ * (2). `lower` and `upper` bound the free space. These bounds and the node offsets that follow the
+ * header are relative to the end of the header. An overflow page has its number of pages (4 bytes)
+ * in place of the bounds.
  */
 export const PAGE_HEADER_BYTES = 24;
-/** Node header: low and high half of a size or page number 2 + 2 bytes, flags 2, key size 2. */
+/**
+ * Node header: low and high half of a size or page number (2 bytes each), flags (2), key size (2).
+ */
 const NODE_HEADER_BYTES = 8;
-/** Bytes of a page for node offsets and nodes. */
+/** Number of bytes in a page that are available for node offsets and nodes. */
 const NODE_SPACE_BYTES = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES;
 const NODE_ON_OVERFLOW_PAGES = 0x01;
 const NODE_IS_TABLE = 0x02;
 /**
- * Tree record: padding 4 bytes, flags 2, depth 2, three page counts and the number of entries 32,
- * root page 8.
+ * Tree record: padding (4 bytes), flags (2), depth (2), three page counts and the number of entries
+ * (8 each), root page (8).
  */
 const TREE_RECORD_BYTES = 48;
 /**
- * Reference to a value that does not fit into a leaf: first page 8 bytes, transaction 8, number of
- * pages 8.
+ * Reference to a value that does not fit into a leaf: first page (8 bytes), transaction (8), number
+ * of pages (8).
  */
 const OVERFLOW_RECORD_BYTES = 24;
 /** Maximum number of levels of a tree. A deeper tree would not fit into the address space. */
 const MAX_TREE_DEPTH = 32;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 
-/** An LMDB file is damaged or has an unsupported format. */
+/** Thrown if an LMDB file is damaged or has an unsupported format. */
 export class LmdbFileError extends Error {
   override readonly name = 'LmdbFileError';
   readonly file: string;
   /** Where the fault is, in bytes from the start of the file. */
   readonly offset: number;
-  /** What is wrong, without the file and the offset. */
+  /** What is wrong, without the file name and the offset. */
   readonly reason: string;
 
   constructor(file: string, offset: number, reason: string) {
@@ -66,7 +69,7 @@ export class LmdbFileError extends Error {
 export interface LmdbTree {
   /** How LMDB compares keys and stores values. 0 means byte order and one value for each key. */
   readonly flags: number;
-  /** Number of levels. 1: the root is a leaf page. */
+  /** Number of levels. At depth 1 the root is a leaf page. */
   readonly depth: number;
   /** The root page, or undefined if the tree is empty. */
   readonly root: number | undefined;
@@ -113,7 +116,7 @@ export interface LmdbBranchNode {
   readonly child: number;
 }
 
-/** Whether the first bytes of a file are those of an LMDB file. */
+/** Whether `head` looks like the start of an LMDB file. */
 export function looksLikeLmdb(head: Buffer): boolean {
   if (head.length < MAGIC_OFFSET + 4) return false;
   const magic = head.readUInt32LE(MAGIC_OFFSET);
@@ -149,7 +152,7 @@ export function decodeLmdbMeta(page: LmdbPage): LmdbMeta {
   };
 }
 
-/** The page number that the page header states. */
+/** The page number stored in the page header. */
 export function pageNumberOf(bytes: Buffer): number {
   return Number(bytes.readBigUInt64LE(0));
 }
@@ -163,7 +166,7 @@ export function flagsOf(bytes: Buffer): number {
   return bytes.readUInt16LE(18);
 }
 
-/** The number of pages that the value on an overflow page takes. */
+/** The number of pages occupied by the value that starts on this overflow page. */
 export function overflowPagesOf(bytes: Buffer): number {
   return bytes.readUInt32LE(20);
 }
@@ -261,7 +264,7 @@ export function checkLmdbLeaf(
  * {@link decodeLmdbLeaf}, so use it only for files that were checked before.
  *
  * @param visitLarge called instead for a value that has pages of its own
- * @throws LmdbFileError if a row reaches beyond its page
+ * @throws LmdbFileError if a row extends beyond its page
  */
 export function visitLmdbRows(
   page: LmdbPage,
@@ -302,7 +305,7 @@ const BYTES_IN_LEAF: Readonly<
 
 /**
  * Checks that the nodes fill the end of the page without gaps. LMDB stores them that way, each at
- * an even offset, so this finds wrong lengths and missing rows.
+ * an even offset, so this check detects wrong lengths and missing rows.
  */
 function requireNoGaps<Node extends { readonly offset: number }>(
   page: LmdbPage,
@@ -376,7 +379,7 @@ function decodeTree(page: LmdbPage, offset: number): LmdbTree {
   return { flags, depth, entries, root: root === NO_ROOT ? undefined : Number(root) };
 }
 
-/** Returns the offsets of the nodes of a page, from the start of the page. */
+/** Returns the offsets of a page's nodes, relative to the start of the page. */
 function nodeOffsets(page: LmdbPage): number[] {
   const { lower, upper } = boundsOf(page);
   const nodes: number[] = [];

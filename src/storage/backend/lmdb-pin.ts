@@ -9,8 +9,8 @@ export interface LmdbPin {
 /**
  * Holds a read transaction on an LMDB file that a server may be writing to, so that the state being
  * read stays intact. LMDB reads only the meta pages for this, so damage elsewhere in the file
- * cannot crash the process. Returns undefined if LMDB's reader table is missing, which means that
- * no process has the file open, or if LMDB cannot open the file.
+ * cannot crash the process. Returns undefined if LMDB cannot open the file, or if its reader table
+ * is missing. A missing table means that no process has the file open.
  */
 export async function pinLmdbFile(fs: Fs, path: string): Promise<LmdbPin | undefined> {
   if ((await fs.stat(path + LOCK_SUFFIX)) === undefined) return undefined;

@@ -16,7 +16,7 @@ import {
 } from './lmdb-page.js';
 
 /**
- * The file is read in windows of this many bytes, because neighbouring pages are mostly read
+ * The file is read in windows of this many bytes, because neighbouring pages are usually read
  * together.
  */
 const WINDOW_BYTES = 64 * 1024;
@@ -26,13 +26,13 @@ const MAX_WINDOWS = 32;
 /**
  * Reads whole tables of an open LMDB file directly from its pages. This is several times as fast as
  * LMDB's cursors, which call native functions for each row. A read transaction must hold the state
- * that is read, so that LMDB does not overwrite its pages. Like LMDB's own reads, it blocks while
- * the disk is read.
+ * that is read, so that LMDB does not overwrite its pages. Like LMDB's own reads, these reads block
+ * on disk I/O.
  */
 export class LmdbRowPages {
   readonly #file: SyncFile;
   readonly #meta: LmdbMeta;
-  /** Windows by their number in the file, oldest first. */
+  /** The cached windows, keyed by their number in the file, oldest first. */
   readonly #windows = new Map<number, Buffer>();
 
   private constructor(file: SyncFile, meta: LmdbMeta) {
@@ -55,15 +55,14 @@ export class LmdbRowPages {
   }
 
   /**
-   * Iterates over the rows of a table in the order of their keys. The rows are views of copied
-   * pages.
+   * Iterates over the rows of a table in key order. The rows are views of copied pages.
    *
    * @throws LmdbFileError
    */
   *rows(table: string): Generator<Row, void> {
     for (const leaf of this.#leavesOf(table)) {
       const rows: Row[] = [];
-      // Windows are reused, also by other readers of the same state, so the rows need a copy.
+      // Copy the page, because this reader and other readers of the same state reuse the windows.
       const page = { ...leaf, bytes: Buffer.from(leaf.bytes) };
       this.#show(page, false, (source, keyAt, valueAt, end) => {
         rows.push([source.subarray(keyAt, valueAt), source.subarray(valueAt, end)]);
@@ -73,9 +72,9 @@ export class LmdbRowPages {
   }
 
   /**
-   * Calls `visit` for the rows of a table in the order of their keys, one leaf page in each step.
+   * Calls `visit` for the rows of a table in key order, one leaf page per step.
    *
-   * @param lengthsOnly large values are not read; `end` is where the value would end
+   * @param lengthsOnly if true, large values are not read, and `end` is where the value would end
    * @throws LmdbFileError
    */
   *visit(table: string, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {

@@ -19,8 +19,8 @@ export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 const LOWEST_KEY = Buffer.alloc(1);
 
 /**
- * Reads from one LMDB environment: from the newest commit, or, if there is a read transaction, from
- * the state that the transaction holds.
+ * Reads from one LMDB environment. With a read transaction, the view sees that transaction's state.
+ * Otherwise it sees the newest commit.
  */
 export class LmdbView implements BackendSnapshot {
   readonly #tables: LmdbTables;
@@ -123,7 +123,7 @@ export class LmdbView implements BackendSnapshot {
 
 /**
  * Returns a copy that the caller may keep. lmdb-js reuses the buffer `bytes`: its `length` is the
- * length of the value, while `byteLength` is that of the whole buffer.
+ * length of the value, but its `byteLength` is the length of the whole buffer.
  */
 export function copyBytes(bytes: Uint8Array): Buffer {
   const { length } = bytes;

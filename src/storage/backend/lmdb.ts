@@ -28,13 +28,13 @@ import { type Layer, mergeRows } from './merge-rows.js';
 import type { DeferredRows } from './sorted-rows.js';
 
 /**
- * Name of the file in the backend's directory. LMDB's reader table next to it has the suffix
- * `-lock`. The name `db` is reserved for etcd's own format.
+ * Name of the database file in the backend's directory. LMDB's reader table next to it has the
+ * suffix `-lock`. The name `db` is reserved for etcd's own format.
  */
 export const LMDB_FILE_NAME = 'db.lmdb';
 /**
- * Where a defragmentation writes the new file. A leftover from a crash is removed at the next
- * start.
+ * Name of the new file that a defragmentation writes. A leftover from a crash is removed at the
+ * next start.
  */
 const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
 
@@ -55,11 +55,14 @@ export interface LmdbBackendOptions extends BatchLimits {
   /** The directory of the database file. It must exist. */
   readonly directory: string;
   readonly clock: Clock;
-  /** Never wait for the disk (`--unsafe-no-fsync`). A power failure may then damage the file. */
+  /**
+   * Whether to skip syncing to disk (`--unsafe-no-fsync`). A power failure may then damage the
+   * file.
+   */
   readonly noSync?: boolean;
   /**
-   * Called once when the backend can commit nothing any more, usually because a commit has failed
-   * (disk full, I/O error). Reads are still answered, but the member must stop.
+   * Called once when the backend can no longer commit, usually because a commit has failed (disk
+   * full, I/O error). Reads are still answered, but the member must stop.
    */
   readonly onFatal?: (error: Error) => void;
   readonly logger?: Logger;
@@ -72,9 +75,11 @@ export interface LmdbBackendOptions extends BatchLimits {
    * meta pages and the branch pages are checked.
    */
   readonly checkWholeFile?: boolean;
-  /** The caller only reads. The record of the last clean stop is neither removed nor replaced. */
+  /**
+   * Whether the caller only reads. If so, the clean-stop record is neither removed nor replaced.
+   */
   readonly isReadOnly?: boolean;
-  /** Called now and then during the check with the position in the file and its length. */
+  /** Called periodically during the check with the current position and the file's length. */
   readonly onCheckProgress?: (read: number, total: number) => void;
   readonly fs?: Fs;
 }
@@ -239,8 +244,8 @@ export class LmdbBackend implements Backend {
   }
 
   /**
-   * Reads and writes continue during a defragmentation; commits wait until it is done. After a
-   * crash there is either the old file or the new one.
+   * Reads and writes continue during a defragmentation; commits wait until it is done. A crash
+   * leaves either the old file or the new one.
    */
   async defragment(): Promise<void> {
     this.#requireOpen();
@@ -250,7 +255,7 @@ export class LmdbBackend implements Backend {
     await this.#defragmenting;
   }
 
-  /** Builds the new contents in a second file, which then replaces the old one by a rename. */
+  /** Builds the new contents in a second file, then renames it over the old file. */
   async replaceWith(source: RowSource, adopt: () => void = () => {}): Promise<void> {
     this.#requireOpen();
     await this.#exclusively(() => this.#replace(source, adopt));
@@ -315,7 +320,7 @@ export class LmdbBackend implements Backend {
   }
 
   /**
-   * Replaces the database file by a new one that is already synced. The old file stays open until
+   * Replaces the database file with a new one that is already synced. The old file stays open until
    * its last snapshot is closed. `adopt` is called in the turn in which reads switch to the new
    * file.
    */
@@ -360,8 +365,8 @@ export class LmdbBackend implements Backend {
     // With `noSync`, a power failure may still lose the last writes, so no clean stop is recorded.
     if (checkWholeFile === true && isReadOnly !== true && noSync !== true) {
       const path = join(this.#options.directory, LMDB_FILE_NAME);
-      // The record is optional. If it cannot be written, for example on a full disk, the next start
-      // checks the whole file.
+      // The clean-stop record is optional. If it cannot be written, for example on a full disk, the
+      // next start checks the whole file.
       await recordCleanStop(this.#fs, path).catch(() => {});
     }
   }

@@ -30,7 +30,7 @@ export class MemoryDisk {
   #liveBytes = 0;
   #allocatedBytes = 0;
 
-  /** Returns a copy of the committed rows that the caller may write to. */
+  /** Returns a writable copy of the committed rows. */
   load(): { tables: Tables; liveBytes: number; allocatedBytes: number } {
     return {
       tables: cloneTables(this.#tables),
@@ -63,9 +63,9 @@ export class MemoryBackend implements Backend {
   #allocatedBytes: number;
   #preCommitHook: () => void = () => {};
   #closed = false;
-  /** While the batch is held open: the actions that wait for its end. */
+  /** The actions that wait for the end of a held batch. Undefined if no batch is held open. */
   #held: (() => void)[] | undefined;
-  /** The error of a commit or of `adopt`. Every later commit throws it again. */
+  /** The error thrown by a commit or by `adopt`. Every later commit throws it again. */
   #failure: unknown;
 
   constructor(options: MemoryBackendOptions = {}) {
@@ -92,7 +92,7 @@ export class MemoryBackend implements Backend {
   put(bucket: Bucket, key: Uint8Array | KeyText, value: Uint8Array): void {
     this.#requireOpen();
     requireStorableKey(key);
-    // A copy, because `value` may be a small part of a large receive buffer, which would otherwise
+    // Copy `value`, because it may be a small part of a large receive buffer, which would otherwise
     // stay in memory.
     const before = this.#tables[bucket].set(asKeyText(key), Buffer.from(asBuffer(value)));
     this.#liveBytes += value.length - (before?.length ?? -(key.length + ROW_OVERHEAD_BYTES));
@@ -138,7 +138,7 @@ export class MemoryBackend implements Backend {
     for (const act of waiting) act();
   }
 
-  /** Runs an action immediately or, while the batch is held open, at the end of the batch. */
+  /** Runs an action immediately, or at the end of the batch if the batch is held open. */
   #whole<Result>(act: () => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       const settle = (): void => {

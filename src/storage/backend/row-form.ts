@@ -4,8 +4,8 @@ const NUMBER_BYTES = 8;
 export class RowFormError extends Error {}
 
 /**
- * Returns the number in a value of 8 bytes.
- * @throws RowFormError if the value has another length
+ * Decodes an 8-byte value as a number.
+ * @throws RowFormError if the value has a different length
  */
 export function rowNumber(value: Buffer): bigint {
   if (value.length !== NUMBER_BYTES) {

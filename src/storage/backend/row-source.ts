@@ -28,8 +28,8 @@ export function* snapshotRows(
 }
 
 /**
- * The rows of a source are not in ascending order. An append-only writer would silently lose such
- * rows.
+ * Thrown if the rows of a source are not in ascending order. An append-only writer would silently
+ * lose such rows.
  */
 class RowOrderError extends Error {
   override readonly name = 'RowOrderError';
@@ -41,7 +41,7 @@ export class RowOrderCheck {
 
   /**
    * @throws RowOrderError
-   * @throws RangeError for a key that no backend stores
+   * @throws RangeError for a key that no backend can store
    */
   check({ bucket, rows }: RowBatch): void {
     let last = this.#last.get(bucket);
@@ -52,7 +52,7 @@ export class RowOrderCheck {
       }
       last = key;
     }
-    // A copy, because the key may be a view that would keep a whole page in memory.
+    // Copy the key, because it may be a view that would keep a whole page in memory.
     if (last !== undefined) this.#last.set(bucket, Buffer.from(last));
   }
 }

@@ -4,8 +4,8 @@ import { LMDB_PAGE_BYTES, PAGE_HEADER_BYTES } from './lmdb-page.js';
 /** LMDB stores a value longer than this many bytes on pages of its own. */
 const LONGEST_IN_LEAF = 2009;
 /**
- * Bytes that the row of such a large value takes in its leaf page: node header 8, key 17, reference
- * to the pages 24, padding 1, node offset 2.
+ * Bytes that the row of such a large value takes in its leaf page: node header (8), key (17),
+ * reference to the pages (24), padding (1), node offset (2).
  */
 const LEAF_ENTRY_BYTES = 52;
 /**
@@ -15,21 +15,21 @@ const LEAF_ENTRY_BYTES = 52;
 const BBOLT_EXTRA_BYTES = 17 + 16 + 8;
 /** bbolt packs two large rows into neighbouring pages, so each takes a multiple of half a page. */
 const HALF_PAGE_BYTES = LMDB_PAGE_BYTES / 2;
-/** The most by which LMDB's size exceeds bbolt's, roughly, in bytes per page of a large value. */
+/** Approximate maximum of the extra bytes that LMDB needs over bbolt, per page of a large value. */
 const MAX_EXCESS_OF_PAGE = HALF_PAGE_BYTES / 2;
 
 /**
  * Converts the size of an LMDB file into the size that a bbolt file with the same rows would have,
- * which is what the quota counts. LMDB rounds each large value up to whole pages, so a value just
- * over a page takes a third more than in bbolt. This excess is subtracted, so that a quota holds as
- * many keys as in etcd.
+ * which is what the quota counts. LMDB rounds each large value up to whole pages, so a value
+ * slightly larger than a page takes a third more space than in bbolt. This excess is subtracted, so
+ * that a quota holds as many keys as in etcd.
  *
  * For deleted values only the number of pages is known; they are assumed to have had the average
  * excess. The excess of the freed pages continues to be subtracted until the file is rewritten, so
  * that deleting keys never makes the reported size grow.
  */
 export class SizeMeter {
-  /** Pages of large values as of the last commit, and the total excess of their values in bytes. */
+  /** Number of pages of large values at the last commit, and their total excess in bytes. */
   #pages = 0;
   #excess = 0;
   /** The total that is subtracted, including the excess of free pages, in bytes. */

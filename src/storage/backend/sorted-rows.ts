@@ -22,8 +22,8 @@ export interface DeferredRows<V> {
 
 interface Chunk<V> extends Rows<V> {
   /**
-   * Identifies the map that may write to the chunk in place: the one with the same `#owner`. Every
-   * other map copies the chunk first.
+   * Only the map whose `#owner` is this object may write to the chunk in place. Every other map
+   * copies the chunk first.
    */
   readonly owner: object;
   /** If this is set, `keys` contains only the first key, and `values` is empty. */
@@ -31,9 +31,9 @@ interface Chunk<V> extends Rows<V> {
 }
 
 /**
- * A sorted map in chunks of arrays. Appending at the end is cheap, which suits revisions. A clone
- * shares the chunks, and each side copies a chunk before it writes to it, so cloning a map of a
- * million rows copies only a few thousand pointers.
+ * A sorted map, stored as chunks of arrays. Appending at the end is cheap, which suits revisions. A
+ * clone shares the chunks, and each side copies a chunk before it writes to it, so cloning a map of
+ * a million rows copies only a few thousand pointers.
  */
 export class SortedRows<V> {
   #chunks: Chunk<V>[];
@@ -110,7 +110,7 @@ export class SortedRows<V> {
 
   /**
    * Adds rows after the last one.
-   * @throws RangeError if the map already contains the first of their keys or a greater one
+   * @throws RangeError if the map already contains a key >= the first new key
    */
   append(deferred: DeferredRows<V>): void {
     const { firstKey, length } = deferred;
@@ -149,7 +149,7 @@ export class SortedRows<V> {
     return new RowCursor(this, start);
   }
 
-  /** Returns the position of the first row with a key >= `key`, for cursors. */
+  /** Returns the position of the first row with a key >= `key`. Used by cursors. */
   locate(key: KeyText): { chunk: number; index: number } {
     const position = Math.max(this.#chunkIndex(key), 0);
     const rows = this.chunkAt(position);
@@ -160,7 +160,7 @@ export class SortedRows<V> {
       : { chunk: position + 1, index: 0 };
   }
 
-  /** Returns the rows of the chunk at a position from {@link locate}, for cursors. */
+  /** Returns the rows of the chunk at a position from {@link locate}. Used by cursors. */
   chunkAt(position: number): Rows<V> | undefined {
     const chunk = this.#chunks[position];
     return chunk?.deferred === undefined ? chunk : chunk.deferred.createRows();

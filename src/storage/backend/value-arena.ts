@@ -43,7 +43,9 @@ export class ValueArena {
     return number * SLAB_BYTES + at;
   }
 
-  /** Returns the value at a position without copying it. It is valid until {@link release}. */
+  /**
+   * Returns the value at a position without copying it. The view is valid until {@link release}.
+   */
   view(position: number): Buffer {
     const number = Math.floor(position / SLAB_BYTES);
     const slab = this.#slabs[number];

@@ -7,10 +7,10 @@ import type { BufferedValue, WriteBuffer } from './write-buffer.js';
  * A very large batch would block the event loop if it were passed to LMDB in one turn. So its rows
  * are committed in several transactions.
  *
- * This works because rows of new revisions sort after all others in the bucket `key`. They are
- * committed first, while a marker in `meta` records the first of their keys. The last transaction
- * commits the rest of the batch and removes the marker. If a crash leaves the marker behind, the
- * rows from that key on belong to an unfinished batch and are ignored.
+ * This works because rows of new revisions sort after all others in the bucket `key`. These rows
+ * are committed first, and a marker in `meta` records their first key. The last transaction commits
+ * the rest of the batch and removes the marker. If a crash leaves the marker behind, the rows from
+ * that key on belong to an unfinished batch and are ignored.
  */
 
 /**
@@ -20,8 +20,8 @@ import type { BufferedValue, WriteBuffer } from './write-buffer.js';
 export const WRITTEN_AHEAD_KEY = Buffer.from('etcdkitWrittenAhead');
 
 /**
- * A batch with at most this many writes is committed in one transaction. Passing them to LMDB takes
- * about 10 ms. A batch is due after 10,000 writes, but may get more in the same turn.
+ * A batch with at most this many writes is committed in one transaction. Passing that many writes
+ * to LMDB takes about 10 ms. A batch is due after 10,000 writes, but may get more in the same turn.
  */
 export const MAX_WHOLE_ROWS = 12_000;
 /**
@@ -34,7 +34,7 @@ export const MAX_FED_ROWS = 2048;
  * Returns the rows of a batch that can be committed before the rest, or undefined if the batch is
  * small or has no such rows.
  *
- * @param lastKey no committed key of the bucket `key` is greater than this one
+ * @param lastKey an upper bound for the committed keys of the bucket `key`
  */
 export function rowsAhead(
   batch: WriteBuffer,

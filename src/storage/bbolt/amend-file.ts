@@ -11,9 +11,12 @@ import { type PageSink, TreeBuilder } from './tree-builder.js';
 
 /** Changes to a bbolt file. All other buckets stay unchanged. */
 export interface BboltAmendment {
-  /** New contents for buckets, as all their rows in key order. Missing buckets are created. */
+  /**
+   * Maps a bucket name to the bucket's complete new rows, in key order. Missing buckets are
+   * created.
+   */
   readonly replaced: ReadonlyMap<string, readonly Row[]>;
-  /** A row to add after the last one of an existing bucket. */
+  /** A row to append to an existing bucket. */
   readonly appended?: { readonly bucket: string; readonly row: Row };
 }
 
@@ -21,9 +24,9 @@ export interface BboltAmendment {
  * Changes a few small buckets of a file that no process has open. Like a bbolt transaction, it
  * appends new pages and then makes both meta pages point to them. Unchanged buckets are not read.
  * Afterwards the file has no unused space after its last page and no stored freelist. The replaced
- * pages are free.
+ * pages become free pages.
  *
- * The change is not atomic. Use it on a temporary copy that is renamed afterwards.
+ * The change is not atomic. Use this function on a temporary copy that is renamed afterwards.
  *
  * @throws BboltError if the parts that are changed are damaged
  */
@@ -132,7 +135,7 @@ function withLastChild(children: readonly BranchElement[], page: number): Branch
 
 /**
  * Writes both meta pages with newer transaction numbers than before. A transaction with an even
- * number has its meta in page 0, one with an odd number in page 1 (bbolt: internal/common/meta.go).
+ * number uses meta page 0, and one with an odd number uses page 1 (bbolt: internal/common/meta.go).
  */
 async function writeMetas(
   file: FileHandle,

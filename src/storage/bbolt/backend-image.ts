@@ -4,8 +4,8 @@ import type { ImageSource } from './image.js';
 const LOWEST_KEY = Buffer.alloc(1);
 
 /**
- * Makes a backend snapshot the source of a bbolt file. The snapshot must stay open until the file
- * is written.
+ * Wraps a backend snapshot as the source for a bbolt file. The snapshot must stay open until the
+ * file is written.
  */
 export function backendImageSource(snapshot: BackendSnapshot): ImageSource {
   // The writer passes only names from `buckets`, so the casts are safe.

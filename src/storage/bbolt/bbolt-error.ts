@@ -6,12 +6,12 @@ export interface BboltSite {
   readonly offset: number;
 }
 
-/** A bbolt file is damaged or has an unsupported format. */
+/** Thrown if a bbolt file is damaged or has an unsupported format. */
 export class BboltError extends Error implements BboltSite {
   override readonly name = 'BboltError';
   readonly file: string;
   readonly offset: number;
-  /** What is wrong, without the file and the offset. */
+  /** What is wrong, without the file name and the offset. */
   readonly reason: string;
 
   constructor({ file, offset }: BboltSite, reason: string) {

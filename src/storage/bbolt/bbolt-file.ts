@@ -23,14 +23,17 @@ export interface BboltWalkOptions {
   readonly visit?: PageVisitor | undefined;
   /** Iterate from the highest key to the lowest. Default false. */
   readonly reverse?: boolean | undefined;
-  /** Rows are used only until the next ones are requested, which saves memory. Default false. */
+  /**
+   * Whether the memory of rows may be reused once the caller requests the next rows. This saves
+   * memory. Default false.
+   */
   readonly reuses?: boolean | undefined;
 }
 
 /**
- * Reads a bbolt file. It takes no lock, never writes, and uses an amount of memory that does not
- * depend on the file's size. Everything it reads is checked: page numbers, bounds, page types and
- * key order. Nested buckets, which etcd never creates, are reported as an error.
+ * Reads a bbolt file. This class takes no lock, never writes, and uses an amount of memory that
+ * does not depend on the file's size. Everything it reads is checked: page numbers, bounds, page
+ * types and key order. Nested buckets, which etcd never creates, are reported as an error.
  */
 export class BboltFile {
   readonly path: string;
@@ -44,8 +47,8 @@ export class BboltFile {
   }
 
   /**
-   * @throws BboltError if it is not a bbolt file, or is truncated
-   * @throws ErrnoException if it cannot be read
+   * @throws BboltError if the file is not a bbolt file, or is truncated
+   * @throws ErrnoException if the file cannot be read
    */
   static async open(fs: Fs, path: string): Promise<BboltFile> {
     const file = await fs.open(path, { read: true });
@@ -61,7 +64,7 @@ export class BboltFile {
     return this.#pages.meta.pageBytes;
   }
 
-  /** The last transaction when the file was opened. */
+  /** Number of the last transaction at the time the file was opened. */
   get transaction(): bigint {
     return this.#pages.meta.transaction;
   }
@@ -81,7 +84,7 @@ export class BboltFile {
     return this.#pages.meta.freelist !== undefined;
   }
 
-  /** Length of all pages in bytes. The file may be longer; the rest has no meaning. */
+  /** Length of all pages in bytes. The file may be longer; the rest is unused. */
   get bytes(): number {
     return this.pageCount * this.pageBytes;
   }
@@ -106,7 +109,7 @@ export class BboltFile {
     throw new BboltError({ file: this.path, offset }, `page ${id} is out of bounds`);
   }
 
-  /** Iterates over the buckets in the order of their names. */
+  /** Iterates over the buckets, sorted by name. */
   async *buckets(visit?: PageVisitor): AsyncGenerator<BboltBucket> {
     for await (const leaf of this.#leaves(this.#pages.meta.root, { visit })) {
       for (const { key, value, isBucket } of elementsOf(leaf)) {
@@ -196,8 +199,8 @@ export class BboltFile {
   }
 
   /**
-   * Returns the page numbers in the stored freelist and the page that contains it, or undefined if
-   * the file stores none.
+   * Returns the freelist page and the page numbers that it lists, or undefined if the file stores
+   * no freelist.
    */
   async freelist(): Promise<{ page: StoredPage; ids: number[] } | undefined> {
     const { freelist } = this.#pages.meta;

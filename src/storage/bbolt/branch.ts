@@ -25,7 +25,7 @@ export function branchElementBytes({ key }: BranchElement): number {
   return ELEMENT_BYTES + key.length;
 }
 
-/** Writes a branch page at `at`, where `target` must contain zeros. */
+/** Writes a branch page at offset `at`. That part of `target` must be zero-filled. */
 export function encodeBranch(
   target: Buffer,
   at: number,

@@ -11,11 +11,11 @@ import type { StoredElement } from './leaf.js';
 
 /** Progress of reading a file. */
 export interface ReadProgress {
-  /** Rows read so far. */
+  /** Number of rows read so far. */
   readonly rows: number;
   /**
-   * Bytes of the pages read so far. This number stays below {@link BboltFile.bytes}, which includes
-   * free pages.
+   * Total size in bytes of the pages read so far. This number stays below {@link BboltFile.bytes},
+   * which includes free pages.
    */
   readonly bytes: number;
 }
@@ -71,8 +71,8 @@ function bucketOf({ name }: BboltBucket): Bucket | undefined {
 }
 
 /**
- * bbolt allows keys of 32,768 bytes. In practice only names of users and roles can exceed our
- * limit.
+ * Creates the error for a key that is too long for our backend. bbolt allows keys of 32,768 bytes.
+ * In practice only names of users and roles can exceed our limit.
  */
 function tooLong(file: BboltFile, bucket: Bucket, { key, offset }: StoredElement): BboltError {
   const start = key.subarray(0, 32).toString('latin1');

@@ -11,14 +11,15 @@ export interface ImageSource {
   /** Bucket names in byte order. */
   readonly buckets: readonly string[];
   /**
-   * Returns the rows of a bucket in ascending order of their unique keys, which have 1 to 32,768
-   * bytes. Each row is used only until the next one is requested.
+   * Returns the rows of a bucket in ascending key order. Keys are unique and 1 to 32,768 bytes
+   * long. Each row is used only until the next one is requested.
    */
   rows(bucket: string): Iterable<readonly [key: Uint8Array, value: Uint8Array]>;
   /**
-   * Visits the same rows without copying them. Implemented where that is faster.
+   * Visits the same rows without copying them. Implemented only where it is faster than `rows`.
    *
-   * @param lengthsOnly the values may be missing; only their lengths (`end - valueAt`) are valid
+   * @param lengthsOnly if true, the values may be missing; only their lengths (`end - valueAt`) are
+   *   valid
    */
   visit?(bucket: string, visit: RowVisitor, lengthsOnly: boolean): Iterable<void> | undefined;
 }
@@ -248,7 +249,7 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
     return id;
   }
 
-  /** Calls `encode` to fill the next `count` pages, which contain zeros. */
+  /** Calls `encode` to fill the next `count` pages, which are zero-filled beforehand. */
   write(count: number, encode: (target: Buffer, at: number) => void): void {
     this.#write(count, (target, at) => {
       target.fill(0, at, at + count * PAGE_BYTES);

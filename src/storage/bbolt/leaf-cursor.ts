@@ -33,8 +33,8 @@ interface OpenBranch {
 }
 
 /**
- * Iterates over the leaf pages of a tree and checks that each contains only keys that its parent
- * allows.
+ * Iterates over the leaf pages of a tree and checks that the keys of each page lie within the
+ * bounds set by its parent.
  */
 export class LeafCursor {
   readonly #pages: PageReader;

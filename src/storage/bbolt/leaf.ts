@@ -4,7 +4,7 @@ import { decodePageHeader, ELEMENT_BYTES, PAGE_HEADER_BYTES, PageKind, readU64 }
 
 /** Element flag of a nested bucket. Rows have no flags. */
 export const BUCKET_FLAG = 1;
-/** Length of a bucket's header, which an inline page may follow. */
+/** Length of a bucket's header. An inline page may follow the header. */
 export const BUCKET_HEADER_BYTES = 16;
 
 /**
@@ -32,8 +32,8 @@ export interface LeafPlaces {
   readonly site: BboltSite;
   readonly count: number;
   /**
-   * For each element the offsets of its key and of its value; at the end, the offset after the last
-   * value.
+   * The key offset and value offset of each element, followed by the offset at which the last value
+   * ends.
    */
   readonly places: readonly number[];
   /** Index of the first element that is a nested bucket, or -1. */

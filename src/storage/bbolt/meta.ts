@@ -9,7 +9,7 @@ const CHECKSUM_AT = 56;
 export const META_PAGE_BYTES = PAGE_HEADER_BYTES + 64;
 const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
 const FNV_PRIME = 0x100000001b3n;
-/** Stands for a freelist that is not stored. */
+/** Freelist page number that means that no freelist is stored. */
 export const NO_FREELIST = 0xffff_ffff_ffff_ffffn;
 const SMALLEST_PAGE_BYTES = 1024;
 const LARGEST_PAGE_BYTES = 16 * 1024 * 1024;
@@ -48,7 +48,7 @@ export function encodeMetaPage(target: Buffer, at: number, page: 0 | 1, meta: Bb
   body.writeBigUInt64LE(metaChecksum(body), CHECKSUM_AT);
 }
 
-/** Returns the checksum that belongs to the fields of a meta record. */
+/** Computes the checksum over the fields of a meta record. */
 export function metaChecksum(record: Buffer): bigint {
   return fnv1a64(record.subarray(0, CHECKSUM_AT));
 }
@@ -80,8 +80,8 @@ export function decodeMetaPage(source: Buffer, at: number): BboltMeta | string {
 }
 
 /**
- * Returns the possible offsets of the second meta page in ascending order. Needed if the first one,
- * which states the page size, is damaged.
+ * Returns the possible offsets of the second meta page in ascending order. They are needed if the
+ * first meta page is damaged, because that page stores the page size.
  */
 export function secondMetaOffsets(): number[] {
   const offsets: number[] = [];

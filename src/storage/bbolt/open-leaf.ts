@@ -3,7 +3,7 @@ import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './
 
 /** Initial buffer size, enough for most leaf pages. */
 const USUAL_DATA_BYTES = 4096;
-/** Number of elements for which there is room at first. */
+/** Initial capacity, in elements. */
 const USUAL_ELEMENTS = 128;
 const NO_BYTES = new Uint8Array(0);
 
@@ -24,8 +24,8 @@ export interface OpenLeaf {
 }
 
 /**
- * Computes the length of a leaf page. It stores no contents except the first key, so the value that
- * {@link inlineBucket} returns has the right length but no contents.
+ * Computes the length of a leaf page. This class stores no contents except the first key, so the
+ * value that {@link inlineBucket} returns has the right length but no contents.
  */
 export class CountedLeaf implements OpenLeaf {
   count = 0;
@@ -134,7 +134,7 @@ export class PackedLeaf implements OpenLeaf {
   clear(): void {
     this.count = 0;
     this.#dataBytes = 0;
-    // A single large value should not keep a large buffer for all following pages.
+    // Shrink the buffer, so that one large value does not keep it large for all following pages.
     if (this.#data.length > USUAL_DATA_BYTES) this.#data = new Uint8Array(USUAL_DATA_BYTES);
   }
 

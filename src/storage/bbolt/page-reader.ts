@@ -14,7 +14,7 @@ import {
 } from './page.js';
 
 /**
- * The file is read in windows of this many bytes, because neighbouring pages are mostly read
+ * The file is read in windows of this many bytes, because neighbouring pages are usually read
  * together.
  */
 const WINDOW_BYTES = 256 * 1024;
@@ -51,7 +51,7 @@ export class PageReader {
     });
   }
 
-  /** @throws BboltError if neither meta page is valid, or the file is shorter than they state */
+  /** @throws BboltError if neither meta page is valid, or the file is truncated */
   static async open(file: FileHandle): Promise<PageReader> {
     const meta = await readMeta(file);
     const size = await file.size();
@@ -79,8 +79,8 @@ export class PageReader {
   /**
    * Returns a page with its overflow pages.
    *
-   * @throws BboltError if the page is out of bounds, cut off or too large, or if its header has
-   *   another page number
+   * @throws BboltError if the page is out of bounds, truncated or too large, or if its header has a
+   *   different page number
    */
   async read(id: number): Promise<StoredPage> {
     const page = this.#single(id, await this.#firstPage(this.#offsetOf(id)));
@@ -113,8 +113,8 @@ export class PageReader {
   }
 
   /**
-   * Returns the page with its overflow pages if they are in the cache, as is usual for values of
-   * some kilobytes; otherwise undefined.
+   * Returns the page with its overflow pages if they are in the cache, as is usual for values of a
+   * few kilobytes; otherwise undefined.
    */
   #wholeInCache(page: StoredPage): StoredPage | undefined {
     const { header, bytes: first, site } = page;
@@ -147,9 +147,9 @@ export class PageReader {
   }
 
   /**
-   * Returns how many bytes of a page and its overflow pages must be read. This follows from where
-   * the last element ends. The number of overflow pages in the header is only an upper limit,
-   * because in a damaged header it could cover the whole file.
+   * Returns how many bytes of a page and its overflow pages must be read. The result is derived
+   * from the end of the last element. The number of overflow pages in the header is only an upper
+   * limit, because in a damaged header it could cover the whole file.
    *
    * @param start the first bytes of the page. If they do not include the last element, the result
    *   is undefined
@@ -216,8 +216,8 @@ async function readMeta(file: FileHandle): Promise<BboltMeta> {
 }
 
 /**
- * Reads the second meta page, assuming pages of `pageBytes`. Returns undefined if it is not valid
- * there.
+ * Reads the second meta page, assuming pages of `pageBytes`. Returns undefined if there is no valid
+ * meta page at that offset.
  */
 async function readMetaAt(file: FileHandle, pageBytes: number): Promise<BboltMeta | undefined> {
   const meta = decodeMetaPage(await file.read(pageBytes, META_PAGE_BYTES), 0);

@@ -4,7 +4,7 @@ import type { StoredPage } from './page-reader.js';
 
 /**
  * Records which pages are in use, with one bit for each page, while a caller walks through the
- * whole file. Finds pages that are used twice, used although free, or neither used nor free, like
+ * whole file. Finds pages that are used twice, both used and free, or neither used nor free, like
  * `bbolt check` (bbolt: tx_check.go).
  */
 export class PageUse {
@@ -25,7 +25,7 @@ export class PageUse {
   };
 
   /**
-   * Checks the freelist after all trees were visited: if one is stored, it must contain exactly the
+   * Checks the freelist after all trees were visited. A stored freelist must contain exactly the
    * pages that are not in use.
    *
    * @throws BboltError

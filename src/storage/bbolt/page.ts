@@ -9,12 +9,12 @@ export const PAGE_BYTES = 4096;
 /** Maximum number of elements in a page. */
 export const MAX_ELEMENTS = 65_534;
 /**
- * Value of the `count` field if a freelist has more pages than fit into the field. The first entry
+ * Value of the `count` field if a freelist's page count is too large for the field. The first entry
  * then contains the real count.
  */
 export const HUGE_COUNT = 0xffff;
 
-/** Page types, as stored in the header's flags. A page has exactly one. */
+/** Page types, as stored in the header's flags. A page has exactly one type. */
 export const PageKind = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 
 export interface PageHeader {
@@ -33,7 +33,7 @@ export function encodePageHeader(target: Buffer, at: number, header: PageHeader)
   target.writeUInt32LE(header.overflow, at + 12);
 }
 
-/** Decodes a page header. `source` must contain all of it. */
+/** Decodes a page header. `source` must contain the whole header. */
 export function decodePageHeader(source: Buffer, at: number): PageHeader {
   return {
     id: readU64(source, at),

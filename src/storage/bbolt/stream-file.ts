@@ -21,9 +21,9 @@ export interface StreamedBucket {
 /**
  * Writes a bbolt file without free pages and syncs it. The source is read only once, and memory use
  * does not depend on its size. The meta pages are written last, so that nobody can open an
- * incomplete file. Like the files of etcd on Linux it has no stored freelist.
+ * incomplete file. Like etcd's files on Linux, the file has no stored freelist.
  *
- * @param buckets in the order of their names
+ * @param buckets sorted by name
  * @returns the length of the file in bytes
  */
 export async function streamBboltFile(

@@ -14,8 +14,8 @@ export interface PageSink<Leaf extends OpenLeaf = OpenLeaf> {
 }
 
 /**
- * A finished tree: its root page, or, if the tree is small, the value of a bucket that stores its
- * elements inline.
+ * A finished tree, given by its root page. A small tree is instead given as a bucket value that
+ * stores the elements inline.
  */
 export type BuiltTree = { readonly page: number } | { readonly inline: Buffer };
 
@@ -28,7 +28,7 @@ const LEAST_CHILDREN = 2;
 const INLINE_FRACTION = 1 / 4;
 
 /**
- * Packs elements into the pages of one tree. They must arrive in the order of their keys, and their
+ * Packs elements into the pages of one tree. The elements must arrive in key order, and their
  * buffers may be reused afterwards. Pages are built from the bottom up; only the current leaf page
  * and two branch pages per level are kept in memory.
  *
@@ -118,7 +118,7 @@ export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
 }
 
 /**
- * The branch pages of one level. The last two are kept back, so that their children can be
+ * The branch pages of one level. The last two pages are held back, so that their children can be
  * distributed evenly.
  */
 class BranchLevel {

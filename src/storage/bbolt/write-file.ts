@@ -11,11 +11,11 @@ import {
 
 /** Blocks are written to the file once this many bytes have been collected. */
 const WRITE_BYTES = 1024 * 1024;
-/** Planning steps in one turn of the event loop. */
+/** Number of planning steps in one turn of the event loop. */
 const STEPS_PER_TURN = 64;
 
 export interface WriteFileOptions extends ImageOptions {
-  /** Called now and then with the number of bytes written and the length of the whole file. */
+  /** Called periodically with the number of bytes written and the length of the whole file. */
   readonly onProgress?: (writtenBytes: number, totalBytes: number) => void;
 }
 

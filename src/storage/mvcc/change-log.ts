@@ -12,7 +12,8 @@ import type { MvccState } from './state.js';
 import type { MvccChange, MvccEvent } from './types.js';
 
 /**
- * Yields the changes from revision `from` on, one whole revision at a time, read from the backend.
+ * Reads the changes from the backend, starting at revision `from`. Yields one whole revision at a
+ * time.
  */
 export function* readChanges(state: MvccState, from: number): Generator<MvccChange> {
   const start = encodeRevisionKey(Math.max(0, from), 0);

@@ -17,7 +17,9 @@ import {
 } from './revision-key.js';
 import type { MvccState } from './state.js';
 
-/** Index keys compacted in one turn of the event loop, which takes about a millisecond. */
+/**
+ * Number of index keys compacted in one turn of the event loop, which takes about a millisecond.
+ */
 const INDEX_CHUNK_KEYS = 500;
 
 /** Maximum number of rows, and of bytes of values, examined in one turn of the event loop. */
@@ -44,14 +46,14 @@ export interface CompactionContext extends CompactionLimits {
   onFatal(error: Error): void;
 }
 
-/** A compaction that was requested and waits to be carried out. */
+/** A compaction that was requested and is waiting to run. */
 export interface CompactionJob {
   readonly revision: number;
-  /** The revision compacted before this one. */
+  /** The revision of the previous compaction. */
   readonly previousRevision: number;
   /**
-   * Whether the previous compaction had finished when this job was requested. Only then is the hash
-   * that this job computes valid.
+   * Whether the previous compaction had finished when this job was requested. If not, the hash that
+   * this job computes is invalid.
    */
   readonly isPreviousFinished: boolean;
   /**
@@ -62,7 +64,7 @@ export interface CompactionJob {
 }
 
 /**
- * Carries out compactions one after another, in small steps between which the event loop runs.
+ * Runs compactions one after another, in small steps, and yields to the event loop between steps.
  * There is at most one job for each revision.
  */
 export class CompactionQueue {
@@ -174,14 +176,14 @@ export class CompactionQueue {
     return new KeyValueHasher(job.previousRevision, job.revision, anyRetained ? isKept : undefined);
   }
 
-  /** Deletes the rows of compacted revisions and returns their number. */
+  /** Deletes the rows of compacted revisions and returns how many were deleted. */
   async #compactRows(job: CompactionJob, hasher: KeyValueHasher): Promise<number> {
     const { state, clock, metrics } = this.#context;
     const batchLimit = this.#context.compactionBatchLimit || DEFAULT_COMPACTION_BATCH_LIMIT;
     const end = encodeMainRevision(job.revision + 1);
     let start = encodeRevisionKey(0, 0);
     let deleted = 0;
-    /** Rows of this batch. */
+    /** Number of rows examined in this batch. */
     let visited = 0;
     for (;;) {
       this.#requireRunning();

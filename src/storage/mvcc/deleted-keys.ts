@@ -8,7 +8,7 @@ import type { MvccEvent, MvccEvents } from './types.js';
 /**
  * Keys that one transaction deleted, with consecutive sub revisions. Their rows and events are
  * created when they are needed: a deletion of many keys would otherwise fill the memory with small
- * objects, whose garbage collection would hold up other requests.
+ * objects, and collecting them would delay other requests.
  */
 export class DeletedKeys implements DeferredRows<Buffer>, MvccEvents {
   readonly #keys: readonly KeyText[];

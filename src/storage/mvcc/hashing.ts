@@ -18,12 +18,12 @@ import {
 const CHUNK_ROWS = 1000;
 /** A turn also ends after this many bytes. */
 const CHUNK_BYTES = 1024 * 1024;
-/** Index keys examined in one turn. */
+/** Number of index keys examined in one turn. */
 const CHUNK_KEYS = 5000;
 
 const LOWEST_KEY = Buffer.alloc(1);
 
-/** Keys of the bucket `meta` whose values differ between members with the same state. */
+/** Keys in the bucket `meta` whose values can differ even between members with the same state. */
 const UNHASHED_META = new Set(['consistent_index', 'term', 'storageVersion']);
 
 /** Whether the Hash RPC covers a row. */
@@ -32,8 +32,8 @@ export function isHashedRow(bucket: string, key: Buffer): boolean {
 }
 
 /**
- * Computes the hash of the bucket `key` at `revision`, as HashKV and the corruption check of etcd
- * do (etcd: server/storage/mvcc/hash.go). Yields to the event loop. The index must not be compacted
+ * Computes the hash of the bucket `key` at `revision`, as etcd's HashKV and corruption check do
+ * (etcd: server/storage/mvcc/hash.go). Yields to the event loop. The index must not be compacted
  * above `revision` until the hash is finished.
  */
 export async function hashKeyValues(
@@ -44,7 +44,7 @@ export async function hashKeyValues(
   clock: Clock,
 ): Promise<KeyValueHash> {
   // The hash covers a row at or below the compacted revision only if the row is visible at
-  // `revision`. Looking up each row in the index avoids building a set of them.
+  // `revision`. Looking up each row in the index avoids building a set of the visible rows.
   const keep = (key: Buffer, value: Buffer): boolean => {
     const visible = index.get(keyText(keyOf(value)), revision);
     return (

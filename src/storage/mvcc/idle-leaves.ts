@@ -2,8 +2,8 @@ import type { KeyText } from '../../base/bytes.js';
 import { Inner, type Leaf, type Node, type Pack } from './key-tree-nodes.js';
 
 /**
- * A leaf is packed by the third pass after its last use. With a lower number, leaves that are used
- * now and then would be packed and unpacked all the time.
+ * A leaf is packed once it has been unused for this many passes. With a lower number, leaves that
+ * are used occasionally would be packed and unpacked all the time.
  */
 export const IDLE_PASSES = 3;
 /** A step of a pass ends after it has visited this many leaves, or packed this many bytes. */
@@ -11,8 +11,9 @@ const STEP_VISITED = 8192;
 const STEP_BYTES = 512 * 1024;
 
 /**
- * Runs one step of a pass over the leaves of a tree, from the leaf of `start` on, and packs those
- * that have not been used for {@link IDLE_PASSES} passes, or whose deferred form wastes memory.
+ * Runs one step of a pass over the leaves of a tree, beginning at the leaf that contains `start`.
+ * Packs a leaf if it has not been used for {@link IDLE_PASSES} passes, or if its deferred form
+ * wastes memory.
  *
  * @returns where the next step starts, or undefined after the last leaf
  */

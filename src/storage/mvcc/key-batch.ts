@@ -9,7 +9,7 @@ import { KeySlots } from './key-slots.js';
 const FULL_KEYS = 2 ** 25;
 const FULL_BYTES = 10 ** 9;
 /**
- * Lower limits for two kinds of batches. If each key occurs more than {@link MAX_REPEATS} times on
+ * Smaller limits that apply in two cases. If each key occurs more than {@link MAX_REPEATS} times on
  * average, the batch takes more memory than the index, which stores a key only once. If the keys
  * have more than {@link MAX_AVERAGE_BYTES} on average, the steps of the sort take too long.
  */
@@ -56,7 +56,7 @@ interface Group {
 /** Collects keys and sorts them without creating an object for each. */
 export class KeyBatch {
   #bytes: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
-  /** Where the key at each position ends in `#bytes`. The next one begins there. */
+  /** For each position, the offset in `#bytes` at which its key ends and the next key begins. */
   #ends: Uint32Array = new Uint32Array(FIRST_KEYS);
   #count = 0;
   readonly #distinct = new DistinctEstimate();
@@ -121,7 +121,7 @@ export class KeyBatch {
   }
 
   /**
-   * Sorts the keys in short steps, and returns their positions in the byte order of the keys. Equal
+   * Sorts the keys by byte order in short steps, and returns their positions in sorted order. Equal
    * keys keep the order in which they were added.
    */
   *sorted(): Steps<Uint32Array> {
@@ -169,7 +169,7 @@ export class KeyBatch {
 
   /**
    * Returns how many bytes the keys from index `from` to `to` share with the first key of their
-   * group, but at most `most`.
+   * group. The result is capped at `most`.
    */
   #sharedLength(group: Group, from: number, to: number, most: number): number {
     const bytes = this.#bytes;
@@ -199,7 +199,8 @@ export class KeyBatch {
     yield* inParts(from, to, (start, end) => {
       depth = this.#sharedLength(group, start, end, depth);
     });
-    // Keep the digits, because reading a byte of each key misses the processor's cache.
+    // Store each key's partition number (its digit), because reading a byte of each key causes CPU
+    // cache misses.
     const positions = new Uint32Array(to - from);
     const digits = new Uint16Array(to - from);
     const places = new Uint32Array(258);
@@ -323,7 +324,7 @@ export class KeyBatch {
   }
 }
 
-/** Calls `work` for consecutive parts of the indexes from `from` to `to`, one in each step. */
+/** Calls `work` for consecutive parts of the indexes from `from` to `to`, one part per step. */
 function* inParts(from: number, to: number, work: (from: number, to: number) => void): Steps<void> {
   for (let start = from; start < to; start += STEP_KEYS) {
     if (start > from) yield;

@@ -49,8 +49,8 @@ export class Generation {
   }
 
   /**
-   * Stores the revision visible at `atRevision` in `found`. Returns false if there is none in this
-   * generation.
+   * Stores the revision visible at `atRevision` in `found`. Returns false if this generation has no
+   * such revision.
    */
   find(atRevision: number, found: VisibleRevision): boolean {
     const position = this.positionAt(atRevision);
@@ -73,8 +73,8 @@ export class Generation {
   }
 
   /**
-   * Removes the revisions before the one visible at `atRevision`. Returns false if none is visible
-   * there.
+   * Removes all revisions older than the revision visible at `atRevision`. Returns false if no
+   * revision is visible there.
    */
   forgetBefore(atRevision: number): boolean {
     const position = this.positionAt(atRevision);
@@ -96,7 +96,7 @@ export class VisibleRevision {
 /**
  * A key with any number of revisions, divided into generations as in etcd
  * (server/storage/mvcc/key_index.go). A generation starts with a put and ends with a deletion (a
- * tombstone), after which a new, empty generation is open.
+ * tombstone), after which a new, empty generation is opened.
  *
  * The object itself is the open generation, so finding the newest revision needs fewer memory
  * accesses. With many keys, memory accesses take most of the lookup time.
@@ -119,7 +119,7 @@ export class KeyHistory extends Generation {
     return history;
   }
 
-  /** All generations, oldest first. The last one is the open one. */
+  /** All generations, oldest first. The last is the open generation. */
   get generations(): readonly Generation[] {
     return [...(this.#closed ?? []), this];
   }

@@ -22,7 +22,7 @@ import { MAX_CACHED_ROW_BYTES, RowCache } from './row-cache.js';
 /** Thrown to abort a count that visits too many keys. */
 const TOO_MANY_VISITED = Symbol('too many keys visited');
 
-/** A key and its revision visible to a read. */
+/** A key and the revision of it that a read sees. */
 export interface IndexEntry {
   readonly key: KeyText;
   readonly main: number;
@@ -49,7 +49,7 @@ export interface SelectedKeys {
 export interface CompactedKeys {
   /** Where the next step starts, or undefined after the last key. */
   readonly next: KeyText | undefined;
-  /** Whether this step kept any revision at or below the compacted one. */
+  /** Whether this step kept any revision at or below the compacted revision. */
   readonly anyRetained: boolean;
 }
 
@@ -78,7 +78,7 @@ export class KeyIndex {
 
   /**
    * Records a put. Returns the key's new version and create_revision; the object is reused by the
-   * next call. The revision must be greater than all earlier ones of the key.
+   * next call. The revision must be greater than all earlier revisions of the key.
    */
   put(key: KeyText, main: number, sub: number): Readonly<VisibleRevision> {
     const tree = this.#tree;
@@ -102,8 +102,8 @@ export class KeyIndex {
   }
 
   /**
-   * Makes one pass over the index and packs the leaves that were not used during the last passes.
-   * The index may be read and written between two steps.
+   * Makes one pass over the index and packs the leaves that were not used during recent passes. The
+   * index may be read and written between two steps.
    */
   *packIdle(): Steps<void> {
     let next = this.#tree.packIdle('', packEntries);
@@ -120,10 +120,10 @@ export class KeyIndex {
   }
 
   /**
-   * Records the deletion of existing keys with start <= key < end (`end` undefined: to the last
-   * key). Examines at most `limit` keys and numbers the deletions with sub revisions from `sub` on.
-   * Calls `onDelete` before each deletion with the key's last revision; that object is valid only
-   * during the call.
+   * Records the deletion of existing keys with start <= key < end (no upper bound if `end` is
+   * undefined). Examines at most `limit` keys and numbers the deletions with sub revisions from
+   * `sub` on. Calls `onDelete` before each deletion with the key's last revision; that object is
+   * valid only during the call.
    *
    * @returns where to continue, or undefined at the end of the range
    */
@@ -209,7 +209,7 @@ export class KeyIndex {
 
   /**
    * Appends a leaf while the index is rebuilt from the backend. Its keys must sort after all
-   * others.
+   * existing keys.
    */
   appendLeaf(leaf: DeferredLeaf<KeyRecord>): void {
     this.#tree.appendLeaf(leaf);
@@ -260,8 +260,8 @@ export class KeyIndex {
   }
 
   /**
-   * Returns the keys with start <= key < end (`end` undefined: to the last key) visible at
-   * `atRevision`, in order, at most `limit` of them (0: all).
+   * Returns the keys with start <= key < end that are visible at `atRevision`, in order. An
+   * undefined `end` means no upper bound. Returns at most `limit` keys; 0 means no limit.
    */
   range(start: KeyText, end: KeyText | undefined, atRevision: number, limit: number): IndexEntry[] {
     return this.rangeChunk(start, end, atRevision, limit, Number.POSITIVE_INFINITY).entries;
@@ -429,7 +429,7 @@ export class KeyIndex {
   }
 }
 
-/** Reads the end of a key's history, to which a put appends. */
+/** Loads the end of a key's history into the CPU cache, because a put appends there. */
 function touchRecord(record: KeyRecord): number {
   return record instanceof KeyHistory && record.isLive ? record.lastMain : 0;
 }

@@ -2,7 +2,7 @@ import type { KeyText } from '../../base/bytes.js';
 import { Inner, type Leaf, type Node } from './key-tree-nodes.js';
 
 /**
- * The positions of keys in a `KeyTree` that will be looked up next, in this order.
+ * Finds the `KeyTree` positions of the keys that will be looked up next, in lookup order.
  *
  * A lookup in a large tree spends most of its time waiting for memory, and each access depends on
  * the previous one. This class looks up several keys together, one stage at a time, so that the
@@ -23,7 +23,7 @@ export class KeyPrefetch<V> {
 
   /**
    * Looks up `keys` and replaces the previous hints.
-   * @param touch reads the parts of a value that will be needed, and returns any of their numbers
+   * @param touch reads the parts of a value that will be needed, and returns any number from them
    */
   load(root: Node<V>, keys: readonly KeyText[], touch: (value: V) => number): void {
     const leaves = leavesOf(root, keys);
@@ -60,7 +60,10 @@ export class KeyPrefetch<V> {
     return this.position < this.leaf.keys.length && this.leaf.keys[this.position] === key;
   }
 
-  /** Drops all hints. Call it when a leaf leaves the tree, because that leaf keeps its keys. */
+  /**
+   * Drops all hints. Call it when a leaf is removed from the tree. The removed leaf keeps its keys,
+   * so hints that point to it would still look valid.
+   */
   clear(): void {
     this.#next = this.#keys.length;
   }

@@ -3,7 +3,7 @@ import { FROM_KEY, type RangeEnd } from '../../base/key-range.js';
 
 export { FROM_KEY, ONE_KEY, type RangeEnd } from '../../base/key-range.js';
 
-/** Returns the exclusive end of a range of more than one key, or undefined if it has no end. */
+/** Returns the exclusive end of a multi-key range, or undefined if the range has no end. */
 export function exclusiveEnd(rangeEnd: RangeEnd): KeyText | undefined {
   return rangeEnd === FROM_KEY ? undefined : rangeEnd;
 }

@@ -102,8 +102,8 @@ export interface StoredRow {
 }
 
 /**
- * Adds a row to the record of its key while the index is rebuilt. The rows of a key must come in the
- * order of their revisions.
+ * Adds a row to the record of its key while the index is rebuilt. The rows of a key must be added
+ * in revision order.
  *
  * @param record undefined for the first row of a key
  * @returns the updated record, or `record` unchanged if the row is a tombstone of a key that is

@@ -10,7 +10,7 @@ const WORD_BYTES = 4;
 const SEARCHES_BEFORE_ABBREVIATING = 32;
 /** Maximum length of the common prefix that is stored. */
 const MAX_PREFIX_BYTES = 256;
-/** An array element takes 8 bytes, and a cache line has 64. */
+/** An array element takes 8 bytes, and a cache line holds 64 bytes. */
 const WORDS_PER_CACHE_LINE = 8;
 
 /** The first bytes of {@link loadedKey}, then zeros. */
@@ -36,7 +36,7 @@ export class KeySearch {
     this.#searches = 0;
   }
 
-  /** Loads the abbreviations into the processor's cache. The result has no meaning. */
+  /** Loads the abbreviations into the processor's cache. The return value is arbitrary. */
   touch(): number {
     const words = this.#words;
     if (words === undefined) return 0;
@@ -60,7 +60,8 @@ export class KeySearch {
     wanted ^= 1 << 31;
     const first = Math.ceil(prefixBytes / WORD_BYTES);
     let low = first;
-    // This binary search has no branch that depends on the data, so none is mispredicted.
+    // This binary search has no branch that depends on the data, which avoids branch
+    // mispredictions.
     for (let count = words.length - first; count > 1; count -= count >> 1) {
       const half = count >> 1;
       low += half & -Number((words[low + half - 1] as number) < wanted);

@@ -1,4 +1,4 @@
-/** A slot has 4 bytes for the hash, 4 unused ones, and 8 for the position. */
+/** A slot has 4 bytes for the hash, 4 unused bytes, and 8 bytes for the position. */
 const SLOT_BYTES = 16;
 /** Number of consecutive slots that can hold the entry for a given hash. */
 const WAYS = 8;
@@ -51,8 +51,8 @@ export class KeySlots {
   }
 
   /**
-   * Adds an entry. It replaces the one with the same hash or, if no slot is free, the one with the
-   * lowest position.
+   * Adds an entry. It replaces an existing entry with the same hash. Otherwise, if no slot is free,
+   * it replaces the entry with the lowest position.
    */
   set(hash: number, position: number): void {
     if (2 * this.#used > this.#count && this.#mayGrow) this.#grow();
@@ -69,7 +69,7 @@ export class KeySlots {
     this.#positions[2 * chosen + 1] = position;
   }
 
-  /** Changes the position of an entry, if the table has one with this hash and position. */
+  /** Changes the position of an entry, if the table has an entry with this hash and position. */
   replace(hash: number, position: number, replacement: number): void {
     const slot = this.find(hash);
     if (slot !== -1 && this.position(slot) === position)

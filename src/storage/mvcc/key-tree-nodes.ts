@@ -38,7 +38,7 @@ export interface Entries<V> {
   readonly values: V[];
 }
 
-/** The entries of a leaf in a compact form, from which they are created when one is needed. */
+/** The entries of a leaf in a compact form. They are created from it when first needed. */
 export interface DeferredEntries<V> {
   readonly firstKey: KeyText;
   /** Whether this form keeps much more memory in use than a packed one would. */
@@ -54,7 +54,7 @@ export interface PackedLeaf<V> extends DeferredEntries<V> {
 /** Converts the entries of a leaf into a compact form. Returns undefined if that is impossible. */
 export type Pack<V> = (entries: Entries<V>) => PackedLeaf<V> | undefined;
 
-/** The contents of a new leaf whose entries are created when one of them is needed. */
+/** The contents of a new leaf whose entries are created when first needed. */
 export interface DeferredLeaf<V> extends DeferredEntries<V> {
   /** Number of entries, from 1 to {@link NODE_CAPACITY}. */
   readonly length: number;
@@ -117,7 +117,7 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
     this.keysChanged();
   }
 
-  /** Replaces the entries by their packed form. The notes and a {@link Clearing} stay valid. */
+  /** Replaces the entries with their packed form. The notes and a {@link Clearing} stay valid. */
   unload(packed: DeferredEntries<V>): void {
     this.deferred = packed;
     this.keys = [];
@@ -243,8 +243,8 @@ export class Inner<V> extends KeySearch {
 export type Node<V> = Leaf<V> | Inner<V>;
 
 /**
- * Changes the weight of a leaf and of all nodes above it. `stamp` may be lower than earlier ones
- * while the tree is built.
+ * Changes the weight of a leaf and of all nodes above it. While the tree is being built, `stamp`
+ * may be lower than earlier stamps.
  */
 export function changeWeight<V>(leaf: Leaf<V>, delta: number, stamp: number): void {
   let node: Node<V> | undefined = leaf;

@@ -31,8 +31,8 @@ const MERGE_BELOW = 32;
  * compute the total weight at an earlier stamp by visiting only the two ends of the range and the
  * subtrees that changed since.
  *
- * {@link clearSome} sets the weights of entries of one leaf to 0. If the whole leaf is in the
- * range, it only marks the leaf, and the values are changed when the leaf is visited the next time.
+ * {@link clearSome} sets the weights of entries in one leaf to 0. If the whole leaf is in the
+ * range, the method only marks the leaf, and the values are updated at the next visit to the leaf.
  *
  * Single entries are changed through a cursor: {@link seek} positions it, and the `...AtCursor`
  * methods act on its entry. After an insertion or removal the position is undefined until the next
@@ -98,7 +98,7 @@ export class KeyTree<V> {
     this.#cursorLeaf.values[this.#cursorPosition] = value;
   }
 
-  /** The note of the entry at the cursor, or 0. It stays until it is changed. */
+  /** The note of the entry at the cursor, or 0. A note is kept until it is changed. */
   get noteAtCursor(): number {
     return this.#cursorLeaf.notes?.[this.#cursorPosition] ?? 0;
   }
@@ -112,7 +112,7 @@ export class KeyTree<V> {
     changeWeight(this.#cursorLeaf, delta, stamp);
   }
 
-  /** Inserts an entry at the cursor, after `seek(key)` found none. */
+  /** Inserts an entry at the cursor, after `seek(key)` found no entry. */
   insertAtCursor(key: KeyText, value: V, weight: number, stamp: number): void {
     const leaf = this.#cursorLeaf;
     this.#sought = undefined;
@@ -126,7 +126,7 @@ export class KeyTree<V> {
     }
   }
 
-  /** Appends a leaf. Its keys must sort after all others. */
+  /** Appends a leaf. Its keys must sort after all existing keys. */
   appendLeaf(deferred: DeferredLeaf<V>): void {
     this.#sought = undefined;
     let last = this.#root;
@@ -156,9 +156,9 @@ export class KeyTree<V> {
   }
 
   /**
-   * Calls `visit` for each entry with start <= key < end (`end` undefined: to the last one) in
-   * order, until it returns false. During the call the cursor is at that entry. `visit` must not
-   * insert, remove or seek entries.
+   * Calls `visit` in order for each entry with start <= key < end, until `visit` returns false. An
+   * undefined `end` means no upper bound. During the call the cursor is at that entry. `visit` must
+   * not insert, remove or seek entries.
    */
   scan(start: KeyText, end: KeyText | undefined, visit: (key: KeyText, value: V) => boolean): void {
     let leaf: Leaf<V> | undefined = this.#leafOf(start);

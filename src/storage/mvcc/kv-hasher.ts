@@ -42,8 +42,8 @@ export class KeyValueHasher {
     if (main > this.#revision) return;
     if (main <= this.#compactRevision) {
       if (this.#keep !== undefined && !this.#keep(key, value)) return;
-      // Older versions of etcd delete a tombstone at exactly the compacted revision and newer ones
-      // keep it, so it is not hashed.
+      // Do not hash a tombstone at exactly the compacted revision, because older versions of etcd
+      // delete it and newer versions keep it.
       if (main === this.#compactRevision && isTombstoneKey(key)) return;
     }
     this.#crc = crc32c(value, crc32c(key, this.#crc));
@@ -61,7 +61,7 @@ export class KeyValueHasher {
 /** Number of compaction hashes kept, the same as in etcd. */
 const STORED_HASHES = 10;
 
-/** The hashes computed during compactions. Keeps those of the highest revisions. */
+/** The hashes computed during compactions. Only the hashes with the highest revisions are kept. */
 export class CompactionHashes {
   #hashes: KeyValueHash[] = [];
 

@@ -1,6 +1,6 @@
 import type { Revision } from './types.js';
 
-/** Maximum total size of the rows, bytes. */
+/** Maximum total size of the rows, in bytes. */
 export const MAX_LARGE_ROWS_BYTES: number = 32 * 1024 * 1024;
 
 interface LargeRow {
@@ -16,7 +16,7 @@ interface LargeRow {
 export class LargeRows {
   /** Maximum total size of the buffers that contain the rows, in bytes. */
   capacity: number = MAX_LARGE_ROWS_BYTES;
-  /** The rows by main revision, oldest first. */
+  /** The rows, keyed by main revision, oldest first. */
   readonly #rows = new Map<number, LargeRow>();
   #bytes = 0;
 
@@ -25,7 +25,9 @@ export class LargeRows {
     return row?.sub === sub ? row.keyValue : undefined;
   }
 
-  /** Adds a row without copying it, unless there is one with the same main revision. */
+  /**
+   * Adds a row without copying it, unless the cache already has a row with the same main revision.
+   */
   add({ main, sub }: Revision, keyValue: Buffer): void {
     if (this.#rows.has(main)) return;
     this.#rows.set(main, { sub, keyValue });

@@ -7,7 +7,10 @@ import {
   silentHistogram,
 } from '../../base/metrics.js';
 
-/** Metrics of the store. The server connects them to etcd's metric names, given at each field. */
+/**
+ * Metrics of the store. The server exports each one under the etcd metric name in the field's
+ * comment.
+ */
 export interface MvccMetrics {
   /** etcd_mvcc_range_total */
   readonly ranges: Counter;

@@ -10,13 +10,13 @@ import type { Entries, PackedLeaf } from './key-tree-nodes.js';
  * objects for such a leaf, instead of at least one for each key. The format exists only in memory.
  *
  * All numbers are varints. An entry consists of the number of bytes that its key shares with the
- * previous key, the number of the remaining bytes, these bytes, the kind of the record, and the
+ * previous key, the length of the rest of the key, the rest of the key, the record's kind, and the
  * record's numbers.
  */
 
 /**
- * A larger leaf is not packed, which limits the time to pack or unpack one. Keys count with their
- * full length.
+ * A leaf larger than this is not packed, which limits the time to pack or unpack a leaf. Keys count
+ * with their full length.
  */
 export const MAX_PACKED_BYTES: number = 256 * 1024;
 
@@ -69,14 +69,19 @@ class PackedEntries implements PackedLeaf<KeyRecord> {
 
 /** The packed bytes of the leaf that is being packed or unpacked. */
 const bytes = Buffer.allocUnsafeSlow(MAX_PACKED_BYTES);
-/** The key that was unpacked last. All its bytes come from `bytes`, so it cannot be longer. */
+/**
+ * The key that was unpacked last. All its bytes come from `bytes`, so it cannot be longer than that
+ * buffer.
+ */
 const keyBytes = Buffer.allocUnsafeSlow(MAX_PACKED_BYTES);
 
 class EntryWriter {
-  /** May exceed the size of the buffer, which ignores writes beyond its end. */
+  /**
+   * The write offset. It may exceed the size of the buffer, which ignores writes beyond its end.
+   */
   #at = 0;
   #lastKey: KeyText = '';
-  /** Number of bytes of keys that were not written, because the previous key has the same prefix. */
+  /** Number of key bytes that were omitted because the previous key has the same prefix. */
   #sharedBytes = 0;
   #hasInvalidNumber = false;
 
@@ -132,7 +137,7 @@ class EntryWriter {
     this.#number(version);
   }
 
-  /** Each main revision is written as the difference to the one before. */
+  /** Each main revision is written as the difference from the previous one. */
   #generation({ created, version, revisions }: Generation): void {
     this.#number(created);
     this.#number(version);

@@ -3,8 +3,8 @@ import { MvccReader } from './reader.js';
 import type { MvccState } from './state.js';
 
 /**
- * Reads the state of the store at the time when the reader was created, over many turns of the
- * event loop. Close it soon, because compactions wait for it.
+ * Reads the store as it was when the reader was created. The reader stays valid over many turns of
+ * the event loop. Close it soon, because compactions wait for it.
  */
 export class PinnedReader extends MvccReader {
   readonly #revision: number;

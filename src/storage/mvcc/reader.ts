@@ -35,7 +35,7 @@ export class MvccReader implements RowFetcher {
     if (ranges > 1) this.metrics.transactions.inc();
   }
 
-  /** The current revision, which response headers contain. */
+  /** The current revision, as reported in response headers. */
   get revision(): number {
     return this.state.currentRevision;
   }
@@ -68,8 +68,8 @@ export class MvccReader implements RowFetcher {
   }
 
   /**
-   * Returns the keys of a range visible at a revision, in byte order, at most `limit` of them (0:
-   * all).
+   * Returns the keys in a range that are visible at a revision, in byte order. Returns at most
+   * `limit` keys; 0 means no limit.
    */
   select(key: KeyText, rangeEnd: RangeEnd, atRevision: number, limit: number): IndexEntry[] {
     if (rangeEnd !== ONE_KEY) {

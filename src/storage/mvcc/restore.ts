@@ -11,10 +11,10 @@ import { RestoredRows } from './restored-rows.js';
 import { isTombstoneKey, mainRevisionOf, subRevisionOf } from './revision-key.js';
 import { MvccState } from './state.js';
 
-/** Rows read in one turn of the event loop. */
+/** Number of rows read in one turn of the event loop. */
 const CHUNK_ROWS = 2000;
 const LOWEST_KEY = Buffer.alloc(1);
-/** Milliseconds between two log messages about the progress. */
+/** Milliseconds between two progress messages in the log. */
 const PROGRESS_MILLIS = 2000;
 
 /** The state restored from a backend. */
@@ -88,8 +88,8 @@ export class StateRestorer {
   }
 
   /**
-   * Whether to call {@link settle} before adding more rows. If it is not called, `add` may block
-   * for a long time.
+   * Whether {@link settle} should be called before more rows are added. Without that call, `add`
+   * may block for a long time.
    */
   get isFull(): boolean {
     return this.#added.isFull;

@@ -6,21 +6,20 @@ import type { KeyIndex } from './key-index.js';
 import { type KeyRecord, type StoredRow, withStoredRow } from './key-record.js';
 import { type DeferredLeaf, type Entries, NODE_CAPACITY } from './key-tree-nodes.js';
 
-/** Rows added to the index in one step. */
+/** Number of rows added to the index in one step. */
 const STEP_ROWS = 16_384;
 /**
  * A batch is full when this many rows have a lease, and overfull at twice this number. The limit
  * exists because a Map holds at most 2^24 entries.
  */
 const FULL_LEASES = 2 ** 22;
-/** Stands for the version of a tombstone. */
+/** The version number that marks a row as a tombstone. */
 const TOMBSTONE = -1;
 
 /**
- * Rows of the bucket `key`, collected in the order of their revisions and then added to the index
- * in the order of their keys. Inserting in key order is several times as fast, because neighbouring
- * keys are in the same part of the index. If the index is empty, most of the work is deferred until
- * a key is used.
+ * Rows of the bucket `key`, collected in revision order and then added to the index in key order.
+ * Inserting in key order is several times as fast, because neighbouring keys are in the same part
+ * of the index. If the index is empty, most of the work is deferred until a key is used.
  */
 export class RestoredRows {
   readonly #batch = new KeyBatch();
@@ -31,9 +30,12 @@ export class RestoredRows {
   readonly #mains = new NumberTable(1);
   /** Main revision, sub revision, create_revision and version. */
   readonly #others = new NumberTable(4);
-  /** The leases of keys, by the position of the row. */
+  /** Maps the position of a row to the lease of its key. */
   readonly #leases = new Map<number, bigint>();
-  /** Number of leaves that were made from these rows, and of those that still refer to them. */
+  /**
+   * `all` counts the leaves made from these rows, and `deferred` the leaves that still refer to the
+   * rows.
+   */
   readonly leaves = { all: 0, deferred: 0 };
 
   /** Whether the rows should be added to the index before more rows are collected. */
@@ -98,7 +100,7 @@ export class RestoredRows {
    * Adds the rows to the index and their leases to `leases`, in short steps. The index may refer to
    * this object afterwards, so add no more rows.
    *
-   * @param onIgnored called for each tombstone of a key that is deleted already
+   * @param onIgnored called for each tombstone of a key that is already deleted
    */
   *index(
     index: KeyIndex,
@@ -168,7 +170,7 @@ export class RestoredRows {
   }
 }
 
-/** Some consecutive keys of restored rows. */
+/** A leaf that covers consecutive keys of the restored rows. */
 class RestoredLeaf implements DeferredLeaf<KeyRecord> {
   length = 0;
   weight = 0;

@@ -31,7 +31,7 @@ export function revisionKeyText(main: number, sub: number, isTombstone: boolean)
     writeRevisionKey(scratch, main, sub);
     return scratch.toString('latin1', 0, isTombstone ? scratch.length : REVISION_KEY_BYTES);
   }
-  // This is the key of almost every put. It is built faster without a call into Node.js.
+  // Almost every put has such a key. Building it without a call into Node.js is faster.
   // biome-ignore format: one line for each part of the key
   return String.fromCharCode(
     0, 0, 0, 0, main >>> 24, (main >>> 16) & 0xff, (main >>> 8) & 0xff, main & 0xff,
@@ -49,7 +49,7 @@ export function writeRevisionKey(key: Buffer, main: number, sub: number): void {
 
 /**
  * Returns the 8-byte prefix that all keys of a revision share. It sorts before all of these keys,
- * so it is used as a bound of ranges.
+ * so it is used as a range bound.
  */
 export function encodeMainRevision(main: number): Buffer {
   const key = Buffer.allocUnsafe(SEPARATOR_OFFSET);
@@ -67,7 +67,7 @@ export function subRevisionOf(key: Buffer, at = 0): number {
   return readWords(key, at + SUB_OFFSET);
 }
 
-/** @param at where the key begins in the bytes, and `end` where it ends */
+/** @param at offset at which the key begins; `end` is the offset at which it ends */
 export function isTombstoneKey(key: Buffer, at = 0, end = key.length): boolean {
   return end - at > REVISION_KEY_BYTES && key[at + REVISION_KEY_BYTES] === TOMBSTONE_MARK;
 }

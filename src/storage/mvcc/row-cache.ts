@@ -4,20 +4,22 @@ import { KeySlots } from './key-slots.js';
 import { LargeRows, MAX_LARGE_ROWS_BYTES } from './large-rows.js';
 
 /**
- * The capacity if none is given, in bytes. A cache with a higher capacity grows beyond this size
- * only while at least half of its bytes belong to rows that are up to date.
+ * The default capacity, in bytes. A cache with a higher capacity grows beyond this size only as
+ * long as at least half of its bytes belong to rows that are up to date.
  */
 export const ROW_CACHE_BYTES: number = 64 * 1024 * 1024;
 /** Rows are copied into buffers of this size. The cache allocates them as it grows. */
 const SLAB_BYTES = 256 * 1024;
 /** Maximum size of the table of keys, as a share of the capacity. */
 const TABLE_SHARE = 1 / 16;
-/** Larger rows are not copied into slabs, because that takes longer than finding them. */
+/**
+ * Larger rows are not copied into slabs, because copying them takes longer than looking them up.
+ */
 export const MAX_CACHED_ROW_BYTES: number = 16 * 1024;
 
 /** After this many misses the cache decides again whether new rows are worth copying. */
 const MISSES_PER_DECISION = 4096;
-/** While new rows are not worth copying, the cache adds only one row in this many. */
+/** When new rows are not worth copying, the cache adds only one row in this many. */
 const RARELY = 16;
 
 /** Result of {@link RowCache.find} for a key that was missed before. */
@@ -36,7 +38,7 @@ class RowSlab extends Slab {
  * Copies of rows that were read recently, encoded as the field `kvs` of a RangeResponse. Only the
  * newest revision of a key is cached.
  *
- * A row is identified by its position, a number above 0 that is never used again. When the cache is
+ * A row is identified by its position, a number above 0 that is never reused. When the cache is
  * full, new rows replace the oldest ones. Rows that were added one after another lie next to each
  * other, so that a response can take many of them at once. The bytes of a row never change, so a
  * response may refer to them until it is sent.
@@ -46,13 +48,13 @@ class RowSlab extends Slab {
  * rows.
  */
 export class RowCache {
-  /** Rows of single keys that are longer than {@link MAX_CACHED_ROW_BYTES}. */
+  /** Caches rows longer than {@link MAX_CACHED_ROW_BYTES} for single-key reads. */
   readonly large = new LargeRows();
   /** The slabs from number `#firstSlab` on. */
   readonly #slabs: RowSlab[] = [];
   #firstSlab = 1;
   #capacity = 0;
-  /** Total size of the rows that the cache holds and that are up to date. */
+  /** Total size of the up-to-date rows in the cache. */
   #liveBytes = 0;
   /** Whether the newest slab has replaced another one. */
   #isFull = false;
@@ -63,7 +65,7 @@ export class RowCache {
   #end = SLAB_BYTES;
   /** Rows before this position are no longer found. */
   #oldest = SLAB_BYTES;
-  /** Rows found, and rows passed to {@link add}, since the last decision. */
+  /** Number of hits, and of rows passed to {@link add}, since the last decision on adding rows. */
   #hits = 0;
   #misses = 0;
   #addsRarely = false;
@@ -112,8 +114,8 @@ export class RowCache {
   }
 
   /**
-   * Moves the row at a position, which the cache must hold, to directly after the row that was
-   * added last. Returns its new position.
+   * Moves the row at `position` so that it directly follows the most recently added row. The cache
+   * must hold the row. Returns its new position.
    */
   move(position: number): number {
     const row = this.view(position, this.endOf(position));
@@ -159,7 +161,7 @@ export class RowCache {
     this.#firstSlab = first;
   }
 
-  /** Returns the position after the row at `position`, which the cache must hold. */
+  /** Returns the position after the row at `position`. The cache must hold that row. */
   endOf(position: number): number {
     return position + fieldSize(this.#slabAt(position).bytes, offsetOf(position));
   }
@@ -173,7 +175,7 @@ export class RowCache {
   }
 
   /**
-   * Returns the position of the row whose key is `bytes[start, end)`, if it was passed to
+   * Returns the position of the row whose key is `bytes[start, end)`, if the row was passed to
    * {@link remember} and is still cached. Returns {@link MISSED_BEFORE} if {@link rememberMiss} was
    * called for the key (or for a key with the same hash) and the table still records that.
    * Otherwise returns 0.
@@ -224,7 +226,7 @@ export class RowCache {
   }
 
   #beginSlab(): void {
-    // The slabs that the previous call evicted were kept until now for `view`.
+    // Free the slabs that the previous call evicted. They were kept until now for `view`.
     this.#freeEvicted();
     this.#isFull = !this.#hasRoom;
     // Evicting two slabs for one new one lets a cache with many outdated rows shrink.

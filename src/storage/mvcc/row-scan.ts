@@ -20,7 +20,7 @@ export interface RowSink {
  * each other if their runs have at most this many rows on average.
  */
 const MIN_RUN_ROWS = 4;
-/** The rows of a step are not moved if there are fewer than this many. */
+/** A step's rows are moved only if the step has at least this many. */
 const MIN_MOVED_ROWS = 32;
 
 /** Where a step of a {@link RowScan} ends. */
@@ -35,7 +35,7 @@ export interface ScanLimits {
   readonly bytes: number;
 }
 
-/** Reads the rows of a range in key order, from the cache of the index where possible. */
+/** Reads the rows of a range in key order, from the index's row cache where possible. */
 export class RowScan {
   /** The key where the next step starts; undefined at the end of the range. */
   next: KeyText | undefined;
@@ -54,7 +54,7 @@ export class RowScan {
   readonly #found = new VisibleRevision();
   /** The leaf that is being read, if no scan has read it before. */
   #newLeaf: TreeLeaf<KeyRecord> | undefined;
-  /** Positions in the cache of the rows that are passed to the sink together. */
+  /** Start and end of the current run in the cache. A run is passed to the sink as a whole. */
   #runStart = 0;
   #runEnd = 0;
   #runRows = 0;
@@ -87,7 +87,7 @@ export class RowScan {
     this.#sink = sink;
   }
 
-  /** Reads rows until one of the limits, which apply to this step, is reached. */
+  /** Reads rows until one of the limits is reached. The limits apply to this step only. */
   step(limits: ScanLimits): void {
     const start = this.next;
     if (start === undefined) return;
@@ -117,7 +117,7 @@ export class RowScan {
 
   /**
    * Moves the rows of the last step next to each other if they are scattered in the cache, so that
-   * the next scan of these keys takes them at once.
+   * the next scan of these keys can read them as one run.
    */
   gather(): void {
     const rows = this.rows - this.#firstRow;
@@ -134,7 +134,7 @@ export class RowScan {
     });
   }
 
-  /** Reads the entries from `from` to `to`. Returns the position of the first one not read. */
+  /** Reads the entries from `from` to `to`. Returns the position of the first unread entry. */
   #readLeaf(leaf: TreeLeaf<KeyRecord>, from: number, to: number): number {
     const cache = this.#cache;
     const isCurrent = this.#isCurrent;

@@ -34,7 +34,7 @@ export interface MvccStoreOptions extends CompactionLimits {
   readonly logger: Logger;
   /** Called once if the backend fails during a compaction. The owner must then stop the member. */
   readonly onFatal: (error: Error) => void;
-  /** Maximum size of the row cache, in bytes; undefined: its default. */
+  /** Maximum size of the row cache, in bytes. If undefined, the cache's default applies. */
   readonly rowCacheBytes?: number | undefined;
   readonly metrics?: MvccMetrics | undefined;
   /** Called with the number of rows read while the index is rebuilt. */
@@ -147,7 +147,8 @@ export class MvccStore implements MvccHistory {
   }
 
   /**
-   * Reads outside of a write transaction. Do not keep the reader across a call of {@link adopt}.
+   * The reader for use outside of a write transaction. Do not keep the reader across a call of
+   * {@link adopt}.
    */
   get reader(): MvccReader {
     return this.#reader;
@@ -181,16 +182,16 @@ export class MvccStore implements MvccHistory {
   }
 
   /**
-   * Sets the function that is called with each change before reads can see it. Replaces the
-   * previous one.
+   * Sets the listener that is called with each change before reads can see the change. Replaces the
+   * previous listener.
    */
   setChangeListener(listener: (change: MvccChange) => void): void {
     this.#onChange = listener;
   }
 
   /**
-   * Starts a write transaction. No other one may start until it has ended, which may be in a later
-   * turn of the event loop.
+   * Starts a write transaction. No other write transaction may start until this one has ended. It
+   * may end in a later turn of the event loop.
    */
   write(): WriteTransaction {
     return new WriteTransaction(this.#writes);
@@ -215,10 +216,10 @@ export class MvccStore implements MvccHistory {
   }
 
   /**
-   * Starts a compaction: revisions below `revision` can no longer be read. Rows that are not needed
-   * any more are deleted in the background. The promise resolves when the deletion is durable. It
+   * Starts a compaction: revisions below `revision` can no longer be read. Rows that are no longer
+   * needed are deleted in the background. The promise resolves when the deletion is durable. It
    * rejects with EtcdError Stopped if the store is closed first, or with the backend's error. The
-   * caller may ignore it.
+   * caller may ignore the promise.
    *
    * @throws EtcdError Compacted if `revision` is not above the compacted revision, FutureRev if it
    *   is above the current one

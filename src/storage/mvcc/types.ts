@@ -8,7 +8,7 @@ export interface Revision {
 
 /**
  * A change of one key. `keyValue` is the encoded mvccpb.KeyValue of the watch event: the stored
- * bytes of a put, or only key and mod_revision of a deletion.
+ * bytes for a put, or only the key and mod_revision for a deletion.
  */
 export interface MvccEvent {
   readonly isDelete: boolean;
@@ -25,19 +25,19 @@ export interface MvccChange {
   readonly events: MvccEvents;
 }
 
-/** Some events in order. They may be created anew for each iteration. */
+/** An ordered list of events. The event objects may be created anew for each iteration. */
 export interface MvccEvents extends Iterable<MvccEvent> {
   readonly length: number;
 }
 
-/** Limits of a page of events. A page contains at least one event if there is any. */
+/** Limits of a page of events. A page contains at least one event unless no events are left. */
 export interface PageLimits {
   readonly events: number;
   /** Total length of the stored KeyValues in bytes. */
   readonly bytes: number;
 }
 
-/** Events in the order of their revisions. */
+/** A page of events in revision order. */
 export interface EventPage {
   readonly events: readonly MvccEvent[];
   /** Total length of the stored KeyValues in bytes. */
@@ -49,14 +49,14 @@ export interface EventPage {
   readonly next: Revision;
 }
 
-/** Access to past revisions for watchers. */
+/** Gives watchers access to past revisions. */
 export interface MvccHistory {
   readonly currentRevision: number;
   /** The compacted revision, or -1 if the store was never compacted. */
   readonly compactRevision: number;
   /**
-   * Returns events from a revision on. Callers must start at or above the compacted revision; below
-   * it, a running compaction may have deleted only some of the events.
+   * Returns events, starting at revision `from`. Callers must start at or above the compacted
+   * revision; below it, a running compaction may have deleted only some of the events.
    */
   eventsFrom(from: Revision, limits: PageLimits): EventPage;
   /**

@@ -10,7 +10,7 @@ import { revisionKeyText } from './revision-key.js';
 import type { MvccState } from './state.js';
 import type { LeaseAttachments, MvccChange, MvccEvent } from './types.js';
 
-/** Number of keys that one step deletes if it also reads their values, which may be large. */
+/** Number of keys deleted per step when their values, which may be large, are also read. */
 const VALUES_PER_STEP = 8;
 /** If a step deletes at least this many keys, their rows and events are created lazily. */
 const DEFERRED_KEYS = 8;
@@ -27,10 +27,12 @@ export interface WriteContext {
 
 /**
  * Collects changes under one main revision. A transaction sees its own writes and cannot be rolled
- * back, so check everything before the first write. A transaction without changes uses no revision.
+ * back, so check everything before the first write. A transaction without changes does not increase
+ * the revision.
  *
- * It may stay open over several turns of the event loop. Until it ends, other reads see the store
- * without its changes. Between the turns, `Backend.hold` must keep the backend from committing.
+ * A transaction may stay open over several turns of the event loop. Until it ends, other reads see
+ * the store without its changes. Between the turns, `Backend.hold` must keep the backend from
+ * committing.
  */
 export class WriteTransaction extends MvccReader {
   readonly #context: WriteContext;
@@ -180,9 +182,7 @@ export class WriteTransaction extends MvccReader {
     for (const key of keys) this.#detach(key);
   }
 
-  /**
-   * Stores the tombstone of a key that the index already marks as deleted, and records the event.
-   */
+  /** Stores a key's tombstone and records the event. The index already marks the key as deleted. */
   #noteDeletion(key: KeyText): void {
     const { state } = this.#context;
     const main = this.#main;
@@ -194,7 +194,8 @@ export class WriteTransaction extends MvccReader {
   }
 
   #note(event: MvccEvent | DeletedKeys): void {
-    // An array that grows by `push` gets space for 17 elements, but most transactions have one event.
+    // Avoid `push` for the first event: it would allocate space for 17 elements, and most
+    // transactions have only one event.
     if (this.#events === NO_EVENTS) this.#events = [event];
     else this.#events.push(event);
   }

@@ -7,7 +7,7 @@ export type SnapFault =
   | 'database-not-found'
   | 'bad-v2-store';
 
-/** A snapshot cannot be used. `message` is etcd's text if etcd has one for the fault. */
+/** Thrown if a snapshot cannot be used. `message` is etcd's text if etcd has one for the fault. */
 export class SnapError extends Error {
   override readonly name = 'SnapError';
   readonly fault: SnapFault;

@@ -23,10 +23,10 @@ export interface SaveSnapshotDatabaseOptions {
 const WRITE_BYTES = 1024 * 1024;
 
 /**
- * Stores the database that a leader sent with the snapshot at `index`. It is written to a temporary
- * file, synced and renamed; when the promise resolves it is durable. An existing file for the same
- * index is kept. The names of temporary files begin with `tmp`; the next start removes any that a
- * crash left.
+ * Stores the database that a leader sent with the snapshot at `index`. The data is written to a
+ * temporary file, which is synced and renamed. The file is durable when the promise resolves. An
+ * existing file for the same index is kept. The names of temporary files begin with `tmp`; the next
+ * start removes any such file that a crash left behind.
  */
 export async function saveSnapshotDatabase(
   { fs, clock, directory, metrics }: SaveSnapshotDatabaseOptions,

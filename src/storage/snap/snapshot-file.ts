@@ -9,7 +9,7 @@ import { SnapError } from './snap-error.js';
 
 /** The contents of a `.snap` file. */
 export interface RaftSnapshot {
-  /** The cluster membership as JSON of etcd's v2 store; see v2-store-json.ts. */
+  /** The cluster membership in the JSON format of etcd's v2 store; see v2-store-json.ts. */
   readonly data: Buffer;
   readonly index: number;
   readonly term: number;

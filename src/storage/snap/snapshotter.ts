@@ -35,7 +35,7 @@ export interface SnapshotPoint {
   readonly term: number;
 }
 
-/** Permissions before the umask is applied, as in etcd. The log and the database have 0600. */
+/** Permissions before the umask is applied, as in etcd. The log and the database use mode 0600. */
 const SNAPSHOT_MODE = 0o666;
 const MAX_SNAPSHOT_BYTES = 2 ** 31 - 1;
 
@@ -57,8 +57,8 @@ export class Snapshotter {
 
   /**
    * Writes a snapshot. When the promise resolves, the file and its name are durable, and the WAL
-   * may record the snapshot. Does nothing for index 0. Unlike etcd this syncs the directory,
-   * because otherwise a power failure could remove the file but keep the WAL record.
+   * may record the snapshot. Does nothing for index 0. Unlike etcd, this method syncs the
+   * directory, because otherwise a power failure could remove the file but keep the WAL record.
    */
   async save(snapshot: RaftSnapshot): Promise<void> {
     if (snapshot.index === 0) return;
@@ -101,8 +101,8 @@ export class Snapshotter {
   }
 
   /**
-   * Returns the names of the `.snap` files, newest first. Also removes the temporary files
-   * `db.tmp*` of interrupted work on the database, such as a defragmentation.
+   * Returns the names of the `.snap` files, newest first. Also removes the `db.tmp*` files left by
+   * interrupted work on the database, such as a defragmentation.
    */
   async names(): Promise<string[]> {
     const names: string[] = [];
@@ -118,7 +118,9 @@ export class Snapshotter {
     return names.reverse();
   }
 
-  /** Removes the temporary files of interrupted work, such as transfers and defragmentations. */
+  /**
+   * Removes the temporary files left by interrupted work, such as transfers and defragmentations.
+   */
   async removeTemporaries(): Promise<void> {
     for (const name of await this.#fs.readDirectory(this.#directory)) {
       if (!name.startsWith('tmp') && !name.startsWith('db.tmp')) continue;

@@ -43,7 +43,7 @@ interface V2Event {
 
 /** Go's zero time, which means that the node never expires. */
 const PERMANENT = '0001-01-01T00:00:00Z';
-/** etcd up to 3.6 crashes when it reads a shorter list of events. */
+/** Length of the stored event list. etcd up to 3.6 crashes when it reads a shorter list. */
 const EVENT_CAPACITY = 1000;
 const STORE_VERSION = 2;
 
@@ -67,8 +67,9 @@ const STAT_NAMES = [
 ];
 
 /**
- * Encodes a membership as the v2 store that etcd 3.6 and 3.7 write into a snapshot. It is created
- * from scratch, with indexes counting from 1, so the same membership always gives the same bytes.
+ * Encodes a membership as the v2 store that etcd 3.6 and 3.7 write into a snapshot. The store is
+ * created from scratch, with indexes counting from 1, so the same membership always gives the same
+ * bytes.
  */
 export function encodeV2Store(membership: V2Membership): Buffer {
   const builder = new StoreBuilder();
@@ -192,8 +193,7 @@ function addChild(node: V2Node, name: string, child: V2Node): V2Node {
 }
 
 /**
- * Sorts the children in byte order, as Go encodes maps. JavaScript puts names that consist only of
- * digits first.
+ * Sorts the children in byte order, as Go encodes maps. JavaScript would put all-digit names first.
  */
 function sortChildren(node: V2Node): void {
   if (node.Children === null) return;
