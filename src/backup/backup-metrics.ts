@@ -14,11 +14,11 @@ export interface GaugeRegistry {
 
 /** The outcome of a backup, or of a drill. */
 export interface Outcome {
-  /** When it ended, in milliseconds since the Unix epoch. */
+  /** When the backup or drill ended, in milliseconds since the Unix epoch. */
   readonly endedAt: number;
   readonly isSuccess: boolean;
   readonly durationMillis: number | undefined;
-  /** Size of the backup's file; undefined if there is none. */
+  /** Size of the backup's file; undefined if there is no file. */
   readonly bytes: number | undefined;
 }
 
@@ -68,8 +68,8 @@ export function backupOutcome({ startedAt, durationMillis, file }: Manifest): Ou
 }
 
 /**
- * Returns the outcome of the last drill of the latest backup that was drilled. Looks only at the
- * latest {@link MAX_MANIFESTS} backups; returns undefined if none of them was drilled.
+ * Finds the latest backup that was drilled, and returns the outcome of its last drill. Looks only
+ * at the latest {@link MAX_MANIFESTS} backups; returns undefined if none of them was drilled.
  * @throws StoreError
  */
 export async function lastDrill(store: BackupStore): Promise<Outcome | undefined> {

@@ -27,7 +27,7 @@ export interface CatalogEntry {
   readonly manifest: Manifest | ManifestError;
 }
 
-/** Writes a manifest, or replaces the one of the same backup. */
+/** Writes the manifest of a backup, replacing an existing one. */
 export async function writeManifest(store: BackupStore, manifest: Manifest): Promise<void> {
   const file = await store.create(manifestFile(manifest.name));
   try {
@@ -68,8 +68,8 @@ export async function readCatalog(store: BackupStore): Promise<readonly CatalogE
 }
 
 /**
- * Returns one backup, also if it has no usable manifest.
- * @param sizes the sizes of the store's files by name; default: they are read
+ * Returns one backup, even if it has no usable manifest.
+ * @param sizes maps each file name in the store to its size; read from the store if omitted
  * @throws StoreError
  */
 export async function readEntry(
@@ -93,7 +93,7 @@ export async function readEntry(
 /**
  * Returns the manifest of the latest backup of a cluster. Returns undefined if there is no backup,
  * or if the latest one has a known problem. Backups without a usable manifest are ignored.
- * @param until backups that were started later do not count
+ * @param until backups that were started after this time are ignored
  * @throws StoreError
  */
 export async function latestBackup(

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 
-/** Reads everything and returns the SHA-256 in hexadecimal. */
+/** Reads all chunks and returns their SHA-256 in hexadecimal. */
 export async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash('sha256');
   for await (const chunk of chunks) hash.update(chunk);
   return hash.digest('hex');
 }
 
-/** Yields `first`, then the others. */
+/** Yields `first`, then the remaining chunks. */
 export async function* startingWith(
   first: Uint8Array,
   others: AsyncIterable<Uint8Array>,

@@ -2,7 +2,7 @@ import { backupName, backupOf, manifestFile } from './manifest.js';
 import { type BackupStore, type Claim, type StoredFile, StoreError } from './store.js';
 
 const CLAIM_FILE = /^\.(.+)\.claim$/;
-/** Number of names that {@link claimName} tries, each a millisecond later than the one before. */
+/** Number of names that {@link claimName} tries. Names are timestamps, a millisecond apart. */
 const MAX_NAMES = 1000;
 
 /** Age at which an unfinished file or a claim counts as left behind by a process that was killed. */
@@ -10,7 +10,7 @@ export const ABANDONED_MILLIS = 24 * 60 * 60 * 1000;
 
 /** A file of a store, hidden or not. */
 export interface StoreEntry extends StoredFile {
-  /** Undefined if the store does not know. */
+  /** Undefined if the store does not know the file's age. */
   readonly ageMillis: number | undefined;
 }
 
@@ -25,8 +25,8 @@ export interface ClaimFiles {
 }
 
 /**
- * Claims on names of backups. A claim is a hidden file that exists while a backup is made or removed.
- * The files of a claimed backup that has no manifest are incomplete, and are not listed.
+ * Manages claims on backup names. A claim is a hidden file that exists while a backup is made or
+ * removed. The files of a claimed backup that has no manifest are incomplete, and are not listed.
  */
 export class Claims {
   readonly #files: ClaimFiles;
@@ -49,8 +49,9 @@ export class Claims {
   }
 
   /**
-   * See {@link BackupStore.removeBackup}. Several processes may remove the same backup at once, so
-   * an existing claim, which a killed process may have left, does not prevent the removal.
+   * See {@link BackupStore.removeBackup}. Several processes may remove the same backup at once, and
+   * a killed process may have left a claim. An existing claim therefore does not prevent the
+   * removal.
    */
   async removeBackup(backup: string): Promise<void> {
     await this.#files.createExclusively(claimFile(backup));
@@ -74,8 +75,8 @@ export class Claims {
 
   /**
    * Removes the files of a backup. The manifest goes first, because without it the other files are
-   * not listed. It is removed again at the end, because another process may have rewritten it
-   * meanwhile to record the result of verifying the backup.
+   * not listed. The manifest is removed again at the end, because another process may have
+   * rewritten it meanwhile to record the result of verifying the backup.
    */
   async #removeFiles(backup: string, entries: readonly StoreEntry[]): Promise<void> {
     const manifest = manifestFile(backup);
@@ -105,7 +106,7 @@ export function publishedFiles(entries: readonly StoreEntry[]): readonly StoredF
 /** A name that was claimed for a new backup. */
 export interface ClaimedName extends Claim {
   readonly name: string;
-  /** The time in the name. */
+  /** The time that the name encodes. */
   readonly startedAt: Date;
 }
 

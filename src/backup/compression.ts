@@ -6,7 +6,7 @@ import { createGunzip, gzip } from 'node:zlib';
 /** Number of bytes that are compressed at once. */
 const BLOCK_BYTES = 1024 * 1024;
 /**
- * Maximum number of blocks that are being compressed or waiting for the consumer. It is small,
+ * Maximum number of blocks that are being compressed or waiting for the consumer. The limit is low
  * because other work also needs Node's thread pool.
  */
 const MAX_BLOCKS = 3;
@@ -52,7 +52,7 @@ async function* blocksOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
 export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
   const copying = pipeline(Readable.from(chunks), gunzip);
-  // A failure also ends the iteration below, which reports it.
+  // Ignore the rejection here: the iteration below fails too, and reports the error.
   copying.catch(() => {});
   try {
     yield* gunzip;

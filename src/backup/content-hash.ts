@@ -6,7 +6,9 @@ import type { EncryptionKeys } from './encryption-keys.js';
 
 /** Rows of the bucket `meta` that say how far the member has applied the Raft log. */
 const LOG_POSITION: readonly string[] = ['consistent_index', 'term'];
-/** Marks the start of a bucket in the hashed lengths. No key has this length. */
+/**
+ * Marks the start of a bucket in the sequence of lengths that is hashed. No key has this length.
+ */
 const NEW_BUCKET = 0xffffffff;
 
 /**
@@ -34,7 +36,7 @@ export async function contentHash(fs: Fs, path: string): Promise<string> {
           }
           return;
         }
-        // Keys and values are stored without gaps.
+        // The keys and values of a leaf are contiguous, so hash them in one update.
         const { bytes, places } = leaf;
         rows.update(bytes.subarray(places[0] ?? 0, places.at(-1) ?? 0));
         lengths.update(lengthsOf(leaf));

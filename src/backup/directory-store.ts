@@ -21,8 +21,8 @@ import {
 } from './store.js';
 
 /**
- * Names of files that are being written: hidden, with a random part. `SnapshotFile` adds a second
- * `.part`.
+ * Matches the names of files that are being written. These are hidden and have a random part.
+ * `SnapshotFile` adds a second `.part`.
  */
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
 const READ_BYTES = 1024 * 1024;
@@ -35,8 +35,8 @@ export interface DirectoryStoreOptions {
 }
 
 /**
- * Backups in a directory. Several processes can use it at the same time, also over a network file
- * system, because each writes under its own temporary name.
+ * Stores backups in a directory. Several processes can use it at the same time, even over a network
+ * file system, because each writes under its own temporary name.
  */
 export class DirectoryStore implements BackupStore, ClaimFiles {
   readonly #options: DirectoryStoreOptions;

@@ -33,14 +33,14 @@ export interface DrillOptions {
   readonly walDirectory: string;
   /** The cluster of the restored member. */
   readonly cluster: RestoredCluster;
-  /** Starts a member on the restored directory, for clients on this machine only. */
+  /** Starts a member on the restored directory. The member accepts only local clients. */
   readonly start: () => Promise<DrillMember>;
 }
 
 /**
  * Restores a snapshot, starts a member on it, and uses it like a client: compares the hash and the
  * number of keys, and tries a read, a watch and a lease.
- * @param path the snapshot file. If it has authentication enabled, the file is modified
+ * @param path the snapshot file. It is modified if authentication is enabled in the snapshot
  * @throws DrillFailure if a step fails; an ErrnoException if the cause is on this machine
  */
 export async function drillSnapshot(
@@ -71,7 +71,7 @@ export async function drillSnapshot(
       await member.stop();
     }
   } catch (error) {
-    // A full disk, for example, says nothing about the backup.
+    // Rethrow system errors such as a full disk, because they say nothing about the backup.
     const fault = systemErrorIn(error);
     if (fault !== undefined) throw fault;
     throw new DrillFailure(`the drill failed: ${errorMessage(error)}`, { cause: error });
@@ -118,7 +118,7 @@ async function useMember(
   // Closing the client also ends a watch that gets no events.
   const limit = clock.setTimer(CALLS_MILLIS, () => client.close());
   try {
-    // With an alarm from the snapshot, the member would refuse the writes below.
+    // Disarm any alarms from the snapshot, or the member would refuse the writes below.
     await client.maintenance.alarmDisarmAll();
     await compareKeys(client, facts);
     await tryWatchAndLease(client, Buffer.from(`etcdkit-drill-${random.bytes(8).toString('hex')}`));
@@ -128,7 +128,9 @@ async function useMember(
   }
 }
 
-/** Compares at the backup's revision, because leases may already have deleted keys. */
+/**
+ * Compares the keys at the backup's revision, because expired leases may have deleted keys since.
+ */
 async function compareKeys(client: Client, facts: SnapshotFacts): Promise<void> {
   const { revision, compactRevision, keys, hashKv } = facts;
   const answer = await client.maintenance.hashKv(revision);
@@ -144,7 +146,10 @@ async function compareKeys(client: Client, facts: SnapshotFacts): Promise<void> 
   requireEqual('number of keys in a read', kvs.length, Math.min(1, keys));
 }
 
-/** Puts a key with a lease, ends the lease, and waits until a watch reports both. */
+/**
+ * Puts a key with a lease, revokes the lease, and waits until a watch reports the put and the
+ * deletion.
+ */
 async function tryWatchAndLease(client: Client, key: Buffer): Promise<void> {
   const watcher = client.watch.watch({ key });
   await watcher.established;

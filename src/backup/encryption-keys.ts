@@ -16,9 +16,9 @@ export type EncryptionKeys =
       readonly workFactor?: number | undefined;
     };
 
-/** The secrets with which an encrypted backup is read. All are tried. */
+/** The secrets for decrypting a backup. Each of them is tried. */
 export interface DecryptionKeys {
-  /** Identities of age: `AGE-SECRET-KEY-1…`. */
+  /** age identities: `AGE-SECRET-KEY-1…`. */
   readonly identities: readonly string[];
   readonly passphrase: string | undefined;
 }
@@ -111,7 +111,8 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
     try {
       new Encrypter().addRecipient(recipient);
     } catch (error) {
-      // Somebody may have mixed up the recipient with the identity, which is a secret.
+      // Show the text only if it looks like a recipient: it could be a secret identity passed by
+      // mistake.
       const shown = recipient.startsWith('age1') ? `invalid recipient ${recipient}: ` : '';
       const message = `${shown}a recipient of age starts with age1 and must be copied completely`;
       throw new BackupKeyError(message, { cause: error });

@@ -10,16 +10,16 @@ export const AGE_MAGIC = Buffer.from('age-encryption.org/v1\n');
 const HEADER_END = /\n---[^\n]*\n/;
 /** The line that precedes the file's key if a passphrase protects it. */
 const PASSPHRASE_STANZA = /^-> scrypt /m;
-/** Limit for the header, which has less than 2 KiB for each recipient. */
+/** Size limit of the header. A header needs less than 2 KiB per recipient. */
 const MAX_HEADER_BYTES = 1024 * 1024;
-/** Part of the library's message if no key fits. */
+/** Part of the library's error message when no key matches. */
 const NO_MATCH = 'no identity matched';
 const WRONG_IDENTITY = 'it is encrypted for another age recipient';
 const WRONG_PASSPHRASE = 'the passphrase is wrong';
 const MISSING_PASSPHRASE = 'it is encrypted with a passphrase, and none was given';
 const MISSING_IDENTITY = 'it is encrypted for an age recipient, and no identity was given';
 
-/** Encrypts while it reads. The program `age` can decrypt the result, too. */
+/** Encrypts as a stream. The program `age` can decrypt the result, too. */
 export async function* encrypted(
   chunks: AsyncIterable<Uint8Array>,
   keys: EncryptionKeys,
@@ -38,7 +38,7 @@ export async function* encrypted(
 /**
  * Decrypts as a stream. Each chunk is authenticated before it is yielded, but a truncated file is
  * detected only at the end of the iteration.
- * @throws BackupKeyError if the key is missing or does not fit
+ * @throws BackupKeyError if the key is missing or wrong
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* decrypted(
@@ -98,8 +98,8 @@ async function readHeader(
 }
 
 /**
- * Yields the chunks and records any error from reading them, so that the caller can tell it from
- * the library's errors.
+ * Yields the chunks and records any error from reading them, so that the caller can distinguish
+ * read errors from the library's errors.
  */
 async function* rememberingFailure(
   chunks: AsyncIterable<Uint8Array>,

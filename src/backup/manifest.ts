@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isError } from '../base/errors.js';
 
-/** Version of the manifest's format. A reader refuses any other. */
+/** Version of the manifest's format. A reader refuses any other version. */
 const FORMAT = 1;
 /** The encodings of backups that this version can read. */
 const ENCODINGS: readonly string[] = ['gzip', 'age'];
@@ -22,7 +22,7 @@ export interface Verification {
   /** Why the last drill failed, although the content was sound; undefined if it passed. */
   readonly drillProblem?: string | undefined;
   readonly drillProblemAt?: string | undefined;
-  /** How long the last drill took, with all checks before it. */
+  /** How long the last drill took, including the checks that preceded it. */
   readonly drillMillis?: number | undefined;
 }
 
@@ -32,22 +32,22 @@ export interface BackupFile {
   readonly bytes: number;
   /** SHA-256 of the file in hexadecimal. */
   readonly sha256: string;
-  /** What was done to the snapshot to make the file, in this order. */
+  /** The encodings that were applied to the snapshot, in order. */
   readonly encodings: readonly string[];
 }
 
 /** Describes a backup. It is stored beside the backup's file, as `<name>.json`. */
 export interface Manifest {
-  /** The time of the backup, as part of file names: `2026-01-31T12-00-00.000Z`. */
+  /** The backup's start time in the form used in file names: `2026-01-31T12-00-00.000Z`. */
   readonly name: string;
   readonly startedAt: string;
   readonly durationMillis: number;
   /** Program and version that made the backup. */
   readonly createdBy: string;
-  /** Ids in hexadecimal. */
+  /** The cluster id and the member id are in hexadecimal. */
   readonly clusterId: string;
   readonly memberId: string;
-  /** Version of the member. */
+  /** Server version of the member that was backed up. */
   readonly serverVersion: string;
   readonly revision: number;
   /** The compacted revision, or -1 if there was no compaction. */
@@ -75,7 +75,7 @@ export interface Manifest {
 /** A manifest cannot be used. */
 export class ManifestError extends Error {
   override readonly name = 'ManifestError';
-  /** Whether there is no manifest. */
+  /** Whether the manifest is missing. */
   readonly isMissing: boolean;
 
   constructor(message: string, isMissing = false) {
@@ -98,7 +98,7 @@ export function snapshotFile(name: string, isEncrypted: boolean): string {
   return name + (isEncrypted ? ENCRYPTED_SUFFIX : SNAPSHOT_SUFFIX);
 }
 
-/** Returns the names that the file with the snapshot can have. A backup has one of them. */
+/** Returns the possible names of the snapshot file. A backup uses one of them. */
 export function snapshotFiles(name: string): readonly string[] {
   return [snapshotFile(name, false), snapshotFile(name, true)];
 }

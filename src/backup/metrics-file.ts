@@ -6,9 +6,9 @@ import type { Fs } from '../platform/fs.js';
 import type { Random } from '../platform/random.js';
 import { type GaugeRegistry, type Outcome, OutcomeGauges } from './backup-metrics.js';
 
-/** node_exporter may run as another user. */
+/** The file is world-readable, because node_exporter may run as another user. */
 const FILE_MODE = 0o644;
-/** A larger file is not one of ours, and is replaced. */
+/** A larger file cannot have been written by etcdkit, so it is replaced without being read. */
 const MAX_FILE_BYTES = 64 * 1024;
 const SAMPLE = /^([a-z_]+) (\S+)$/gm;
 
@@ -49,8 +49,8 @@ export interface MetricsFileOptions {
 }
 
 /**
- * Writes the outcome of a backup or of a drill to a file for node_exporter. The other metrics of
- * backups in the file stay. Readers see either the old or the new content.
+ * Writes the outcome of a backup or of a drill to a file for node_exporter. The other backup
+ * metrics in the file are kept. Readers see either the old or the new content.
  * @throws ErrnoException
  */
 export async function updateMetricsFile(

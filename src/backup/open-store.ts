@@ -14,7 +14,7 @@ const S3_URL = /^s3:\/\//i;
 
 /**
  * Returns the store at a location: a directory, or `s3://BUCKET/PREFIX?OPTION=VALUE&...`.
- * @throws StoreLocationError if the location is wrong; StoreError if there are no credentials
+ * @throws StoreLocationError if the location is invalid; StoreError if there are no credentials
  */
 export async function openStore(location: string): Promise<BackupStore> {
   if (isBucket(location)) return openBucket(location);
@@ -33,7 +33,7 @@ export function isBucket(location: string): boolean {
   return S3_URL.test(location);
 }
 
-/** Name of a snapshot in the directory for temporary files. `SnapshotFile` adds the `.part`. */
+/** Matches the name of a snapshot in the temporary directory. `SnapshotFile` adds the `.part`. */
 const LOCAL_SNAPSHOT = /^etcdkit-backup-snapshot-[0-9a-f]{16}\.part$/;
 
 /**
@@ -56,7 +56,7 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
   return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
 }
 
-/** Loads the client for buckets only if it is needed. */
+/** Opens a bucket. The S3 client is loaded only when it is needed. */
 async function openBucket(location: string): Promise<BackupStore> {
   const { openS3Store } = await import('./s3/open-s3-store.js');
   return openS3Store(location, {

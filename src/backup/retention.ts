@@ -7,12 +7,12 @@ const MINUTE = 60 * 1000;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 const WEEK = 7 * DAY;
-/** The Unix epoch was a Thursday; weeks begin on Monday. */
+/** Offset that makes weeks begin on Monday. The Unix epoch was a Thursday. */
 const FIRST_MONDAY = 4 * DAY;
 
 const UNITS: Readonly<Record<string, number>> = { m: MINUTE, h: HOUR, d: DAY, w: WEEK };
 
-/** Keeps the latest backup of each interval, for a number of intervals that have backups. */
+/** Keeps the latest backup in each of the last `count` intervals that have backups. */
 export interface KeepRule {
   /** Returns the number of the interval that contains a time. */
   readonly intervalOf: (time: Date) => number;
@@ -20,8 +20,9 @@ export interface KeepRule {
 }
 
 /**
- * Parses rules such as `10m:12,1h:24,1M:24`: an interval and how many of them to keep. The units
- * are m (minutes), h, d, w, M (months) and y. Returns undefined if the text is wrong.
+ * Parses rules such as `10m:12,1h:24,1M:24`: each has an interval length and the number of
+ * intervals to keep. The units are m (minutes), h, d, w, M (months) and y. Returns undefined if the
+ * text is invalid.
  */
 export function parseKeepRules(text: string): readonly KeepRule[] | undefined {
   const rules: KeepRule[] = [];
@@ -78,7 +79,7 @@ export function expiredBackups(
 
 /**
  * Removes the backups that no rule keeps, except the one that `backup follow` extends and those
- * with a later revision than the new backup. Returns the removed ones.
+ * with a later revision than the new backup. Returns the removed backups.
  * @param latest the backup that was just made. It stays, even if the clock went back
  * @throws StoreError
  */
@@ -96,8 +97,8 @@ export async function removeExpired(
   const followed = (await store.list())
     .flatMap((file) => parseSegment(file) ?? [])
     .findLast(({ backup }) => names.has(backup))?.backup;
-  // A backup with a later revision has data that the cluster has lost since, for example because it
-  // was started again with an empty data directory.
+  // Keep backups with a later revision. They have data that the cluster has since lost, for example
+  // because it was restarted with an empty data directory.
   const expired = expiredBackups(ofCluster, rules).filter(
     ({ name, revision }) =>
       name !== latest.name && name !== followed && revision <= latest.revision,

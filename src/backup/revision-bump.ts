@@ -1,8 +1,8 @@
 /** Bumps are multiples of this, so that members that are restored one by one get the same bump. */
 const STEP = 1_000_000_000;
 /**
- * No cluster makes more writes per second than this for a long time. etcd's documentation assumes
- * the same number.
+ * Upper bound on a cluster's sustained writes per second. etcd's documentation assumes the same
+ * number.
  */
 const WRITES_PER_SECOND = 1500;
 

@@ -10,7 +10,7 @@ import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
   readonly source: SnapshotSource;
-  /** Where the snapshot is kept, neither compressed nor encrypted, until the backup is complete. */
+  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called from time to time with the bytes fetched and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
@@ -57,8 +57,9 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
     await claimed.release().catch(() => {});
     return manifest;
   } catch (error) {
-    // A file may have been published although the store reported an error. If the store refuses to
-    // remove the file, the claim stays: the file is not listed, and a later backup removes it.
+    // Remove the backup, because a file may have been published although the store reported an
+    // error. If the store refuses to remove the file, the claim stays: the file is not listed, and
+    // a later backup removes it.
     await store.removeBackup(name).catch(() => {});
     signal?.throwIfAborted();
     throw error;

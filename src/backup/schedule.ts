@@ -6,7 +6,7 @@ import { latestBackup } from './catalog.js';
 import type { Manifest } from './manifest.js';
 import type { BackupStore } from './store.js';
 
-/** Longest wait at a time, so that a change of the clock is noticed. */
+/** Maximum length of a single wait, so that a change of the clock is noticed. */
 const MAX_WAIT_MILLIS = 60 * 1000;
 const FIRST_RETRY_MILLIS = 1000;
 const MAX_RETRY_MILLIS = 5 * 60 * 1000;
@@ -20,9 +20,9 @@ export class Schedule {
   }
 
   /**
-   * Parses `MINUTE HOUR DAY MONTH WEEKDAY`, also with seconds as the first field, or `@daily`. The
-   * time zone is that of this machine.
-   * @throws Error if the text is wrong, or names a time that never comes
+   * Parses `MINUTE HOUR DAY MONTH WEEKDAY`, with an optional leading field for seconds, or
+   * `@daily`. Times are in this machine's time zone.
+   * @throws Error if the text is invalid, or names a time that never occurs
    */
   static parse(text: string): Schedule {
     let cron: Cron;
@@ -39,13 +39,13 @@ export class Schedule {
     return new Schedule(cron);
   }
 
-  /** Returns the last time that is not later than `now`; undefined if there is none. */
+  /** Returns the last scheduled time that is not later than `now`; undefined if there is none. */
   last(now: number): number | undefined {
-    // The library leaves out a time that equals the given one.
+    // Add 1 ms, because the library returns only times strictly before the given one.
     return this.#cron.previousRuns(1, new Date(now + 1))[0]?.getTime();
   }
 
-  /** Returns the first time after `now`. */
+  /** Returns the first scheduled time after `now`. */
   next(now: number): number {
     return this.#cron.nextRun(new Date(now))?.getTime() ?? Number.POSITIVE_INFINITY;
   }

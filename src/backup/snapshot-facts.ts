@@ -4,7 +4,7 @@ import { snapshotStatus } from '../offline/snapshot-status.js';
 import type { Fs } from '../platform/fs.js';
 import type { Manifest } from './manifest.js';
 
-/** What a snapshot file says about itself. */
+/** The manifest fields that can be read from the snapshot file itself. */
 export type SnapshotFacts = Pick<
   Manifest,
   'revision' | 'compactRevision' | 'raftTerm' | 'raftIndex' | 'keys'

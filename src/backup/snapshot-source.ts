@@ -23,17 +23,17 @@ const PROBE_KEY = Buffer.from('health');
 
 /**
  * Checks that a member is up to date, and returns it as a source.
- * @param client a client of this member only
+ * @param client a client that is connected only to this member
  * @param options limits of each call
- * @throws RpcError if the member does not answer, is a learner, or has no contact to a majority
+ * @throws RpcError if the member does not answer, is a learner, or cannot reach a majority
  */
 export async function memberSource(
   client: Client,
   options: () => CallOptions,
 ): Promise<SnapshotSource> {
   const { header, version, raftTerm } = await client.maintenance.status(options());
-  // A linearizable read waits until the member has applied everything that was committed before. A
-  // member that is cut off from the others would otherwise give an old snapshot.
+  // A linearizable read waits until the member has applied everything that was committed before.
+  // Without this read, an isolated member would return an outdated snapshot.
   await client.kv.range({ key: PROBE_KEY, keysOnly: true }, options()).catch((error: unknown) => {
     if (!isEtcdError(error, 'PermissionDenied')) throw error;
   });

@@ -6,8 +6,7 @@ import type { EncryptionKeys } from './encryption-keys.js';
 import type { SnapshotSource } from './snapshot-source.js';
 
 /**
- * Yields the snapshot of a member, compressed and perhaps encrypted, while it is fetched. There is no
- * temporary file.
+ * Streams a member's snapshot, compressed and optionally encrypted, without using a temporary file.
  * @throws SnapshotSaveError at the end if the snapshot is incomplete
  */
 export function packedSnapshot(

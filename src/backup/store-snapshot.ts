@@ -15,14 +15,16 @@ export interface StoreSnapshotOptions {
   readonly fs: Fs;
   readonly source: Pick<SnapshotSource, 'clusterId'>;
   readonly store: BackupStore;
-  /** For whom the backup is encrypted; undefined if it is not. */
+  /** The keys that encrypt the backup; undefined for an unencrypted backup. */
   readonly keys?: EncryptionKeys | undefined;
   /**
    * The result of machineSecret. Without it, an encrypted backup is stored again even if the data
    * has not changed.
    */
   readonly secret?: Uint8Array | undefined;
-  /** Ends the backup when aborted. It then removes its files and rejects with the reason. */
+  /**
+   * Aborts the backup. Its files are then removed, and the call rejects with the signal's reason.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -30,8 +32,8 @@ export interface StoreSnapshotOptions {
 export type StoredSnapshot = SnapshotFacts & Pick<Manifest, 'snapshotBytes' | 'file' | 'content'>;
 
 /**
- * Reads a complete snapshot and publishes it, compressed and perhaps encrypted. If the latest backup
- * has the same data, the new one gets a duplicate of its file.
+ * Reads a complete snapshot and publishes it, compressed and optionally encrypted. If the latest
+ * backup has the same data, the new backup gets a duplicate of that backup's file.
  * @throws StoreError
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
@@ -84,7 +86,7 @@ async function pack(
     const packing = packInto(stored, fs, snapshot, keys, check);
     const reading = snapshotFacts(fs, snapshot.partPath);
     reading.catch((error: unknown) => unreadable.abort(error));
-    // Both use the snapshot, so wait for both also after a failure.
+    // Both tasks read the snapshot file, so wait for both even if one fails.
     await Promise.allSettled([packing, reading]);
     const facts = await reading;
     const encodings = keys === undefined ? ['gzip'] : ['gzip', 'age'];

@@ -8,8 +8,8 @@ export interface StoredFile {
 export interface UnpublishedFile {
   write(chunk: Uint8Array): Promise<void>;
   /**
-   * Makes the content durable and gives the file its name. Replaces a file of that name in one
-   * step.
+   * Makes the content durable and visible under the file's final name. Atomically replaces an
+   * existing file with that name.
    */
   publish(): Promise<void>;
   /** Removes an unpublished file. Does nothing after {@link UnpublishedFile.publish}. */
@@ -18,13 +18,14 @@ export interface UnpublishedFile {
 
 /** The right to use the name of a backup. */
 export interface Claim {
-  /** Gives the name back. Call it when the manifest is published or the files are removed. */
+  /** Releases the name. Call it when the manifest is published or the files are removed. */
   release(): Promise<void>;
 }
 
 /**
- * A place where backups are kept: a directory or a bucket. Names contain no slashes. The files of a
- * backup begin with its name and a dot. All methods throw {@link StoreError}.
+ * A place where backups are kept: a directory or a bucket. Names contain no slashes. The name of
+ * each file of a backup begins with the backup's name and a dot. All methods throw
+ * {@link StoreError}.
  */
 export interface BackupStore {
   /**
@@ -33,8 +34,8 @@ export interface BackupStore {
    */
   prepare(): Promise<void>;
   /**
-   * Claims the name of a new backup, so that no other process uses it. Until its manifest exists,
-   * its files are not listed. Returns undefined if the name is taken.
+   * Claims the name of a new backup, so that no other process uses it. The backup's files are not
+   * listed until its manifest exists. Returns undefined if the name is taken.
    */
   claim(backup: string): Promise<Claim | undefined>;
   /**
@@ -46,17 +47,17 @@ export interface BackupStore {
   list(): Promise<readonly StoredFile[]>;
   /** Yields the content of a file in pieces. */
   read(name: string): AsyncIterable<Uint8Array>;
-  /** @param signal ends the wait for a lost connection */
+  /** @param signal aborts the wait for a lost connection to come back */
   create(name: string, signal?: AbortSignal): Promise<UnpublishedFile>;
   /**
-   * Gives a new file the content of another one, without sending it again. Returns false if that is
-   * not possible; the caller then creates the file.
+   * Creates a file with the content of an existing file, without sending the data again. Returns
+   * false if that is not possible; the caller then creates the file.
    * @param from a file and its SHA-256 in hexadecimal
    */
   duplicate(from: { readonly name: string; readonly sha256: string }, to: string): Promise<boolean>;
   /** Does nothing if there is no such file. */
   remove(name: string): Promise<void>;
-  /** Returns the name under which users find a file: a path or URL. */
+  /** Returns the path or URL of a file, for messages to users. */
   locate(name: string): string;
   /** Returns the path of a new temporary file on this machine, with space for a snapshot. */
   temporaryPath(name: string): string;
@@ -70,7 +71,7 @@ export class StoreLocationError extends Error {
 /** A store refused an operation. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';
-  /** Whether the file does not exist. */
+  /** Whether the operation failed because the file does not exist. */
   readonly isMissing: boolean;
 
   constructor(message: string, cause: unknown, isMissing = false) {

@@ -16,15 +16,15 @@ export interface UnpackOptions {
   readonly store: BackupStore;
   /** Name of the file in the store. */
   readonly file: string;
-  /** Undefined for a snapshot without a manifest, compressed or not. */
+  /** Undefined if the file is a plain or compressed snapshot that has no manifest. */
   readonly manifest: Manifest | undefined;
   /** Only needed if the backup is encrypted. */
   readonly keys?: DecryptionKeys | undefined;
   /** Path of the new file. */
   readonly path: string;
   /**
-   * Called from time to time with the bytes written and the total; without a manifest, these are
-   * equal.
+   * Called from time to time with the bytes written and the total; without a manifest, the two
+   * numbers are equal.
    */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -34,7 +34,7 @@ export interface UnpackOptions {
  * Writes the snapshot of a backup to a new file, and compares the backup with the sizes and the
  * SHA-256 in its manifest. After an error the caller removes the new file.
  * @throws BackupDamage
- * @throws BackupKeyError if the backup is encrypted and the keys do not fit
+ * @throws BackupKeyError if the backup is encrypted and no key matches
  * @throws StoreError, or an ErrnoException if the new file cannot be written
  */
 export async function unpackBackup(options: UnpackOptions): Promise<void> {
@@ -52,7 +52,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
       onProgress?.(written, total ?? written);
     }
   } catch (error) {
-    // Damage can look like a wrong key. Without the key, only the hash of the file can be checked.
+    // Damage can look like a wrong key, so check the file's hash, which needs no key.
     if (error instanceof BackupKeyError) await checkFile(options);
     if (!isZlibError(error)) throw error;
     throw new BackupDamage(`it cannot be decompressed: ${error.message}`, { cause: error });
@@ -89,7 +89,7 @@ interface ReadSoFar {
   readonly hash: Hash;
 }
 
-/** Reads the file of the backup and adds up its size and hash. */
+/** Reads the file of the backup and computes its size and hash along the way. */
 async function* stored(
   { store, file, manifest }: UnpackOptions,
   read: ReadSoFar,

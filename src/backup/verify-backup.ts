@@ -9,16 +9,16 @@ import type { BackupStore } from './store.js';
 import { type UnpackOptions, unpackBackup } from './unpack.js';
 
 export interface VerifyBackupOptions extends Omit<UnpackOptions, 'path'> {
-  /** An empty directory with space for the snapshot without compression. */
+  /** An empty directory with space for the uncompressed snapshot. */
   readonly temporaryDirectory: string;
   /**
-   * Restores the snapshot at `path` and uses it; see drillSnapshot.
-   * @throws DrillFailure if a member cannot serve it
+   * Restores the snapshot at `path` and tests a member on it; see drillSnapshot.
+   * @throws DrillFailure if a member cannot serve the snapshot
    */
   readonly drill?: ((path: string, facts: SnapshotFacts) => Promise<void>) | undefined;
 }
 
-/** Names of the facts in messages. */
+/** Maps each fact to its name in error messages. */
 const FACT_NAMES: Readonly<Record<keyof SnapshotFacts, string>> = {
   revision: 'revision',
   compactRevision: 'compacted revision',
@@ -32,7 +32,7 @@ const FACT_NAMES: Readonly<Record<keyof SnapshotFacts, string>> = {
  * Checks the sizes and the SHA-256 of a backup, every page and row of its database, and whether the
  * database matches the manifest. Returns the facts read from the snapshot.
  * @throws BackupDamage with the first problem; a DrillFailure if only the drill failed
- * @throws BackupKeyError if the backup is encrypted and the keys do not fit
+ * @throws BackupKeyError if the backup is encrypted and no key matches
  * @throws StoreError, or an ErrnoException if the temporary directory cannot be written
  */
 export async function verifyBackup(options: VerifyBackupOptions): Promise<SnapshotFacts> {
@@ -93,7 +93,7 @@ export async function recordVerification(
   const now = new Date(clock.wallMillis()).toISOString();
   const verification = verificationAfter(manifest.verification, result, now);
   await writeManifest(store, { ...manifest, verification });
-  // A damaged backup may have lost its file. Keep its manifest anyway.
+  // Keep the manifest of a damaged backup, even if its snapshot file is missing.
   if (result.damage !== undefined) return;
   // If the backup was removed meanwhile, the write above has recreated its manifest.
   const isPresent = (await store.list()).some((file) => file.name === manifest.file.name);

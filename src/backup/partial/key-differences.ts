@@ -3,13 +3,13 @@ import { type KeySource, keyAt, keyPages, type SourceRange } from '../../sources
 
 /** How a key of a backup compares with the same key of a cluster. */
 export type DifferenceKind =
-  /** Only the backup has it. */
+  /** Only the backup has the key. */
   | 'added'
   /** The cluster has an older value, for example because it was restored from an earlier backup. */
   | 'changed'
-  /** The cluster has another value, which may be newer than the backup. */
+  /** The cluster has a different value, possibly a newer one than the backup's. */
   | 'conflict'
-  /** Only the cluster has it. */
+  /** Only the cluster has the key. */
   | 'created'
   | 'unchanged';
 
@@ -27,8 +27,8 @@ export interface KeysAt {
 }
 
 /**
- * Compares the keys of a range, in their order. Keys whose value is the same are unchanged, whatever
- * their revisions and leases are.
+ * Compares the keys of a range in key order. A key with the same value on both sides counts as
+ * unchanged, even if its revisions or leases differ.
  */
 export async function* keyDifferences(
   backup: BackupKeys,
@@ -86,7 +86,7 @@ function keyValueOf(result: IteratorResult<KeyValue, undefined>): KeyValue | und
   return result.done === true ? undefined : result.value;
 }
 
-/** A missing key comes last. */
+/** Orders by key; undefined sorts last. */
 function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
   if (a === undefined) return 1;
   return b === undefined ? -1 : a.key.compare(b.key);

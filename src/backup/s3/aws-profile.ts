@@ -7,21 +7,21 @@ export interface S3Credentials {
   readonly sessionToken: string | undefined;
 }
 
-/** Settings of the user for Amazon's services. */
+/** The user's AWS settings. */
 export interface AwsSettings {
-  /** Undefined if there are none. */
+  /** Undefined if no credentials are configured. */
   readonly credentials: S3Credentials | undefined;
   /** The region of the profile. */
   readonly region: string | undefined;
 }
 
-/** Returns the text of a file, or undefined if there is none. */
+/** Returns the text of a file, or undefined if the file does not exist. */
 export type ReadText = (path: string) => Promise<string | undefined>;
 
 /**
- * Reads the access keys from the environment, or else from the profile files of Amazon's tools, and
- * the region from these files. Never asks a service for access keys, not even the metadata service
- * of the machine.
+ * Reads the access keys from the environment, or else from the AWS profile files. Reads the region
+ * from the profile files. Never asks a service for access keys, not even the metadata service of
+ * the machine.
  * @param homeDirectory contains `.aws/credentials` and `.aws/config`
  */
 export async function awsSettings(
@@ -61,7 +61,7 @@ function profileOf(text: string | undefined, sections: readonly string[]): Envir
   for (const line of text?.split(/\r?\n/) ?? []) {
     const section = /^\s*\[\s*(.*?)\s*\]/.exec(line)?.[1];
     if (section !== undefined) isInside = sections.includes(section.replace(/\s+/g, ' '));
-    // Skip indented lines: they are settings for single services.
+    // Skip indented lines: they are settings for individual services.
     const [, name, value] = /^(\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
     if (isInside && name !== undefined && value !== undefined) values[name] = value;
   }

@@ -8,11 +8,11 @@ import type { S3Credentials } from './aws-profile.js';
 import { connectionError, type S3Context, S3Error } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
 
-/** How long a request is repeated while the service does not answer or is overloaded. */
+/** How long a request is retried if the service does not answer or is overloaded. */
 const RETRY_MILLIS = 5000;
 const FIRST_PAUSE_MILLIS = 100;
 const MAX_PAUSE_MILLIS = 10_000;
-/** Time limit of one attempt until its answer begins. A part of an upload takes longest. */
+/** How long one attempt waits for the response to begin. Uploading a part takes the longest. */
 const ATTEMPT_MILLIS = 5 * 60 * 1000;
 /** Size limit of a response body. A listing of 1000 objects fits within it. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
@@ -37,7 +37,7 @@ export interface S3Request {
   /** SHA-256 of the body in hexadecimal, if the caller already has it. */
   readonly bodyHash?: string | undefined;
   readonly retryMillis?: number | undefined;
-  /** Ends the request, and the wait before the next attempt. */
+  /** Aborts the request, or the wait before the next attempt. */
   readonly signal?: AbortSignal | undefined;
   /**
    * If true, the signal aborts only the wait between attempts, not a request in flight. This
@@ -53,7 +53,7 @@ export interface S3Result {
   readonly body: string;
 }
 
-/** Sends signed requests to a bucket, and repeats them after temporary failures. */
+/** Sends signed requests to a bucket, and retries them after temporary failures. */
 export class S3Client {
   readonly #options: S3ClientOptions;
 
@@ -63,7 +63,7 @@ export class S3Client {
 
   /**
    * @throws S3Error if the service refuses the request; StoreError if it cannot be reached or its
-   *   answer is too long; the reason of the signal if that is aborted
+   *   answer is too long; the signal's reason if the signal is aborted
    */
   async request(request: S3Request): Promise<S3Result> {
     return this.#repeated(request, async (response) => {
@@ -189,7 +189,7 @@ function head({ status, headers }: Response) {
   return { status, headers };
 }
 
-/** Encodes the name of an object for a URL. The slashes stay. */
+/** Encodes the name of an object for a URL. Slashes are not encoded. */
 export function encodedKey(key: string): string {
   return key.split('/').map(encoded).join('/');
 }

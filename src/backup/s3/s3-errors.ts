@@ -4,18 +4,18 @@ import type { S3Credentials } from './aws-profile.js';
 import type { S3Location } from './s3-location.js';
 import { elementText } from './xml.js';
 
-/** Longer messages of a service are cut. */
+/** Error messages from the service are truncated to this length. */
 const MAX_MESSAGE = 300;
 
-/** What error messages mention besides the answer of the service. */
+/** Details that error messages include in addition to the service's response. */
 export interface S3Context {
   readonly location: S3Location;
   readonly credentials: S3Credentials;
-  /** URL of the object or of the bucket, for users. */
+  /** URL of the object or of the bucket, as shown to users. */
   readonly place: string;
 }
 
-/** An answer that is not a success. */
+/** An error response. */
 export interface S3Answer {
   readonly status: number;
   readonly headers: Headers;
@@ -73,11 +73,11 @@ function statusReason(status: number, accessKeyId: string): string {
   return status === 404 ? 'no such file' : `the service answered with the HTTP status ${status}`;
 }
 
-/** Describes why there was no answer. `fetch` hides the reason in the cause. */
+/** Describes why there was no answer. `fetch` puts the actual reason in the error's `cause`. */
 export function connectionError({ place, location }: S3Context, error: unknown): StoreError {
   let at = error;
   while (isError(at) && isError(at.cause)) at = at.cause;
-  // If a name has several addresses, there is one error for each.
+  // If a host name has several addresses, there is one error for each.
   if (at instanceof AggregateError) at = at.errors[0];
   const code = isError(at) && 'code' in at ? String(at.code) : '';
   const text = CONNECTION_TEXTS[code] ?? oneLine(errorMessage(at));
@@ -98,7 +98,9 @@ const CONNECTION_TEXTS: Readonly<Record<string, string>> = {
   UND_ERR_SOCKET: 'the connection was lost',
 };
 
-/** Removes characters with which a service could control the terminal, and cuts long text. */
+/**
+ * Removes control characters, so that a service cannot control the terminal. Truncates long text.
+ */
 function oneLine(text: string): string {
   return text.replace(/[^\x20-\x7e]+/g, ' ').slice(0, MAX_MESSAGE);
 }

@@ -22,13 +22,13 @@ export interface S3Location {
   readonly region: string;
   /** URL of the bucket, without a slash at its end. */
   readonly bucketUrl: string;
-  /** Headers of new objects: how the service encrypts them. */
+  /** Request headers that tell the service how to encrypt new objects. */
   readonly encryption: Readonly<Record<string, string>>;
 }
 
 /**
  * Parses `s3://BUCKET/PREFIX?endpoint=URL&region=R&path-style=true&sse=AES256&sse-kms-key-id=ID`.
- * If the URL has no endpoint or region, the environment may name it.
+ * If the URL has no endpoint or region, the missing value is taken from the environment.
  * @param profileRegion the region from the profile files, used if neither the URL nor the
  *   environment has one
  * @throws StoreLocationError

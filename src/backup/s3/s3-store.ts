@@ -18,9 +18,9 @@ import type { S3Location } from './s3-location.js';
 import { S3Upload } from './s3-upload.js';
 import { elements, elementText } from './xml.js';
 
-/** Maximum number of consecutive attempts to resume a read that receive no data. */
+/** A read fails after this many consecutive attempts to resume it have received no data. */
 const MAX_RESUMES = 10;
-/** Files of backups, and of the changes after them. */
+/** Matches the file names of backups and of their segments. */
 const BACKUP_FILE = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.[^/]+$/;
 
 export interface S3StoreOptions {
@@ -34,7 +34,7 @@ export interface S3StoreOptions {
   readonly abandonedMillis?: number | undefined;
 }
 
-/** Backups in a bucket. Several processes can use it at the same time. */
+/** Stores backups in a bucket. Several processes can use it at the same time. */
 export class S3Store implements BackupStore, ClaimFiles {
   readonly #options: S3StoreOptions;
   readonly #client: S3Client;
@@ -99,7 +99,7 @@ export class S3Store implements BackupStore, ClaimFiles {
     return new S3Upload({ client, location, key: this.#key(name), retryMillis, signal });
   }
 
-  /** Lets the service copy the object. Some refuse that for objects of more than 5 GB. */
+  /** Makes a server-side copy. Some services refuse to copy objects larger than 5 GB. */
   async duplicate({ name }: { readonly name: string }, to: string): Promise<boolean> {
     const { bucket, encryption } = this.#options.location;
     const source = `/${bucket}/${encodedKey(this.#key(name))}`;
@@ -200,7 +200,7 @@ export class S3Store implements BackupStore, ClaimFiles {
   }
 }
 
-/** Reading the answer failed. The cause is the error. */
+/** Reading the response body failed. `cause` holds the original error. */
 class ConnectionLost extends Error {
   override readonly name = 'ConnectionLost';
 }
@@ -218,7 +218,10 @@ async function* received(
   }
 }
 
-/** Returns the age by the service's clock, or undefined if the response does not give its time. */
+/**
+ * Returns the age by the service's clock, or undefined if the response does not include the current
+ * time.
+ */
 function age(time: string, headers: Headers): number | undefined {
   const millis = Date.parse(headers.get('date') ?? '') - Date.parse(time);
   return Number.isNaN(millis) ? undefined : millis;

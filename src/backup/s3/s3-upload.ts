@@ -5,12 +5,14 @@ import { S3Error } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
 import { elementText } from './xml.js';
 
-/** Some services want parts of equal size. The smallest that all accept is 5 MiB. */
+/**
+ * Some services require parts of equal size. The smallest size that all services accept is 5 MiB.
+ */
 const PART_BYTES = 8 * 1024 * 1024;
-/** The highest number of parts that services accept. The largest file therefore has 78 GiB. */
+/** The highest number of parts that services accept. This limits a file to 78 GiB. */
 const MAX_PARTS = 10_000;
 /**
- * How long an upload repeats a request after the connection was lost. If it gives up, everything
+ * How long an upload retries a request after the connection was lost. If it gives up, everything
  * must be sent again.
  */
 const UPLOAD_RETRY_MILLIS = 2 * 60 * 1000;
@@ -23,7 +25,7 @@ export interface S3UploadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A part of the file while it is collected or sent. */
+/** A part of the file that is being collected or sent. */
 interface Part {
   readonly bytes: Buffer;
   readonly hash: Hash;
@@ -31,9 +33,9 @@ interface Part {
 }
 
 /**
- * Writes an object: a small one with one request, a larger one in parts while it is written. It
- * appears under its name when it is complete. Holds two parts in memory: one is sent while the next
- * one is collected.
+ * Uploads an object. A small object takes one request; a larger one is sent in parts as the data is
+ * written. The object becomes visible when it is complete. Two parts are held in memory: one is
+ * sent while the next is collected.
  */
 export class S3Upload implements UnpublishedFile {
   readonly #options: S3UploadOptions;
@@ -84,7 +86,7 @@ export class S3Upload implements UnpublishedFile {
     });
   }
 
-  /** Waits for the part that is being sent, and starts to send the collected one. */
+  /** Waits for the part that is being sent, then starts to send the collected part. */
   async #startPart(): Promise<void> {
     this.#uploadId ??= await this.#begin();
     await this.#sending;

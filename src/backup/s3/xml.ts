@@ -6,7 +6,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   apos: "'",
 };
 
-/** Returns the content of all elements of this name, which must not contain each other. */
+/** Returns the content of all elements with this name. These elements must not be nested. */
 export function elements(xml: string, name: string): string[] {
   const found: string[] = [];
   const [start, end] = [`<${name}>`, `</${name}>`];

@@ -14,18 +14,18 @@ import { isEmptySegment, type Position, type Segment } from './segment.js';
  * times of the changes in the gap are unknown.
  */
 const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
-/** How often the store is searched for newer full backups of other processes. */
+/** How often the store is searched for newer full backups made by other processes. */
 const SEARCH_MILLIS = 60_000;
 /**
- * Segments trigger a new full backup by their total size only from this many bytes on, however
- * small the last full backup is.
+ * Minimum total size at which segments trigger a new full backup. It applies even if the last full
+ * backup is smaller.
  */
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
 /** Number of segments after which a new full backup is made. */
 const MAX_SEGMENTS = 10_000;
 /** Pause after a failed full backup. Segments are still written during the pause. */
 const RETRY_MILLIS = 5 * 60 * 1000;
-/** Time limit for the hash of a large database. */
+/** Time limit for hashing a large database. */
 const HASH_MILLIS = 10 * 60 * 1000;
 
 /** A full backup that is being extended. */
@@ -33,10 +33,12 @@ export interface FollowedBackup {
   readonly manifest: Manifest;
   end: Position;
   untilMillis: number;
-  /** Number and size of the segments. */
+  /** Number of segments. `bytes` is their total size. */
   segments: number;
   bytes: number;
-  /** File of the last segment if that has no changes. The next segment replaces it. */
+  /**
+   * File name of the last segment, if that segment is empty. The next segment replaces this file.
+   */
   idleFile: string | undefined;
 }
 
@@ -105,18 +107,18 @@ export class BackupChoice {
     return startOfBackup(await this.#backUp());
   }
 
-  /** Never extends this backup again, or an older one. */
+  /** Ensures that neither this backup nor an older one is extended again. */
   giveUp({ manifest }: FollowedBackup): void {
     this.#lost = manifest.name;
   }
 
-  /** Whether the history has reached a newer full backup, which is now to be extended. */
+  /** Whether the history has reached a newer full backup, which must be extended from now on. */
   isReplaced({ revision }: Position): boolean {
     return this.#successor !== undefined && this.#successor.revision <= revision;
   }
 
   /**
-   * Takes a new segment into account. Starts a full backup if the segments have become too large.
+   * Records a new segment. Starts a full backup if the segments have become too large.
    * @throws StoreError
    */
   async add(followed: FollowedBackup, segment: Segment): Promise<void> {
@@ -170,7 +172,7 @@ export class BackupChoice {
     this.#searchedMillis = clock.monotonicMillis();
     const names = (await store.list()).flatMap(({ name }) => backupOf(name) ?? []);
     if (!names.includes(manifest.name)) {
-      // The backup was removed, and the new segment was published after that. Remove it, too.
+      // The backup was removed before the new segment was published. Remove that segment, too.
       await store.removeBackup(manifest.name);
       throw new HistoryLostError(`the backup ${manifest.name} was removed`);
     }

@@ -4,7 +4,7 @@ import type { Position, Segment } from './segment.js';
 /** A full backup and the segments that extend it without a gap. */
 export interface Chain {
   readonly manifest: Manifest;
-  /** In the order of their revisions. They can overlap if two processes wrote them. */
+  /** Sorted by revision. Segments can overlap if two processes wrote them. */
   readonly segments: readonly Segment[];
   readonly end: Position;
   /** The history is complete up to this time, in milliseconds since the Unix epoch. */
@@ -18,7 +18,7 @@ export function startOf({ revision }: Manifest): Position {
   return { revision, hash: undefined };
 }
 
-/** Returns when the state of a full backup was certainly complete. */
+/** Returns the time at which a full backup ended. Its snapshot was taken no later than this. */
 export function completeMillis({ startedAt, durationMillis }: Manifest): number {
   return Date.parse(startedAt) + durationMillis;
 }

@@ -17,11 +17,11 @@ export interface FollowerOptions {
   readonly client: Pick<Client, 'kv' | 'watch' | 'lease' | 'maintenance'>;
   readonly store: BackupStore;
   readonly clock: Clock;
-  /** If given, all segments are encrypted with them. */
+  /** If given, all segments are encrypted with these keys. */
   readonly keys?: EncryptionKeys | undefined;
   /** Makes a full backup. It must end when the signal is aborted. */
   readonly backUp: (signal: AbortSignal) => Promise<Manifest>;
-  /** Returns the time limit of a short call. */
+  /** Returns the options, including the time limit, for a short call. */
   readonly callOptions: () => CallOptions;
   /** How long changes are collected before they are published. */
   readonly intervalMillis: number;

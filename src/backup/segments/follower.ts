@@ -53,7 +53,7 @@ export class Follower {
   readonly #backups: BackupChoice;
   readonly #leases: LeaseTimes;
   #times = new ReceiptTimes();
-  /** When the last change was received, or when it was last certain that there was no new one. */
+  /** When the follower last received a change or confirmed that there were no new changes. */
   #liveMillis = 0;
   #hasFollowed = false;
   #hasStored = false;
@@ -68,8 +68,9 @@ export class Follower {
   /**
    * Follows until the signal is aborted. Failures of the cluster and of the store are reported and
    * retried.
-   * @throws an error of the cluster or the store if that side has not yet worked once; any
-   *   permanent error; StoreError if the last changes cannot be stored
+   * @throws a cluster error if the cluster has never been followed successfully; a store error if
+   *   nothing has been stored yet; any permanent error; StoreError if the last changes cannot be
+   *   stored
    */
   async run(): Promise<void> {
     const { signal, onEvent } = this.#options;
@@ -95,7 +96,7 @@ export class Follower {
   #isFinal(error: unknown): boolean {
     const { signal } = this.#options;
     if (error instanceof HistoryLostError || error instanceof ReconnectedError) return false;
-    // The last changes could not be stored.
+    // A store error during shutdown is final: the last changes could not be stored.
     if (error instanceof StoreError) return signal.aborted || !this.#hasStored;
     return !signal.aborted && !(this.#hasFollowed && isTemporary(error));
   }
@@ -201,7 +202,7 @@ export class Follower {
   async #publish(finished: FinishedSegment): Promise<OpenSegment> {
     await this.#publishing;
     this.#publishing = this.#store(finished);
-    // The next segment, or the end, waits for the promise and reports the error.
+    // The error is reported later, when the promise is awaited for the next segment or on exit.
     this.#publishing.catch(() => {});
     return new OpenSegment(finished.open.end, finished.open.untilMillis);
   }
@@ -241,7 +242,7 @@ export class Follower {
 
   /**
    * Returns the current revision of the cluster.
-   * @throws RpcError; HistoryLostError if the revision is lower than that of the history
+   * @throws RpcError; HistoryLostError if the cluster's revision is lower than `end.revision`
    */
   async #revision(end: Position): Promise<number> {
     const request = { key: FROM_KEY_END, keysOnly: true };

@@ -10,8 +10,8 @@ import type { Position } from './segment.js';
 import { hashRow } from './segment-content.js';
 
 /**
- * Number of responses that wait for the reader. Each one has up to about two megabytes, because
- * the server divides larger ones.
+ * Maximum number of responses queued for the reader. Each is at most about two megabytes, because
+ * the server splits larger responses.
  */
 const MAX_QUEUED = 4;
 
@@ -33,7 +33,7 @@ export class HistoryLostError extends Error {
   override readonly name = 'HistoryLostError';
 }
 
-/** The watch must begin again, because the endpoint may now be another member or cluster. */
+/** The watch must begin again, because the endpoint may now lead to another member or cluster. */
 export class ReconnectedError extends Error {
   override readonly name = 'ReconnectedError';
 }
@@ -61,7 +61,8 @@ export function watchHistory(client: Pick<Client, 'watch'>, position: Position):
     fragment: true,
     separateFragments: true,
     maxQueued: MAX_QUEUED,
-    // A member without contact to the others would silently send nothing.
+    // Require a leader, because a member that is isolated from the others would silently send
+    // nothing.
     requireLeader: true,
   });
   const reader = new RevisionReader(position);
@@ -88,11 +89,11 @@ async function* changesOf(
   }
 }
 
-/** Divides events into revisions and checks that none is missing. */
+/** Groups events by revision and checks that no revision is missing. */
 class RevisionReader {
   readonly #start: Position;
   #revision: number;
-  /** Number of changes of the revision so far. */
+  /** Number of changes read so far in the current revision. */
   #changes = 0;
   /** Hash of the rows of the first revision. */
   startHash: number | undefined;

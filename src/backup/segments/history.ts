@@ -8,7 +8,7 @@ import { type SegmentReader, segmentDamage } from './segment-store.js';
 /** The records of one segment that the earlier segments do not have. */
 export interface HistoryPart {
   readonly segment: Segment;
-  /** The rows come in their order. None of them is in an earlier part. */
+  /** The rows are in revision order. None of them is in an earlier part. */
   readonly records: readonly SegmentRecord[];
 }
 

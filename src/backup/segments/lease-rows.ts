@@ -5,8 +5,8 @@ import type { Row } from '../../storage/backend/backend.js';
 import { isTombstoneKey } from '../../storage/mvcc/revision-key.js';
 
 /**
- * TTL to restore for a lease that ended before its own TTL could be read. Its keys were deleted
- * soon afterwards.
+ * TTL given to a restored lease if the lease ended before its real TTL could be read. The cluster
+ * deleted the keys of such a lease soon afterwards.
  */
 const UNKNOWN_TTL_SECONDS = 60;
 
@@ -18,7 +18,7 @@ export function leaseRow(id: bigint, ttlSeconds: number | undefined): Row {
   return [key, Buffer.from(Lease.encode(lease).finish())];
 }
 
-/** Minimum number of stored leases at which the leases without keys are dropped. */
+/** Leases without keys are dropped only when at least this many leases are stored. */
 const PRUNE_FROM = 10_000;
 
 /**
@@ -30,7 +30,7 @@ export class UsedLeases {
   #rows = new Map<bigint, Row>();
   #pruneAt = PRUNE_FROM;
 
-  /** Takes a row of the bucket `key`. The rows must come in their order. */
+  /** Adds a row of the bucket `key`. Rows must be added in revision order. */
   addKey([revision, keyValue]: Row): void {
     const lease = isTombstoneKey(revision) ? 0n : leaseOf(keyValue);
     if (lease === 0n && this.#leaseOfKey.size === 0) return;

@@ -1,7 +1,7 @@
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 
-/** Number of leases whose TTL is remembered. */
+/** Maximum number of leases whose TTL is remembered. */
 const MAX_REMEMBERED = 10_000;
 /** Maximum number of concurrent calls to the cluster. */
 const MAX_CALLS = 32;

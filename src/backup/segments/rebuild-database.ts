@@ -21,7 +21,7 @@ export interface RebuildOptions extends RecoveryPlan {
   readonly keys?: DecryptionKeys | undefined;
   /** The unpacked snapshot of the full backup. */
   readonly snapshot: string;
-  /** Path of the new file. It has the form of a snapshot. */
+  /** Path of the new file, which is written in the snapshot format. */
   readonly path: string;
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -45,7 +45,7 @@ export async function rebuildDatabase(options: RebuildOptions): Promise<void> {
   }
 }
 
-/** Adds the SHA-256 with which snapshots end. */
+/** Appends the SHA-256 that every snapshot ends with. */
 async function appendHash({ fs, path, signal }: RebuildOptions): Promise<void> {
   const file = await fs.open(path, { read: true, write: true });
   try {

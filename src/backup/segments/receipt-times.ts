@@ -6,12 +6,12 @@ const MAX_TIMES = 100_000;
  * for example after a reconnect.
  */
 export class ReceiptTimes {
-  /** The last revision that was received at each time in `#millis`. Both lists ascend. */
+  /** The last revision that was received at each time in `#millis`. Both lists are ascending. */
   #revisions: number[] = [];
   #millis: number[] = [];
   #first = Number.POSITIVE_INFINITY;
 
-  /** Revisions must ascend; those that are already known are ignored. */
+  /** Add revisions in ascending order. Revisions that are already known are ignored. */
   add(revision: number, millis: number): void {
     const last = this.#revisions.length - 1;
     if (revision <= (this.#revisions[last] ?? 0)) return;

@@ -8,7 +8,7 @@ import type { Segment } from './segment.js';
 import type { TimeRecord } from './segment-content.js';
 import { listSegments, SegmentReader } from './segment-store.js';
 
-/** Which state to restore. Without fields: the latest one. */
+/** Which state to restore. If no field is set, the latest state is restored. */
 export interface RecoveryTarget {
   readonly revision?: number | undefined;
   /** In milliseconds since the Unix epoch. */
@@ -20,7 +20,9 @@ export interface RecoveryPlan {
   readonly manifest: Manifest;
   /** The segments with the changes up to `revision`. */
   readonly segments: readonly Segment[];
-  /** Can be lower than the revision of the full backup, which also has earlier states. */
+  /**
+   * May be lower than the full backup's revision, because a backup also contains earlier states.
+   */
   readonly revision: number;
 }
 

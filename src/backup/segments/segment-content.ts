@@ -5,10 +5,10 @@ import { isError } from '../../base/errors.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { BackupDamage } from '../damage.js';
 
-/** Version of the format. A reader refuses any other. */
+/** Version of the format. A reader refuses any other version. */
 const FORMAT = 1;
 const LINE_END = 0x0a;
-/** Kind (1 byte), length of the key (1 byte), length of the value (4 bytes). */
+/** A record header holds the kind (1 byte), key length (1 byte) and value length (4 bytes). */
 const RECORD_HEADER_BYTES = 6;
 const PAGE_BYTES = 256 * 1024;
 
@@ -27,7 +27,8 @@ export interface SegmentHeader {
 }
 
 /**
- * Records when the changes that follow it were made. Times are milliseconds since the Unix epoch.
+ * A record that says when the changes after it were made. Times are milliseconds since the Unix
+ * epoch.
  */
 export interface TimeRecord {
   readonly kind: 'time';
@@ -42,7 +43,7 @@ export interface TimeRecord {
 /** A record of a segment: a row of the bucket `key` or `lease`, or a time. */
 export type SegmentRecord = { readonly kind: 'key' | 'lease'; readonly row: Row } | TimeRecord;
 
-/** Continues the hash of a revision with a row of the bucket `key`. */
+/** Adds a row of the bucket `key` to the running hash of a revision. */
 export function hashRow([key, value]: Row, hash = 0): number {
   return crc32c(value, crc32c(key, hash));
 }
@@ -68,7 +69,9 @@ export class SegmentBuffer {
     this.#add(Kind.time, EMPTY_BYTES, value);
   }
 
-  /** Yields the whole segment. The records stay, so that a failed write can be repeated. */
+  /**
+   * Yields the whole segment. The buffer keeps its records, so that a failed write can be retried.
+   */
   *content(header: SegmentHeader): Generator<Buffer> {
     const parts = [...this.#full, this.#page.subarray(0, this.#used)];
     const hash = createHash('sha256');

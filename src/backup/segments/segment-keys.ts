@@ -52,7 +52,7 @@ export async function segmentDecryption(
   return { ...keys, identities: [...keys.identities, ...stored] };
 }
 
-/** Returns the identities that this passphrase opens. */
+/** Returns the stored identities that this passphrase can decrypt. */
 async function storedIdentities(
   store: BackupStore,
   backup: string,

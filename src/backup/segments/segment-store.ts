@@ -52,7 +52,7 @@ export class SegmentReader {
   }
 
   /**
-   * Reads a segment and checks that it is the one that its name and the manifest describe.
+   * Reads a segment and checks that its content matches its name and the manifest.
    * @throws BackupDamage, which names the file; BackupKeyError, StoreError
    */
   async read(segment: Segment): Promise<SegmentContent> {
@@ -83,7 +83,7 @@ export class SegmentReader {
   }
 }
 
-/** A segment is damaged or does not continue the one before. */
+/** A segment is damaged or does not continue the previous segment. */
 export class SegmentDamage extends BackupDamage {
   /** The last revision that can be restored without the segment. */
   readonly soundRevision: number;
@@ -94,7 +94,7 @@ export class SegmentDamage extends BackupDamage {
   }
 }
 
-/** Names the segment in an error about its content. Returns other errors unchanged. */
+/** Adds the segment's name to an error about damaged content. Returns other errors unchanged. */
 export function segmentDamage(segment: Segment, error: unknown): unknown {
   if (error instanceof BackupKeyError) {
     return new BackupKeyError(`the segment ${segment.file} cannot be read: ${error.message}`, {

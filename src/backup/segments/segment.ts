@@ -23,8 +23,8 @@ export interface Segment {
   /** The history is complete up to this time, in milliseconds since the Unix epoch. */
   readonly untilMillis: number;
   /**
-   * Whether the segment was written while older changes were still being fetched. `untilMillis` is
-   * then that of the previous segment.
+   * Whether the segment was written while older changes were still being fetched. If so,
+   * `untilMillis` is the same as in the previous segment.
    */
   readonly isBehind: boolean;
   readonly isEncrypted: boolean;

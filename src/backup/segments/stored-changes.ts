@@ -45,7 +45,7 @@ export async function verifyChanges(
   const chain = chainOf(manifest, await listSegments(store));
   const { segments, end, cutOff } = chain;
   const reader = new SegmentReader(store, manifest, keys);
-  // `backup follow` may replace an empty segment at any time.
+  // Skip empty segments, because `backup follow` may replace them at any time.
   const filled = segments.filter((segment) => !isEmptySegment(segment));
   for await (const _part of readHistory(reader, manifest, filled));
   if (cutOff !== undefined) {

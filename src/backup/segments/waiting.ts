@@ -3,8 +3,8 @@ import { type PauseOptions, pause } from '../../platform/pause.js';
 type Result<T> = { readonly value: T } | { readonly error: unknown };
 
 /**
- * A promise that can be waited for several times, each time with a limit. `Promise.race` would keep
- * memory for each attempt until the promise settles.
+ * A promise that can be waited for several times, each time with a timeout. `Promise.race` would
+ * keep memory for each attempt until the promise settles.
  */
 export class Pending<T> {
   #result: Result<T> | undefined;
