@@ -17,7 +17,7 @@ interface Step {
   readonly title: string;
   /** Arguments of etcdkit. */
   readonly ours: (place: Place) => readonly string[];
-  /** A shell command; `$0` is etcdctl, `$1` is etcdutl. Undefined if etcd has nothing like it. */
+  /** A shell command; `$0` is etcdctl, `$1` is etcdutl. Undefined if etcd has no equivalent. */
   readonly etcd: ((place: Place) => string) | undefined;
 }
 

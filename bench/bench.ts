@@ -167,7 +167,8 @@ export class Bench {
 
   /**
    * Restarts a server before reads. After a burst of puts, etcd 3.4 has a large buffer of
-   * uncommitted writes and copies it for each read, which costs two thirds of its read rate.
+   * uncommitted writes and copies that buffer for each read. This lowers its read rate by two
+   * thirds.
    */
   async #restart(server: ServerProcess): Promise<void> {
     await server.stop();
@@ -210,7 +211,9 @@ export class Bench {
     );
   }
 
-  /** Measures the cost of the audit log with two of our servers, one with it and one without. */
+  /**
+   * Measures the cost of the audit log by comparing two etcdkit servers, with the log on and off.
+   */
   async #auditCost(): Promise<Figure[]> {
     const figures: Figure[] = [];
     await this.#attempt('ours, audit', async () => {

@@ -20,8 +20,8 @@ interface ClusterWorkload {
   /** The member that receives the load. */
   readonly through: keyof Roles;
   /**
-   * Whether the workload reads. If so, the members are restarted before it, for the reason that
-   * `Bench.#restart` explains.
+   * Whether the workload reads. If so, the members are restarted first. `Bench.#restart` explains
+   * why.
    */
   readonly isRead?: boolean;
   /** Minimum ratio of our rate to etcd's. */

@@ -3,12 +3,12 @@ import type { BenchParts } from './parts.js';
 import { type Figure, medianOf, plainFigure, type Target } from './results.js';
 import { runTool } from './tool-process.js';
 
-/** How many processes of each program are measured where other workloads make one run. */
+/** Number of processes of each program that are measured per run (see `--runs`). */
 const PROCESSES_PER_RUN = 20;
-/** Limit for the time of our command divided by that of an empty program. */
+/** Maximum ratio of our command's duration to the duration of an empty program. */
 const START_TARGET: Target = { most: 1.35 };
 
-/** Measures how long a whole process of `etcdctl get` takes, beside `node -e 0`. */
+/** Measures how long a whole process of `etcdctl get` takes, compared with `node -e 0`. */
 export class CommandBench {
   readonly #parts: BenchParts;
 
@@ -40,7 +40,7 @@ export class CommandBench {
     if (ours === undefined) return [figure];
     // Compare the processes of one round, because the speed of a machine changes over time.
     const ratio = medianOf(empty.map((least, round) => (ours[round] as number) / least));
-    // The target applies to our command beside an empty program, not to the comparison with etcd.
+    // The target applies to the comparison with an empty program, not to the comparison with etcd.
     const start = plainFigure(
       { ...description, title: '  beside `node -e 0`', target: START_TARGET },
       new Map([['ours', empty]]),

@@ -204,7 +204,8 @@ export class FilesBench {
       shares,
     );
     const ratio = medianOf(shares.get('ours') ?? []);
-    // The target applies to the share that remains on our server, not to the comparison with etcd.
+    // The target applies to the share of our server's write rate that remains, not to the
+    // comparison with etcd.
     return [{ ...share, ratio: ratio ?? share.ratio, target: WRITERS_TARGET }];
   }
 

@@ -9,7 +9,7 @@ import { toolFigures } from './tool-figures.js';
 import { runTool, type ToolRun } from './tool-process.js';
 
 const MEBIBYTE = 2 ** 20;
-/** The key whose history and log entries are looked for. */
+/** The key that the commands search for in the history and in the log. */
 const KEY = benchKey(1).toString();
 
 interface Place {
@@ -26,7 +26,7 @@ interface Step {
   readonly title: string;
   /** Arguments of etcdkit. */
   readonly ours: (place: Place) => readonly string[];
-  /** Arguments of the nearest command of etcdutl; undefined if there is none. */
+  /** Arguments of the most similar etcdutl command; undefined if there is none. */
   readonly etcd?: (place: Place) => readonly string[];
 }
 

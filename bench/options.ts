@@ -11,9 +11,7 @@ export interface BenchOptions {
   readonly seconds: number;
   /** Number of runs; the result is their median. */
   readonly runs: number;
-  /**
-   * Number of keys that are written before the measurements, and then read and overwritten by them.
-   */
+  /** Number of keys that are written first. The workloads then read and overwrite these keys. */
   readonly keys: number;
   /** Number of keys for the measurements of memory, restarts and snapshots. */
   readonly manyKeys: number;
@@ -21,7 +19,7 @@ export interface BenchOptions {
   readonly directory: string;
   readonly etcd: string;
   readonly jsonFile: string | undefined;
-  /** Directory for the CPU profiles of our server; undefined to write none. */
+  /** Directory for the CPU profiles of our server; undefined disables profiling. */
   readonly profileDirectory: string | undefined;
   /** Whether a missed target makes the exit code 1. */
   readonly check: boolean;

@@ -8,12 +8,12 @@ export interface Figure {
   readonly title: string;
   readonly unit: string;
   readonly values: Readonly<Partial<Record<ServerKind, number>>>;
-  /** The results of all runs; `values` has their medians. */
+  /** The results of all runs. Their medians are in `values`. */
   readonly samples: Readonly<Partial<Record<ServerKind, readonly number[]>>>;
   /**
    * Usually our value divided by etcd's. If the figure measures the cost of a feature or load on
-   * our server, this is the value with that feature or load divided by the value without it.
-   * Undefined if one of the two values is missing.
+   * our server, the ratio compares our server with and without that feature or load. Undefined if
+   * one of the two values is missing.
    */
   readonly ratio: number | undefined;
   readonly target: Target | undefined;
@@ -61,8 +61,8 @@ export interface CostPair {
 /**
  * Returns two figures for a feature of our server: the rate with the feature enabled, and the CPU
  * time per call, summed over all threads. Each figure's ratio is relative to the runs without the
- * feature. It is the median of the ratios of the individual pairs, so that other load on the
- * machine affects both sides equally.
+ * feature. The ratio is computed for each pair of runs and the median is reported, so that other
+ * load on the machine affects both sides equally.
  */
 export function costFigures(
   description: Pick<Figure, 'workload' | 'title' | 'unit' | 'target'>,

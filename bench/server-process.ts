@@ -36,7 +36,7 @@ export interface Memory {
   readonly anonymous: number;
 }
 
-/** The plan for a member: its program and an existing directory for its data. */
+/** Settings of a member: its program and an existing directory for its data. */
 export interface MemberPlan {
   readonly name: string;
   readonly program: ServerProgram;
@@ -53,7 +53,7 @@ export class ServerProcess {
   readonly #peer: string;
   readonly port: number;
   readonly #tls: PairFiles | undefined;
-  /** The token that calls must carry; undefined while there is no authentication. */
+  /** The token that calls must carry; undefined if authentication is off. */
   token: string | undefined;
   /** The value of `--initial-cluster`. */
   readonly #initialCluster: string;
@@ -97,7 +97,9 @@ export class ServerProcess {
     return this.#child.pid;
   }
 
-  /** Starts the process. Returns the seconds until it answered a linearizable get. */
+  /**
+   * Starts the process. Returns the number of seconds that it took to answer a linearizable get.
+   */
   async start(): Promise<number> {
     const client = `${this.#tls === undefined ? 'http' : 'https'}://127.0.0.1:${this.port}`;
     const log = openSync(this.#logPath, 'a');
@@ -215,8 +217,8 @@ function linearizableGet(): { method: string; make: () => Buffer } {
 }
 
 /**
- * Finds free ports of the loopback interface. All of them stay open until the last one is found, so
- * that they differ.
+ * Finds free ports of the loopback interface. Each port stays bound until the last one is found, so
+ * that no port is returned twice.
  */
 async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer());

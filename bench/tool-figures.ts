@@ -4,7 +4,9 @@ import type { ToolRun } from './tool-process.js';
 
 const MEBIBYTE = 2 ** 20;
 
-/** Returns figures for a command's duration and peak memory, or none if there were no runs. */
+/**
+ * Returns figures for a command's duration and peak memory, or an empty list if there were no runs.
+ */
 export function toolFigures(
   description: Pick<Figure, 'workload' | 'title' | 'target'>,
   results: ReadonlyMap<ServerKind, readonly ToolRun[]>,

@@ -5,7 +5,7 @@ import type { ServerAccess } from './load/job.js';
 
 const DEADLINE_MILLIS = 10_000;
 
-/** Returns what a gRPC library needs to connect to a server of the benchmark. */
+/** Returns the settings that a gRPC library needs to connect to a server of the benchmark. */
 export function clientCredentials({ tls }: ServerAccess): ChannelCredentials {
   if (tls === undefined) return credentials.createInsecure();
   const certificate = readFileSync(tls.certFile);

@@ -95,8 +95,8 @@ const MAX_UNDELIVERED_PUTS = 16;
 const FIRST_FRESH_KEY = 100_000_000;
 const FRESH_KEYS_PER_RUN = 10_000_000;
 /**
- * The latency is measured only for every n-th call, because measuring all of them would cost the
- * load process too much at tens of thousands of calls per second.
+ * The latency is measured only for every n-th call, because timing tens of thousands of calls per
+ * second would slow down the load process.
  */
 const SAMPLE_EVERY = 8;
 const WARM_UP_SECONDS = 1;
@@ -272,7 +272,8 @@ export const AUDITED_WORKLOADS: readonly RateWorkload[] = RATE_WORKLOADS.filter(
 
 /**
  * Returns a load that fills the caches before a read workload, or undefined for other workloads.
- * Its size follows the number of keys, so that results for different numbers can be compared.
+ * The load is proportional to the number of keys, so that results for different key counts can be
+ * compared.
  */
 export function cacheWarmUp(load: Load): Load | undefined {
   if (load.kind !== 'calls') return undefined;

@@ -36,7 +36,7 @@ export async function runCatchUps(job: CatchUpJob): Promise<LoadResult> {
   };
 }
 
-/** Opens a watcher and resolves with the number of received bytes when it has all events. */
+/** Opens a watcher and waits for all events. Resolves with the number of received bytes. */
 function receiveAll(job: CatchUpJob): Promise<number> {
   return new Promise((resolve, reject) => {
     const counter = new MessageCounter();

@@ -55,7 +55,7 @@ interface BlockedMessage {
 /**
  * A minimal gRPC client on one HTTP/2 connection. Requests are copied from prepared bytes.
  * Responses are parsed only as far as needed to see that they are complete and successful. Output
- * is buffered until {@link flush}; after each received chunk it is flushed automatically.
+ * is buffered until {@link flush} is called, which happens automatically after each received chunk.
  */
 export class Connection {
   readonly #socket: Socket;
@@ -139,7 +139,7 @@ export class Connection {
     return streamId;
   }
 
-  /** Sends a message on an open stream, or keeps it until the flow-control window allows it. */
+  /** Sends a message on an open stream, or queues it until the flow-control window has room. */
   send(streamId: number, message: Buffer, endStream: boolean): void {
     const length = GRPC_PREFIX_LENGTH + message.length;
     if (length > Math.min(this.#streamWindow, MAX_FRAME_LENGTH)) {

@@ -28,7 +28,7 @@ export interface CallsJob extends JobTarget {
   readonly streams: number;
   /** The latency of every n-th call is measured. */
   readonly sampleEvery: number;
-  /** Either a duration, with a warm-up that does not count, or a number of calls. */
+  /** Length of the load: either a duration after an unmeasured warm-up, or a number of calls. */
   readonly extent:
     | { readonly seconds: number; readonly warmUpSeconds: number }
     | { readonly calls: number };

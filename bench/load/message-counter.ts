@@ -9,7 +9,7 @@ const FIELD_EVENTS = 11;
  * them completely. Messages may arrive in pieces of any size.
  */
 export class MessageCounter {
-  /** The beginning of a message that has not arrived completely, and room for more of it. */
+  /** Buffer that collects a message that has not arrived completely. */
   #partial = Buffer.alloc(0);
   #partialLength = 0;
   #messages = 0;

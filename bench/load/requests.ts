@@ -39,11 +39,14 @@ export type RequestShape =
   /** Grants the leases {@link leaseId}(0), {@link leaseId}(1) and so on. */
   | { readonly type: 'grant' };
 
-/** Creates the requests of one load. Most makers only overwrite the keys in one encoded message. */
+/**
+ * Creates the requests of one load. Most implementations encode one message and then only overwrite
+ * its keys.
+ */
 export interface RequestMaker {
   /** Full gRPC method. */
   readonly method: string;
-  /** Returns the message for request number `sequence`; valid until the next call. */
+  /** Returns the message for request number `sequence`. It is valid until the next call. */
   make(sequence: number): Buffer;
 }
 

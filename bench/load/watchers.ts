@@ -103,7 +103,7 @@ class WatchLoad {
     this.#undelivered.push(performance.now());
   }
 
-  /** Waits until the condition holds, the time is over or an error occurred. */
+  /** Waits until the condition holds, the timeout expires or an error occurred. */
   #until(condition: () => boolean, millis: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, millis);
