@@ -43,8 +43,10 @@ it('restores the keys that a model predicts, at 10 points in time and 10 random 
       times.push({ timeMillis: Date.now(), revision: model.revision });
       await sleep(2);
     }
-    await cluster.stop();
+    // A follower that lags would stop before it has covered the last time and the last revisions.
     const stored = model.revision;
+    await cluster.stored(stored);
+    await cluster.stop();
     for (let step = 0; step < MISSED_STEPS; step++) await model.step();
     // In every second round, the next follower finds that changes are missing.
     const compacted = round % 2 === 1 ? model.revision - 2 : 0;
