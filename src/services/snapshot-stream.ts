@@ -18,7 +18,7 @@ const BLOB_HEAD_BYTES = 6;
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 
 /**
- * Handles Maintenance.Snapshot: sends the database as a bbolt file in blocks of 32 KiB, followed by
+ * Handles Maintenance.Snapshot: sends the database as a bbolt file in blocks of 28 KiB, followed by
  * a message with its SHA-256 hash.
  */
 export async function sendSnapshot(

@@ -42,8 +42,12 @@ export interface ImageLayout {
   readonly storeFreelist: boolean;
 }
 
-/** The file is returned in blocks of this many bytes; the last may be shorter. */
-export const BLOCK_BYTES = 8 * PAGE_BYTES;
+/**
+ * The file is returned in blocks of this many bytes; the last may be shorter. A block is sent as
+ * one gRPC message, which should stay below 32 KiB. For each larger message, Go clients clear a
+ * buffer of 1 MiB (grpc-go: mem/buffer_pool.go).
+ */
+export const BLOCK_BYTES = 7 * PAGE_BYTES;
 
 /** A step ends after this many rows or bytes, so that the caller can do other work in between. */
 const STEP_ROWS = 256;

@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import { BUCKET_FLAG, BUCKET_HEADER_BYTES, type LeafElement } from './leaf.js';
 import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './page.js';
 
@@ -37,14 +38,13 @@ export class CountedLeaf implements OpenLeaf {
   }
 
   add({ key, value }: LeafElement): void {
-    if (this.count === 0) this.#firstKey = Uint8Array.from(key);
+    if (this.count === 0) this.#firstKey = copyKey(key, 0, key.length);
     this.count++;
     this.bytes += ELEMENT_BYTES + key.length + value.length;
   }
 
   addPlaced(source: Uint8Array, keyAt: number, valueAt: number, end: number): void {
-    // `slice()` of a Buffer would return a view instead of a copy.
-    if (this.count === 0) this.#firstKey = Uint8Array.from(source.subarray(keyAt, valueAt));
+    if (this.count === 0) this.#firstKey = copyKey(source, keyAt, valueAt);
     this.count++;
     this.bytes += ELEMENT_BYTES + end - keyAt;
   }
@@ -70,16 +70,17 @@ export class PackedLeaf implements OpenLeaf {
   #dataBytes = 0;
   /** Three numbers for each element: flags, length of the key, length of the value. */
   #elements = new Uint32Array(3 * USUAL_ELEMENTS);
-  /** The buffer of the last row, and the same bytes as a Uint8Array, whose `subarray` is faster. */
+  /** The buffer of the last row, with its `buffer` and `byteOffset`, which are slow to read. */
   #source: Uint8Array = NO_BYTES;
-  #sourceBytes: Uint8Array = NO_BYTES;
+  #sourceMemory: ArrayBufferLike = NO_BYTES.buffer;
+  #sourceOffset = 0;
 
   get bytes(): number {
     return PAGE_HEADER_BYTES + this.count * ELEMENT_BYTES + this.#dataBytes;
   }
 
   firstKey(): Uint8Array {
-    return this.#data.slice(0, this.#elements[1]);
+    return copyKey(this.#data, 0, this.#elements[1] as number);
   }
 
   add({ key, value, isBucket }: LeafElement): void {
@@ -91,10 +92,12 @@ export class PackedLeaf implements OpenLeaf {
   addPlaced(source: Uint8Array, keyAt: number, valueAt: number, end: number): void {
     if (source !== this.#source) {
       this.#source = source;
-      this.#sourceBytes = new Uint8Array(source.buffer, source.byteOffset, source.length);
+      this.#sourceMemory = source.buffer;
+      this.#sourceOffset = source.byteOffset;
     }
     const at = this.#take(0, valueAt - keyAt, end - valueAt);
-    this.#data.set(this.#sourceBytes.subarray(keyAt, end), at);
+    const row = new Uint8Array(this.#sourceMemory, this.#sourceOffset + keyAt, end - keyAt);
+    writeBytes(this.#data, at, row);
   }
 
   /**
@@ -114,11 +117,11 @@ export class PackedLeaf implements OpenLeaf {
     for (let index = 0; index < 3 * count; index += 3) {
       const keyBytes = this.#elements[index + 1] as number;
       const valueBytes = this.#elements[index + 2] as number;
-      target.writeUInt32LE(this.#elements[index] as number, element);
+      writeU32(target, element, this.#elements[index] as number);
       // The offset counts from the start of the element, not of the page.
-      target.writeUInt32LE(data - element, element + 4);
-      target.writeUInt32LE(keyBytes, element + 8);
-      target.writeUInt32LE(valueBytes, element + 12);
+      writeU32(target, element + 4, data - element);
+      writeU32(target, element + 8, keyBytes);
+      writeU32(target, element + 12, valueBytes);
       data += keyBytes + valueBytes;
       element += ELEMENT_BYTES;
     }
@@ -158,4 +161,19 @@ export class PackedLeaf implements OpenLeaf {
     this.#elements[index + 2] = valueBytes;
     return at;
   }
+}
+
+/** Returns a copy of `source[start, end)`. Keys are short, so a loop is faster than a view. */
+function copyKey(source: Uint8Array, start: number, end: number): Uint8Array {
+  const key = new Uint8Array(end - start);
+  for (let at = start; at < end; at++) key[at - start] = source[at] as number;
+  return key;
+}
+
+/** Like `writeUInt32LE`, but without its checks, which are slow for four numbers per row. */
+function writeU32(target: Uint8Array, at: number, value: number): void {
+  target[at] = value;
+  target[at + 1] = value >>> 8;
+  target[at + 2] = value >>> 16;
+  target[at + 3] = value >>> 24;
 }
