@@ -1,10 +1,16 @@
 import { asBuffer, EMPTY_BYTES } from '../../base/bytes.js';
 import { writeLengthPrefix } from './fields.js';
 
-/** Copied data goes into blocks of this many bytes. */
-const BLOCK_BYTES = 256 * 1024;
 /** Data of at least this many bytes is referenced instead of copied. */
 const REFERENCE_BYTES = 16 * 1024;
+/** Copied data goes into blocks. Their size doubles from the first one up to the maximum. */
+const FIRST_BLOCK_BYTES = REFERENCE_BYTES;
+const MAX_BLOCK_BYTES = 256 * 1024;
+/**
+ * A reference to part of a buffer keeps the whole buffer in memory. Fields are copied instead if
+ * the message would otherwise hold more than this many bytes that it does not use.
+ */
+export const MAX_UNUSED_BYTES: number = 16 * 1024 * 1024;
 /** Maximum number of bytes of a field's tag and length prefix. */
 const MAX_PREFIX_BYTES = 6;
 
@@ -20,6 +26,8 @@ export class MessagePieces {
   #block: Buffer = EMPTY_BYTES;
   #from = 0;
   #end = 0;
+  /** The last buffer that {@link appendFields} referred to. `#heldBytes` already includes it. */
+  #shared: ArrayBufferLike | undefined;
 
   /** Length of the message so far. */
   get length(): number {
@@ -64,18 +72,36 @@ export class MessagePieces {
     this.#length += length;
   }
 
-  /** Appends a copy of `count` encoded fields. */
-  appendCopy(fields: Uint8Array, count: number): void {
-    const { length } = fields;
-    for (let start = 0; start < length; ) {
+  /**
+   * Appends `count` encoded fields, which may be part of a larger buffer. The caller must not change
+   * the bytes afterwards.
+   */
+  appendFields(fields: Buffer, count: number): void {
+    if (fields.length < REFERENCE_BYTES || !this.#tryToShare(fields)) this.#copy(fields);
+    this.#length += fields.length;
+    this.#fields += count;
+  }
+
+  /** Adds `fields` as a piece without copying, unless that would hold too much unused memory. */
+  #tryToShare(fields: Buffer): boolean {
+    const { buffer } = fields;
+    const heldBytes = this.#heldBytes + (buffer === this.#shared ? 0 : buffer.byteLength);
+    if (heldBytes - (this.#length + fields.length) > MAX_UNUSED_BYTES) return false;
+    this.endPiece();
+    this.#pieces.push(fields);
+    this.#heldBytes = heldBytes;
+    this.#shared = buffer;
+    return true;
+  }
+
+  #copy(bytes: Buffer): void {
+    for (let start = 0; start < bytes.length; ) {
       this.#reserve(1);
-      const part = fields.subarray(start, start + this.#block.length - this.#end);
+      const part = bytes.subarray(start, start + this.#block.length - this.#end);
       this.#block.set(part, this.#end);
       this.#end += part.length;
       start += part.length;
     }
-    this.#length += length;
-    this.#fields += count;
   }
 
   /**
@@ -111,8 +137,9 @@ export class MessagePieces {
   #reserve(bytes: number): void {
     if (this.#block.length - this.#end >= bytes) return;
     this.endPiece();
-    this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-    this.#heldBytes += BLOCK_BYTES;
+    const size = Math.min(2 * this.#block.length || FIRST_BLOCK_BYTES, MAX_BLOCK_BYTES);
+    this.#block = Buffer.allocUnsafeSlow(size);
+    this.#heldBytes += size;
     this.#from = 0;
     this.#end = 0;
   }

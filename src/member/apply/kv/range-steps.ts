@@ -16,7 +16,7 @@ import { RowTable } from './row-table.js';
 
 /** Number of keys read from the index at a time. This takes about 0.1 ms. */
 const STEP_KEYS = 128;
-/** Limits of one step that copies complete rows. Such a step takes about 0.2 ms. */
+/** Limits of one step that reads complete rows. Such a step takes about 0.2 ms. */
 const ROWS_PER_STEP = { visited: 2048, fetched: STEP_KEYS, bytes: 256 * 1024 };
 /**
  * When sorting by a number, how many comparisons to make between two calls of
@@ -138,12 +138,12 @@ function countAll({ reader, request, atRevision, pace, response }: RangeSteps): 
   return countInSteps(reader, request, atRevision, pace, response.heldBytes);
 }
 
-/** Copies complete rows into the response in key order. */
+/** Adds complete rows to the response in key order. */
 async function readRows(range: RangeSteps): Promise<Found> {
   const { reader, request, atRevision, response, pace } = range;
   const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   const scan = reader.scan(keyText(request.key), keyText(request.rangeEnd), atRevision, {
-    addFields: (fields, count) => response.appendCopy(fields, count),
+    addFields: (fields, count) => response.appendFields(fields, count),
     addKeyValue: (keyValue) => appendRangeKeyValue(response, keyValue),
   });
   while (scan.next !== undefined && scan.rows < limit) {
