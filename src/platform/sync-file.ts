@@ -1,8 +1,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 
 /**
- * A file that is read synchronously. It is meant for files that are also mapped into memory, where
- * a read in another thread would cost more than it saves. The methods throw ErrnoException.
+ * A file that is read synchronously. It is meant for files that are also memory-mapped. For those,
+ * an asynchronous read through the thread pool would cost more than it saves. The methods throw
+ * ErrnoException.
  */
 export class SyncFile {
   readonly path: string;

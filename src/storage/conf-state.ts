@@ -9,7 +9,10 @@ export interface ConfState {
   readonly autoLeave: boolean;
 }
 
-/** Converts to the wire type. auto_leave is always set, as in every ConfState that Raft returns. */
+/**
+ * Converts to the wire type. The optional field auto_leave is always present, even if it is false,
+ * as in every ConfState that Raft returns.
+ */
 export function confStateToWire(state: ConfState): WireConfState {
   return {
     voters: [...state.voters],

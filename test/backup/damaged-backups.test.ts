@@ -131,7 +131,7 @@ async function repair(target: string): Promise<void> {
 
 describe(`${COUNT} damaged backups`, () => {
   it(
-    'are named as damaged, whichever key is given',
+    'are reported as damaged, whether the decryption key is right, wrong or missing',
     async () => {
       const unnoticed: string[] = [];
       for (let count = 0; count < COUNT; count++) {

@@ -129,8 +129,8 @@ describe.each(SHELLS)('in %s', (name) => {
   });
 
   it('Tab executes nothing on the command line', async () => {
-    // No line has a complete substitution directly before the cursor, because zsh itself would
-    // execute it.
+    // None of these lines has a closed `$(...)` or backtick pair directly before the cursor,
+    // because zsh itself would execute that command on Tab.
     await shell.pressTab("etcdctl get '$(touch executed)' \"`touch executed");
     await shell.pressTab('etcdctl get \\$(touch executed');
     await shell.pressTab('etcdctl get `touch executed` "$(touch executed)" ');

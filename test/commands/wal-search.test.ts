@@ -95,7 +95,7 @@ describe('the log of a running member', () => {
     expect(future).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('is 6') });
   });
 
-  it('is searched with the exit codes of grep', async () => {
+  it('is searched by wal grep, which exits like grep: 1 for no match, 2 for an error', async () => {
     expect(await grep('--key=nothing')).toEqual({ found: [], stderr: '', exitCode: 1 });
     expect((await grep('--kind=pot')).stderr).toContain('unknown --kind pot');
     const missing = await runCommand(WalGrep, [join(directory, 'missing')]);

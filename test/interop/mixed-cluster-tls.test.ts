@@ -68,7 +68,7 @@ describe.skipIf(!hasRealEtcd)('peers with TLS', () => {
   );
 
   it.each(['oro', 'ror'])(
-    'accept an intermediate authority as the only trusted one, and certificates for key encipherment only (%s)',
+    'work when only an intermediate CA is trusted and the certificates have only the keyEncipherment usage (%s)',
     async (kinds) => {
       const directory = await tempDir();
       const authority = new TestAuthority(directory, 'middle', new TestAuthority(directory));

@@ -120,7 +120,7 @@ it('diff finds the keys that differ between two revisions and between two cluste
   );
 });
 
-it('undelete restores deleted keys, and changed keys on request, unless other clients write them meanwhile', async () => {
+it('undelete restores deleted keys and optionally reverts changed keys, but skips keys that other clients write meanwhile', async () => {
   await fc.assert(
     fc.asyncProperty(
       anyHistory,

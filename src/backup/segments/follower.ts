@@ -175,8 +175,9 @@ export class Follower {
   }
 
   /**
-   * @param missed the cluster's revision when the watch began, and the earliest time at which the
-   *   missed changes up to that revision can have been made
+   * @param missed describes the changes made while the follower was not watching. `revision` is
+   *   the cluster's revision when the watch began. `sinceMillis` is a lower bound for the time of
+   *   those changes.
    */
   async #add(
     open: OpenSegment,

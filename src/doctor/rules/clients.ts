@@ -27,7 +27,7 @@ export const largeReads: Rule = (facts) =>
         ],
         next: [
           ...clientSteps(server, ({ receivedBytes }) => receivedBytes),
-          { text: 'Let the client read in pages: with a limit, and from the last key on' },
+          { text: 'Make the client paginate: set a limit, and continue after the last key' },
         ],
       },
     ];
@@ -137,7 +137,7 @@ function clientSteps(
     const port = /:(\d+)\/?$/.exec(endpoint)?.[1] ?? '2379';
     return [
       {
-        text: 'See on the machine of the server which client has the most traffic (bytes_acked, bytes_received)',
+        text: 'On the server, find the client with the most traffic (bytes_acked, bytes_received)',
         command: `ss -tnpi state established '( sport = :${port} )'`,
       },
     ];

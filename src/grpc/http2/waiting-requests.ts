@@ -38,8 +38,8 @@ export class WaitingRequest extends Http2Stream {
 }
 
 /**
- * The queued requests of a connection whose client has not read enough of its responses. They start
- * in order as soon as there is room.
+ * Requests that are queued because unread responses have brought their connection to its memory
+ * limit. The requests start in order once the connection is below that limit again.
  */
 export class WaitingRequests {
   /** Total size of the request bodies. */

@@ -23,7 +23,7 @@ export interface LeaderBackupsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: MetricRegistry;
-  /** The program of the worker thread; undefined: back up on this thread. */
+  /** The script that the worker thread runs. If undefined, backups run on this thread. */
   readonly program: URL | undefined;
 }
 

@@ -11,7 +11,7 @@ export interface KeyValueHash {
   readonly revision: number;
 }
 
-/** Whether the hash includes a row at or below the compacted revision. */
+/** Decides whether to hash the given row. Called for rows at or below the compacted revision. */
 export type KeepRow = (key: Buffer, value: Buffer) => boolean;
 
 const SEED = crc32c(Buffer.from('key', 'latin1'));
@@ -27,9 +27,10 @@ export class KeyValueHasher {
   #crc = SEED;
 
   /**
-   * @param keep selects the rows at or below the compacted revision; undefined if no key exists at
-   *   `revision`. In that case etcd hashes all remaining old rows, so members that have deleted a
-   *   different number of them can get different hashes. The same happens here.
+   * @param keep decides which of the rows at or below the compacted revision are hashed. Undefined
+   *   if no key exists at `revision`: then, as in etcd, all such rows still in the database are
+   *   hashed, so members whose compactions have removed different numbers of rows can get different
+   *   hashes.
    */
   constructor(compactRevision: number, revision: number, keep: KeepRow | undefined) {
     this.#compactRevision = compactRevision;

@@ -34,7 +34,7 @@ const SCHEDULE = `*/${INTERVAL} * * * * *`;
 const KEEP = '1m:3';
 const POLL_MILLIS = 200;
 
-/** Collects the times of all backups in a store, because retention removes most of them. */
+/** Remembers the time of every backup seen in a store, since retention later deletes most. */
 class SeenBackups {
   readonly location: string;
   readonly store: BackupStore;

@@ -100,7 +100,7 @@ describe('forcing a new cluster', () => {
     expect(storage.initialState().hardState).toEqual(state);
   });
 
-  it('treats entries that the backend has applied as committed, and applies committed changes first', async () => {
+  it('treats already applied entries as committed, and applies committed membership changes first', async () => {
     const { written } = await force({
       members: [member(1n), member(2n)],
       entries: [

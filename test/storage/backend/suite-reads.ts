@@ -114,7 +114,7 @@ export function describeReads(open: OpenBackend): void {
       }
     });
 
-    it('find nothing for empty or oversized keys, which writes reject', async () => {
+    it('find nothing for an empty or oversized key, and writing such a key throws', async () => {
       const backend = await open();
       for (const key of [Buffer.alloc(0), Buffer.alloc(MAX_KEY_BYTES + 1, 1)]) {
         expect(() => backend.put('key', key, bytes('v'))).toThrow(RangeError);

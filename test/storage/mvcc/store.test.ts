@@ -150,7 +150,7 @@ describe('reading', () => {
     expect(reader.count('foo1', '', 4)).toBe(1);
   });
 
-  it('rejects a second write transaction while one is open, and calls on a transaction that has ended', async () => {
+  it('rejects a second write transaction while one is open, and rejects any use of an ended transaction', async () => {
     const { store } = await openClosingStore();
     const txn = store.write();
     expect(() => store.write()).toThrow('a write transaction is open already');

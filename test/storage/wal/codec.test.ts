@@ -102,7 +102,7 @@ describe('frames', () => {
 });
 
 describe('snapshot records', () => {
-  it('are decoded to what was encoded, with unpacked lists and auto_leave always written', () => {
+  it('round-trip, and are encoded with unpacked repeated fields and an explicit auto_leave', () => {
     const snapshot = { index: 11, term: 2, confState: VOTERS };
     const bytes = encodeSnapshotRecord(snapshot);
     expect(bytes.toString('hex')).toBe('080b10021a0d08a7a9d1879deaf9a3c5012800');

@@ -5,7 +5,7 @@ export const REFUSED_FILES: readonly (readonly [name: string, file: string])[] =
   ['a fraction', 'heartbeat-interval: 50.5\n'],
   ['base 60', 'heartbeat-interval: 1:30\n'],
   ['a quoted number', 'heartbeat-interval: "50"\n'],
-  ['a text with the tag of a number', 'heartbeat-interval: !!int fast\n'],
+  ['a non-numeric string tagged !!int', 'heartbeat-interval: !!int fast\n'],
   ['a negative number', 'max-wals: -1\n'],
   ['a number that is too large', 'max-concurrent-streams: 4294967296\n'],
   ['infinity', 'quota-backend-bytes: .inf\n'],
@@ -19,7 +19,7 @@ export const REFUSED_FILES: readonly (readonly [name: string, file: string])[] =
   ['a section that is a text', 'client-transport-security: on\n'],
   ['an unknown reference', 'name: *nobody\n'],
   ['a value that contains itself', 'name: &a [*a]\n'],
-  ['a merge of a text', 'client-transport-security:\n  <<: m\n'],
+  ['a merge key (<<) whose value is a string', 'client-transport-security:\n  <<: m\n'],
   ['a control character', 'name: m\u0000\n'],
   ['a wrong cluster state', 'initial-cluster-state: old\n'],
 ];
