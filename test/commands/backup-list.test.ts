@@ -1,6 +1,8 @@
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { DirectoryStore } from '../../src/backup/directory-store.js';
+import { StoreError } from '../../src/backup/store.js';
 import BackupList from '../../src/commands/backup/list.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
@@ -61,6 +63,19 @@ it('removes old backups with --keep, but not the last verified backup', async ()
   const left = await readdir(directory);
   expect(left).toHaveLength(4);
   expect(left).toEqual(expect.arrayContaining(verified));
+});
+
+it('records a successful backup although an old one cannot be removed', async () => {
+  const directory = await tempDir();
+  const metrics = join(await tempDir(), 'backup.prom');
+  await backUp(directory);
+  const removal = vi.spyOn(DirectoryStore.prototype, 'removeBackup');
+  onTestFinished(() => removal.mockRestore());
+  removal.mockRejectedValue(new StoreError('the backup is read-only', undefined));
+  const result = await backUp(directory, '--keep=1y:1', `--metrics-file=${metrics}`);
+  expect(result).toMatchObject({ exitCode: 6, stderr: 'Error: the backup is read-only\n' });
+  expect(result.stdout).toContain('Backup saved at');
+  expect(await readFile(metrics, 'utf8')).toContain('etcdkit_backup_last_succeeded 1\n');
 });
 
 it('refuses an invalid --keep before it makes a backup', async () => {

@@ -116,17 +116,15 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         temporaryPath: await snapshotPath(store, keys !== undefined),
         signal,
       });
-      try {
-        if (rules !== undefined) {
-          const { removeExpired } = await import('../../backup/retention.js');
-          await removeExpired(store, rules, manifest);
-        }
-        await recordOutcome(metricsFile, 'backup', backupOutcome(manifest));
-      } catch (error) {
-        // Only report the error. The backup itself is complete, and failing here would cause
-        // another backup to be made.
+      // Only report the errors of the next steps. The backup itself is complete, and failing here
+      // would cause another backup to be made.
+      const report = (error: unknown): void =>
         this.#tell({ kind: 'problem', problem: errorMessage(error) }, store);
+      if (rules !== undefined) {
+        const { removeExpired } = await import('../../backup/retention.js');
+        await removeExpired(store, rules, manifest).catch(report);
       }
+      await recordOutcome(metricsFile, 'backup', backupOutcome(manifest)).catch(report);
       return manifest;
     } catch (error) {
       if (!signal.aborted) {

@@ -1,4 +1,5 @@
 import type { EncryptionKeys } from '../../backup/encryption-keys.js';
+import type { Manifest } from '../../backup/manifest.js';
 import type { KeepRule } from '../../backup/retention.js';
 import type { Schedule } from '../../backup/schedule.js';
 import type { BackupStore } from '../../backup/store.js';
@@ -94,8 +95,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   async #runOnce(plan: Plan, signal: AbortSignal): Promise<void> {
+    let manifest: Manifest | undefined;
     try {
-      await this.#store(plan, signal);
+      manifest = await this.#store(plan, signal);
     } catch (error) {
       if (!signal.aborted) {
         await recordOutcome(plan.metricsFile, 'backup', undefined).catch((refusal: unknown) => {
@@ -104,6 +106,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       }
       throw error;
     }
+    if (manifest !== undefined) await this.#finish(plan, manifest);
   }
 
   async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
@@ -116,9 +119,16 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       signal,
       work: async (due) => {
         // Reopen the store to reload the bucket's credentials, because their file may have changed.
-        const store = await openStore(plan.to);
+        const current = { ...plan, store: await openStore(plan.to) };
         // Each backup has its own connections.
-        await this.#store({ ...plan, store }, signal, due).finally(() => plan.session.close());
+        const manifest = await this.#store(current, signal, due).finally(() =>
+          plan.session.close(),
+        );
+        if (manifest === undefined) return;
+        await this.#finish(current, manifest).catch((error: unknown) => {
+          const reason = errorMessage(backupFailure(error));
+          this.terminal.error(`the backup was saved, but a later step failed: ${reason}\n`);
+        });
       },
       onFailure: async (error, retryMillis) => {
         const next =
@@ -134,16 +144,15 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   /**
-   * Makes a backup, and removes the backups that no retention rule keeps.
+   * Makes a backup and returns its manifest, or undefined if the backup is skipped.
    * @param due the scheduled time; the backup is skipped if this cluster has been backed up since
    *   then
    */
   async #store(
-    { session, store, keys, rules, metricsFile }: Plan,
+    { session, store, keys }: Plan,
     signal: AbortSignal,
     due?: number,
-  ): Promise<void> {
-    const { backupOutcome } = await import('../../backup/backup-metrics.js');
+  ): Promise<Manifest | undefined> {
     const { runBackup } = await import('../../backup/run-backup.js');
     const { snapshotPath } = await import('../../backup/open-store.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
@@ -153,7 +162,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       const { backupSince } = await import('../../backup/schedule.js');
       const clusterId = source.clusterId.toString(16);
       const made = await backupSince(store, clusterId, due, nodeClock.wallMillis());
-      if (made !== undefined) return;
+      if (made !== undefined) return undefined;
     }
     const secret = keys && (await machineSecretOf(this.terminal));
     const temporaryPath = await snapshotPath(store, keys !== undefined);
@@ -171,18 +180,30 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       }),
     );
     const { file, revision } = manifest;
-    const isJson = this.parsedArguments.flags['write-out'] === 'json';
     const facts = `revision ${revision}, ${manifest.keys} keys, ${humanizeBytes(file.bytes)}`;
     await this.write(
-      isJson
+      this.#isJson
         ? `${JSON.stringify(manifest)}\n`
         : `Backup saved at ${store.locate(file.name)} (${facts})\n`,
     );
+    return manifest;
+  }
+
+  get #isJson(): boolean {
+    return this.parsedArguments.flags['write-out'] === 'json';
+  }
+
+  /**
+   * Removes the backups that no retention rule keeps, and writes the metrics. The new backup is
+   * complete, so it counts as successful even if this method fails.
+   */
+  async #finish({ store, rules, metricsFile }: Plan, manifest: Manifest): Promise<void> {
+    const { backupOutcome } = await import('../../backup/backup-metrics.js');
     try {
       if (rules === undefined) return;
       const { removeExpired } = await import('../../backup/retention.js');
       const removed = await removeExpired(store, rules, manifest);
-      if (!isJson && removed.length > 0) {
+      if (!this.#isJson && removed.length > 0) {
         const backups = removed.length === 1 ? 'backup' : 'backups';
         await this.write(`Removed ${removed.length} old ${backups}\n`);
       }

@@ -6,6 +6,7 @@ import { parseKeepRules, removeExpired } from '../../backup/retention.js';
 import { runBackup } from '../../backup/run-backup.js';
 import { backupSince } from '../../backup/schedule.js';
 import type { SnapshotSource } from '../../backup/snapshot-source.js';
+import { errorMessage } from '../../base/errors.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeEnvironment } from '../../platform/node-environment.js';
 import { nodeFs } from '../../platform/node-fs.js';
@@ -25,6 +26,7 @@ export interface DueBackup {
 export type BackupReport =
   | { readonly kind: 'made'; readonly place: string; readonly revision: number }
   | { readonly kind: 'removed'; readonly count: number }
+  | { readonly kind: 'not removed'; readonly reason: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
 
 /**
@@ -66,8 +68,13 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     report({ kind: 'backup', outcome: backupOutcome(manifest) });
     report({ kind: 'made', place: store.locate(manifest.file.name), revision: manifest.revision });
     const rules = parseKeepRules(keep);
-    const removed = rules === undefined ? [] : await removeExpired(store, rules, manifest);
-    if (removed.length > 0) report({ kind: 'removed', count: removed.length });
+    try {
+      const removed = rules === undefined ? [] : await removeExpired(store, rules, manifest);
+      if (removed.length > 0) report({ kind: 'removed', count: removed.length });
+    } catch (error) {
+      // The new backup is complete, so it must not count as failed.
+      report({ kind: 'not removed', reason: errorMessage(error) });
+    }
   }
   const drill = await lastDrill(store);
   if (drill !== undefined) report({ kind: 'drill', outcome: drill });

@@ -127,6 +127,8 @@ export class LeaderBackups {
       logger.info('backed up the cluster', { place, revision });
     } else if (report.kind === 'removed') {
       logger.info('removed old backups', { count: report.count });
+    } else if (report.kind === 'not removed') {
+      logger.warn('failed to remove old backups', { error: report.reason });
     } else {
       this.#gauges[report.kind].record(report.outcome);
     }

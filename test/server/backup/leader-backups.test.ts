@@ -1,6 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import * as retention from '../../../src/backup/retention.js';
 import { startEtcd } from '../../../src/testing.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
@@ -19,6 +20,18 @@ describe('a server with --backup-to', () => {
     expect(text).toContain('\netcdkit_backup_last_succeeded 1\n');
     expect(text).toMatch(/\netcdkit_backup_last_size_bytes [1-9]/);
     expect(text).not.toContain('etcdkit_backup_drill');
+  });
+
+  it('counts a backup as successful although old backups cannot be removed', async () => {
+    const removal = vi.spyOn(retention, 'removeExpired').mockRejectedValue(new Error('read-only'));
+    onTestFinished(() => removal.mockRestore());
+    const directory = join(await tempDir(), 'backups');
+    const flags = [`--backup-to=${directory}`, '--backup-schedule=0 0 * * *', '--backup-keep=1d:1'];
+    const etcd = await startEtcd({ flags });
+    onTestFinished(() => etcd.stop());
+    await until('the removal has failed', () => removal.mock.settledResults.length > 0);
+    const text = await (await fetch(`${etcd.url}/metrics`)).text();
+    expect(text).toContain('\netcdkit_backup_last_succeeded 1\n');
   });
 
   it.each([
