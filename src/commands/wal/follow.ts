@@ -54,8 +54,8 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
         clock: nodeClock,
         signal: abortedBySignals(),
         take: (entry) => dump.take(entry),
-        onPause: async () => {
-          isNew = true;
+        onPause: async (isAtEnd) => {
+          isNew ||= isAtEnd;
           await dump.end();
         },
       });

@@ -28,10 +28,11 @@ export interface FollowOptions {
    */
   readonly take: (entry: EntryFields) => void | Promise<void>;
   /**
-   * Called after each poll of the log, even if the poll found nothing new. `take` has then received
-   * all entries up to the end of the log, unless a record looks damaged.
+   * Called after each poll of the log, even if the poll found nothing new.
+   * @param isAtEnd whether `take` has received all entries up to the end of the log. It is false
+   *   while a record looks damaged.
    */
-  readonly onPause: () => void | Promise<void>;
+  readonly onPause: (isAtEnd: boolean) => void | Promise<void>;
 }
 
 /**
@@ -77,8 +78,9 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
         if (!(error instanceof WalError) || isLasting) throw error;
       }
     }
-    if (damagedSince === undefined) isOld = false;
-    await onPause();
+    const isAtEnd = damagedSince === undefined;
+    if (isAtEnd) isOld = false;
+    await onPause(isAtEnd);
     await pause(POLL_MILLIS, { clock, signal });
   }
 }

@@ -96,6 +96,32 @@ describe('following a log', () => {
     expect(await follow(fs, 1, steps)).toEqual(indexes(1, 30));
   });
 
+  it('does not report the end of the log while a record looks damaged', async () => {
+    const fs = new MemoryFs({ tracked: false });
+    const writer = await createWriter(fs);
+    await writer.save(state(1, 0), entries(1, 3));
+    await writer.close();
+    const path = `${WAL}/${SEGMENT}`;
+    const complete = await fileBytes(fs, path);
+    const damaged = Buffer.from(complete);
+    damaged[damaged.indexOf('entry 2')] = 0x21;
+    await putFile(fs, path, damaged);
+    const controller = new AbortController();
+    const events: (number | string)[] = [];
+    await followLog(fs, WAL, {
+      from: 1,
+      clock: fastClock(),
+      signal: controller.signal,
+      take: ({ index }) => void events.push(index),
+      onPause: async (isAtEnd) => {
+        events.push(isAtEnd ? 'end' : 'pause');
+        if (isAtEnd) controller.abort();
+        else await putFile(fs, path, complete);
+      },
+    });
+    expect(events).toEqual([1, 'pause', 2, 3, 'end']);
+  });
+
   it('waits for the rest of a record, and reports a record that stays damaged', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs);
