@@ -62,7 +62,7 @@ type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: num
 export const BufferView: ViewConstructor = Reflect.get(Buffer, Symbol.species);
 
 /** Returns a copy of `bytes[start, end)`. The range must lie within `bytes`. */
-export function copyOf(bytes: Buffer, start: number, end: number): Buffer {
+export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
   if (end - start > SHORT_BYTES)
     writeBytes(copy, 0, new BufferView(bytes.buffer, bytes.byteOffset + start, end - start));

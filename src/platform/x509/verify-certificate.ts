@@ -59,9 +59,9 @@ export interface CertificateDemands {
 }
 
 /**
- * Verifies a certificate by the rules of Go's crypto/x509. These rules differ from OpenSSL's: any
- * trusted certificate can end a chain, the key usage of the leaf is ignored, and the common name is
- * not used as a host name.
+ * Verifies a certificate by the rules of Go's crypto/x509. They differ from OpenSSL's rules in
+ * three ways. A chain can end at any trusted certificate, the key usage of the leaf is ignored, and
+ * the common name is not used as a host name.
  *
  * @param leaf the certificate to verify
  * @param others further certificates that the other side sent, in any order

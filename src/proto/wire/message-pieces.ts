@@ -3,7 +3,7 @@ import { writeLengthPrefix } from './fields.js';
 
 /** Data of at least this many bytes is referenced instead of copied. */
 const REFERENCE_BYTES = 16 * 1024;
-/** Copied data goes into blocks. Their size doubles from the first one up to the maximum. */
+/** Copied data goes into blocks. Each new block is twice as large, up to the maximum size. */
 const FIRST_BLOCK_BYTES = REFERENCE_BYTES;
 const MAX_BLOCK_BYTES = 256 * 1024;
 /**
@@ -73,8 +73,8 @@ export class MessagePieces {
   }
 
   /**
-   * Appends `count` encoded fields, which may be part of a larger buffer. The caller must not change
-   * the bytes afterwards.
+   * Appends `count` encoded fields, which may be part of a larger buffer. The caller must not
+   * change the bytes afterwards.
    */
   appendFields(fields: Buffer, count: number): void {
     if (fields.length < REFERENCE_BYTES || !this.#tryToShare(fields)) this.#copy(fields);

@@ -1,4 +1,4 @@
-import { writeBytes } from '../../base/bytes.js';
+import { copyOf, writeBytes } from '../../base/bytes.js';
 import { BUCKET_FLAG, BUCKET_HEADER_BYTES, type LeafElement } from './leaf.js';
 import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './page.js';
 
@@ -38,13 +38,13 @@ export class CountedLeaf implements OpenLeaf {
   }
 
   add({ key, value }: LeafElement): void {
-    if (this.count === 0) this.#firstKey = copyKey(key, 0, key.length);
+    if (this.count === 0) this.#firstKey = copyOf(key, 0, key.length);
     this.count++;
     this.bytes += ELEMENT_BYTES + key.length + value.length;
   }
 
   addPlaced(source: Uint8Array, keyAt: number, valueAt: number, end: number): void {
-    if (this.count === 0) this.#firstKey = copyKey(source, keyAt, valueAt);
+    if (this.count === 0) this.#firstKey = copyOf(source, keyAt, valueAt);
     this.count++;
     this.bytes += ELEMENT_BYTES + end - keyAt;
   }
@@ -80,7 +80,7 @@ export class PackedLeaf implements OpenLeaf {
   }
 
   firstKey(): Uint8Array {
-    return copyKey(this.#data, 0, this.#elements[1] as number);
+    return copyOf(this.#data, 0, this.#elements[1] as number);
   }
 
   add({ key, value, isBucket }: LeafElement): void {
@@ -163,14 +163,7 @@ export class PackedLeaf implements OpenLeaf {
   }
 }
 
-/** Returns a copy of `source[start, end)`. Keys are short, so a loop is faster than a view. */
-function copyKey(source: Uint8Array, start: number, end: number): Uint8Array {
-  const key = new Uint8Array(end - start);
-  for (let at = start; at < end; at++) key[at - start] = source[at] as number;
-  return key;
-}
-
-/** Like `writeUInt32LE`, but without its checks, which are slow for four numbers per row. */
+/** Like `writeUInt32LE`, but faster, because it does not check its arguments. */
 function writeU32(target: Uint8Array, at: number, value: number): void {
   target[at] = value;
   target[at + 1] = value >>> 8;
