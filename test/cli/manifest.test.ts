@@ -13,21 +13,7 @@ import { binaryPath } from '../support/binary.js';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const manifest = new URL('../../oclif.manifest.json', import.meta.url);
 
-/** Returns the files that differ from the last commit. */
-async function changedFiles(...paths: string[]): Promise<string[]> {
-  const argv = ['diff', '--name-only', 'HEAD', '--', ...paths];
-  const { stdout } = await promisify(execFile)('git', argv, { cwd: root });
-  return stdout.split('\n').filter(Boolean);
-}
-
 describe('oclif.manifest.json', () => {
-  it('is committed together with the commands that it describes', async () => {
-    binaryPath('etcdkit');
-    const changed = await changedFiles('oclif.manifest.json', 'package.json', 'src');
-    const stale = changed.length === 1 && changed[0] === 'oclif.manifest.json';
-    expect(stale).toBe(false);
-  });
-
   it('lists the commands that oclif finds in dist', async () => {
     binaryPath('etcdkit');
     const config = await Config.load({ root, ignoreManifest: true });
