@@ -1,0 +1,55 @@
+import { Readable } from 'node:stream';
+import { describe, expect, it } from 'vitest';
+import { decodeText, decodeTextStream, utf8Stream } from '../../src/base/decode-text.js';
+
+const TEXT = 'a: Zürich\r\nb: 😀 \ufffd\nc: €';
+const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
+
+async function streamed(bytes: Buffer, size: number): Promise<string> {
+  const chunks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
+  let text = '';
+  for await (const piece of decodeTextStream(Readable.from(chunks))) text += piece;
+  return text;
+}
+
+describe('a text file', () => {
+  it.each([
+    ['UTF-8', Buffer.from(TEXT), 1],
+    ['UTF-8 with a mark', Buffer.from(`\ufeff${TEXT}`), 1],
+    ['UTF-16LE', utf16(`\ufeff${TEXT}`), 1],
+    ['UTF-16BE', utf16(`\ufeff${TEXT}`).swap16(), 1],
+    ['UTF-16LE without a mark', utf16(TEXT), 4],
+    ['UTF-16BE without a mark', utf16(TEXT).swap16(), 4],
+  ])('is read in %s, in chunks of any size', async (_, bytes, smallest) => {
+    const before = Buffer.from(bytes);
+    expect(decodeText(bytes)).toBe(TEXT.replace('\r', ''));
+    for (let size = smallest; size < 9; size++) expect(await streamed(bytes, size)).toBe(TEXT);
+    expect(bytes).toEqual(before);
+  });
+
+  it.each([[[]], [[0xef, 0xbb, 0xbf]], [[0xff, 0xfe]]])('is empty if it is %j', (bytes) => {
+    expect(decodeText(Uint8Array.from(bytes))).toBe('');
+  });
+
+  it.each([
+    ['line 3: invalid UTF-8', Buffer.from('a\n\xef\xbf\xbd\nZ\xfcrich\n', 'latin1')],
+    ['line 2: invalid UTF-8', Buffer.from('a\n€').subarray(0, -1)],
+    ['line 2: invalid UTF-16', utf16('\ufeffa\n\ud800b\n')],
+    ['line 2: invalid UTF-16', utf16('\ufeffa\nb').subarray(0, -1)],
+    ['line 1: UTF-32 is not supported', Buffer.of(0xff, 0xfe, 0, 0, 0x61, 0, 0, 0)],
+  ])('is refused with "%s"', async (reason, bytes) => {
+    const message = `${reason}; save the file as UTF-8`;
+    expect(() => decodeText(bytes)).toThrow(message);
+    for (const size of [1, 3, 100]) await expect(streamed(bytes, size)).rejects.toThrow(message);
+  });
+});
+
+it('passes on a first short line and binary arguments at once', async () => {
+  const stream = new Readable({ read() {} });
+  const chunks = utf8Stream(stream);
+  for (const chunk of [Buffer.from('\n'), Buffer.of(0xff, 0x0a)]) {
+    stream.push(chunk);
+    expect((await chunks.next()).value).toEqual(chunk);
+  }
+});
