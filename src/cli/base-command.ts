@@ -1,3 +1,4 @@
+import { refuseEmptyValues } from './args/empty-values.js';
 import { type ParsedArguments, parseArguments } from './args/flag-set.js';
 import { boolFlag, type Flags } from './args/flags.js';
 import { parseGoArguments } from './args/go-flag-set.js';
@@ -87,6 +88,8 @@ export abstract class BaseCommand<Declared extends Flags> {
    */
   async run(): Promise<void> {
     const input = this.#parse();
+    const { usage = '', programs } = this.constructor as typeof BaseCommand;
+    refuseEmptyValues({ usage, programs, flags: this.ownFlags() }, input);
     this.#parsed = input;
     await this.execute(input as unknown as ParsedArguments<Declared>);
   }

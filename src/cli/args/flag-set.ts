@@ -14,6 +14,8 @@ export interface ParsedArguments<Declared extends Flags> {
   readonly flags: FlagValues<Declared>;
   /** Names of the flags that the command line sets. */
   readonly given: ReadonlySet<string>;
+  /** Names of the flags that were given an empty value, or a list with an empty item. */
+  readonly givenEmpty: ReadonlySet<string>;
   readonly positionals: readonly string[];
   /** Number of positionals before `--`; undefined if there is no `--`. */
   readonly beforeDash: number | undefined;
@@ -51,6 +53,7 @@ export function parseArguments<Declared extends Flags>(
   return {
     flags: parser.values as FlagValues<Declared>,
     given: parser.given,
+    givenEmpty: parser.givenEmpty,
     positionals: parser.positionals,
     beforeDash: parser.beforeDash,
   };
@@ -74,9 +77,16 @@ export function assignFlag(
   given.add(name);
 }
 
+/** Returns whether a valid value is empty, or is a list with a blank item. */
+export function isEmptyValue(flag: Flag, text: string): boolean {
+  if (text === '') return true;
+  return flag.kind === 'strings' && parseFlagValue.strings(text).some((item) => item.trim() === '');
+}
+
 class Parser {
   readonly values: Record<string, unknown>;
   readonly given = new Set<string>();
+  readonly givenEmpty = new Set<string>();
   readonly positionals: string[] = [];
   beforeDash: number | undefined;
   readonly #flags: Flags;
@@ -164,6 +174,7 @@ class Parser {
   #assign(name: string, flag: Flag, text: string): void {
     try {
       assignFlag(this.values, this.given, name, flag, text);
+      if (isEmptyValue(flag, text)) this.givenEmpty.add(name);
     } catch (error) {
       const cause = errorMessage(error);
       const shown = flag.char === undefined ? `--${name}` : `-${flag.char}, --${name}`;

@@ -4,6 +4,7 @@ import { HelpRequested } from '../exit.js';
 import {
   assignFlag,
   defaultValues,
+  isEmptyValue,
   type ParsedArguments,
   ParseError,
   standsAlone,
@@ -21,6 +22,7 @@ export function parseGoArguments<Declared extends Flags>(
 ): ParsedArguments<Declared> {
   const values: Record<string, unknown> = { ...defaultValues(flags) };
   const given = new Set<string>();
+  const givenEmpty = new Set<string>();
   const byName = new Map(Object.entries(flags).map(([name, flag]) => [name, { name, flag }]));
   for (const [name, flag] of Object.entries(flags)) {
     if (flag.char !== undefined) byName.set(flag.char, { name, flag });
@@ -32,10 +34,19 @@ export function parseGoArguments<Declared extends Flags>(
       const { name, flag } = found;
       return {
         takesNoValue: standsAlone(flag),
-        set: (text) => withShortReason(() => assignFlag(values, given, name, flag, text)),
+        set: (text) => {
+          withShortReason(() => assignFlag(values, given, name, flag, text));
+          if (isEmptyValue(flag, text)) givenEmpty.add(name);
+        },
       };
     }, argv);
-    return { flags: values as FlagValues<Declared>, given, positionals, beforeDash: undefined };
+    return {
+      flags: values as FlagValues<Declared>,
+      given,
+      givenEmpty,
+      positionals,
+      beforeDash: undefined,
+    };
   } catch (error) {
     if (error instanceof GoHelpRequested) throw new HelpRequested();
     if (error instanceof GoFlagError) throw new ParseError(error.message, { cause: error });

@@ -1,6 +1,6 @@
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
-import type { FlagSpec } from './flag-spec.js';
+import { EMPTY_REFUSAL, type FlagSpec, refusesEmpty } from './flag-spec.js';
 import type { YamlDocument, YamlMap, YamlValue } from './yaml-document.js';
 
 /** Maps each key to a flag or to a nested section. */
@@ -15,7 +15,8 @@ export interface FileSettings {
 /**
  * Finds the settings of a configuration file. Keys are case-insensitive. If several keys differ
  * only in case, the last one in byte order counts, as in etcd.
- * @throws ConfigFileError if a section has a value that is not a map
+ * @throws ConfigFileError if a section has a value that is not a map; Error if a setting is empty
+ *   that must not be
  */
 export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSettings {
   const found = new Map<FlagSpec, YamlValue>();
@@ -25,7 +26,9 @@ export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSet
       const path = before + key;
       const meant = section.get(key.toLowerCase());
       if (meant === undefined) unknown.push({ path, value });
-      else if (isNull(value)) continue;
+      else if (!(meant instanceof Map) && refusesEmpty(meant) && isEmpty(value)) {
+        throw new Error(`invalid value for ${path} in line ${value.line}: ${EMPTY_REFUSAL}`);
+      } else if (isNull(value)) continue;
       else if (!(meant instanceof Map)) found.set(meant, value);
       else if (value.kind === 'map') visit(value, meant, `${path}.`);
       else {
@@ -40,6 +43,10 @@ export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSet
   };
   visit(root, sectionsOf(specs), '');
   return { found, unknown };
+}
+
+function isEmpty(value: YamlValue): boolean {
+  return isNull(value) || (value.kind === 'scalar' && value.text === '');
 }
 
 function sectionsOf(specs: readonly FlagSpec[]): Section {

@@ -3,6 +3,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { withoutPassword } from '../../platform/command-line.js';
 import type { DeferredLog } from './deferred-log.js';
 import { type FlagSet, setFlag } from './flag-parser.js';
+import { refusesEmpty } from './flag-spec.js';
 
 const PREFIX = 'ETCD_';
 
@@ -31,7 +32,7 @@ function environmentName(flag: string): string {
 }
 
 /**
- * Sets flags from non-empty `ETCD_*` variables.
+ * Sets flags from `ETCD_*` variables. An empty variable for one of etcd's flags is ignored.
  * @throws EnvironmentConflict if the command line sets the same flag, or Error for an invalid value
  */
 export function applyEnvironment(
@@ -52,8 +53,8 @@ export function applyEnvironment(
   for (const spec of flags.specs.values()) {
     const variable = environmentName(spec.name);
     const value = environment[variable];
-    if (value === undefined || value === '' || onCommandLine.has(variable)) continue;
-    if (used.has(variable)) continue;
+    if (value === undefined || onCommandLine.has(variable) || used.has(variable)) continue;
+    if (value === '' && !refusesEmpty(spec)) continue;
     used.add(variable);
     logs.push({
       level: 'info',

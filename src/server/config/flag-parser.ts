@@ -1,5 +1,5 @@
 import { parseGoFlags } from '../../base/go-flags.js';
-import type { FlagSpec } from './flag-spec.js';
+import { EMPTY_REFUSAL, type FlagSpec, refusesEmpty } from './flag-spec.js';
 import { defaultFlagValue, type FlagValue, parseFlagValue } from './flag-values.js';
 
 /** The values of all flags, and which flags were set explicitly. */
@@ -24,6 +24,7 @@ export function newFlagSet(specs: readonly FlagSpec[]): FlagSet {
  * @throws Error if the text is not a valid value
  */
 export function setFlag(flags: FlagSet, spec: FlagSpec, text: string): void {
+  if (text === '' && refusesEmpty(spec)) throw new Error(EMPTY_REFUSAL);
   const current = flags.values.get(spec.name) ?? '';
   flags.values.set(spec.name, parseFlagValue(spec, text, current));
   flags.explicit.add(spec.name);

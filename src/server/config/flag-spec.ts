@@ -60,3 +60,13 @@ export interface FlagSpec {
 export type FlagRow = readonly [FlagKind, string, string, string, string, (readonly string[])?];
 
 export type FlagRows = Readonly<Record<string, FlagRow>>;
+
+/**
+ * Returns whether a flag refuses an empty value. etcd's flags do not. For ours, a variable that is
+ * not set would silently turn off backups, their encryption or the audit log.
+ */
+export function refusesEmpty(spec: FlagSpec): boolean {
+  return spec.since === '' && spec.kind === 'string';
+}
+
+export const EMPTY_REFUSAL = 'it must not be empty; give it a value or leave it out';

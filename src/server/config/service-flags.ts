@@ -171,7 +171,7 @@ export const OBSERVING: FlagRows = {
     '',
     '=',
     '',
-    'Parameters of the rotation of the audit log; empty: none.',
+    'Parameters of the rotation of the audit log. If not set: none.',
   ],
   'enable-pprof': ['bool', 'false', '=', '2', 'Serve /debug/pprof on client listeners.'],
   metrics: [
@@ -208,7 +208,7 @@ export const FEATURES: FlagRows = {
     '',
     '=',
     '',
-    'Where the leader stores backups: a directory or s3://BUCKET/PREFIX; empty: no backups.',
+    'Where the leader stores backups: a directory or s3://BUCKET/PREFIX. If not set: no backups.',
   ],
   'backup-schedule': [
     'string',
@@ -217,7 +217,7 @@ export const FEATURES: FlagRows = {
     '',
     'When the leader makes a backup, as in a crontab.',
   ],
-  'backup-keep': ['string', '', '=', '', 'Backups to keep, such as 1h:24,1d:14; empty: all.'],
+  'backup-keep': ['string', '', '=', '', 'Backups to keep, such as 1h:24,1d:14. If not set: all.'],
   'backup-recipients-file': [
     'string',
     '',
