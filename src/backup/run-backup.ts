@@ -3,8 +3,10 @@ import { SnapshotFile } from '../offline/snapshot-save.js';
 import type { Clock } from '../platform/clock.js';
 import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
+import type { EncryptionKeys } from './encryption-keys.js';
 import type { Manifest } from './manifest.js';
 import type { SnapshotSource } from './snapshot-source.js';
+import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
 export interface RunBackupOptions extends StoreSnapshotOptions {
@@ -14,6 +16,23 @@ export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly temporaryPath: string;
   /** Called from time to time with the bytes fetched and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  /** Called with the text of {@link encryptionWarning}, if there is one. */
+  readonly onWarning?: ((warning: string) => void) | undefined;
+}
+
+/**
+ * Returns a warning if an unencrypted backup is about to join encrypted ones, which usually means
+ * that a flag was lost.
+ * @throws StoreError
+ */
+export async function encryptionWarning(
+  store: BackupStore,
+  keys: EncryptionKeys | undefined,
+): Promise<string | undefined> {
+  if (keys !== undefined) return undefined;
+  const encrypted = (await store.list()).findLast(({ name }) => name.endsWith('.age'));
+  if (encrypted === undefined) return undefined;
+  return `this backup is not encrypted, but others in the same place are, such as ${store.locate(encrypted.name)}`;
 }
 
 /**
@@ -28,6 +47,8 @@ export interface RunBackupOptions extends StoreSnapshotOptions {
  */
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { fs, clock, source, store, temporaryPath, signal } = options;
+  const warning = options.onWarning && (await encryptionWarning(store, options.keys));
+  if (warning !== undefined) options.onWarning?.(warning);
   const startedMillis = clock.monotonicMillis();
   const snapshot = await SnapshotFile.create(fs, temporaryPath);
   const claimed = await claimName(store, clock.wallMillis()).catch(async (error: unknown) => {

@@ -11,6 +11,7 @@ class Run {
   readonly clock = new ManualClock(START + MINUTE);
   readonly times: number[] = [];
   readonly retries: (number | undefined)[] = [];
+  readonly overdue: string[] = [];
   failures = 0;
   workMillis = 0;
   readonly #controller = new AbortController();
@@ -36,6 +37,7 @@ class Run {
         await new Promise<void>((resolve) => clock.setTimer(this.workMillis, resolve));
       },
       onFailure: (_error, retryMillis) => void this.retries.push(retryMillis),
+      onOverdue: (running) => void this.overdue.push(running),
     });
   }
 
@@ -92,6 +94,17 @@ describe('runOnSchedule', () => {
     await run.stop();
   });
 
+  it('reports work that is still running when the next run is due', async () => {
+    const run = new Run('0 * * * *');
+    run.workMillis = 75 * MINUTE;
+    await run.pass(55 * MINUTE);
+    expect(run.overdue).toEqual([]);
+    run.workMillis = 0;
+    await run.pass(3 * HOUR);
+    expect(run.overdue).toEqual(['1h0m0s', '1h10m0s']);
+    await run.stop();
+  });
+
   it('neither runs in a burst nor stalls when the clock jumps', async () => {
     const run = new Run('0 * * * *', [0]);
     await run.pass(HOUR);
@@ -110,9 +123,63 @@ function inSeconds(millis: number | undefined): number | undefined {
 }
 
 describe('Schedule', () => {
+  // A Wednesday.
+  const now = Date.parse('2026-03-11T12:07:03.500Z');
+  const shown = (time: number | undefined) => new Date(time ?? 0).toISOString().slice(5, 19);
+
+  it.each([
+    ['0/5 * * * *', '03-11T12:05:00', '03-11T12:10:00', '03-11T12:15:00'],
+    ['5/45 * * * *', '03-11T12:05:00', '03-11T12:50:00', '03-11T13:05:00'],
+    ['*/90 * * * *', '03-11T12:00:00', '03-11T13:00:00', '03-11T14:00:00'],
+    [' +1,,2,  0/12\t* * * ', '03-11T12:02:00', '03-12T00:01:00', '03-12T00:02:00'],
+    ['0 0 ? * Mon/2', '03-11T00:00:00', '03-13T00:00:00', '03-16T00:00:00'],
+    ['0 0 * * sun/7', '03-08T00:00:00', '03-15T00:00:00', '03-22T00:00:00'],
+    ['0 0 * * sun-sun', '03-08T00:00:00', '03-15T00:00:00', '03-22T00:00:00'],
+    ['0 0 1 feb/3 ?', '02-01T00:00:00', '05-01T00:00:00', '08-01T00:00:00'],
+    ['0 0 */1 * 1', '03-09T00:00:00', '03-16T00:00:00', '03-23T00:00:00'],
+    ['0 0 13 * 1', '03-09T00:00:00', '03-13T00:00:00', '03-16T00:00:00'],
+    ['0 0 31 * *', '01-31T00:00:00', '03-31T00:00:00', '05-31T00:00:00'],
+    ['0 0 * * 5-7', '03-08T00:00:00', '03-13T00:00:00', '03-14T00:00:00'],
+    ['0 0 L * *', '02-28T00:00:00', '03-31T00:00:00', '04-30T00:00:00'],
+    ['3/20 * * * * *', '03-11T12:07:03', '03-11T12:07:23', '03-11T12:07:43'],
+    ['@midnight', '03-11T00:00:00', '03-12T00:00:00', '03-13T00:00:00'],
+    ['@every 1h30m', '03-11T12:00:00', '03-11T13:30:00', '03-11T15:00:00'],
+    ['@every 100ms', '03-11T12:07:03', '03-11T12:07:04', '03-11T12:07:05'],
+  ])('reads "%s"', (text, ...times) => {
+    const schedule = Schedule.parse(`TZ=UTC ${text}`);
+    const next = schedule.next(now);
+    expect([schedule.last(now), next, schedule.next(next)].map(shown)).toEqual(times);
+    expect(schedule.last(next)).toBe(next);
+  });
+
+  it('takes the time zone from the text', () => {
+    const schedule = Schedule.parse('CRON_TZ=Asia/Tokyo 30 4 * * *');
+    expect([schedule.last(now), schedule.next(now)].map(shown)).toEqual([
+      '03-10T19:30:00',
+      '03-11T19:30:00',
+    ]);
+  });
+
+  it.each(['2026-03-28T22:00:00Z', '2026-10-24T22:00:00Z'])(
+    'has a last and a next time all through the night after %s, when the clocks change',
+    (evening) => {
+      const schedule = Schedule.parse('TZ=Europe/Berlin */30 * * * *');
+      for (let minutes = 1; minutes < 300; minutes += 20) {
+        const time = Date.parse(evening) + minutes * MINUTE;
+        expect(schedule.last(time)).toBeLessThanOrEqual(time);
+        expect(schedule.last(time)).toBeGreaterThan(time - 2 * HOUR);
+        expect(schedule.next(time)).toBeGreaterThan(time);
+      }
+    },
+  );
+
   it.each([
     ['x', 'exactly five'],
     ['61 * * * *', 'Invalid value for minute'],
+    ['*/0 * * * *', 'is wrong'],
+    ['@every often', 'invalid duration'],
+    ['@every 0s', 'must be above 0'],
+    ['TZ=Mars/Olympus @daily', 'there is no time zone "Mars/Olympus"'],
     ['0 0 31 2 *', 'never comes'],
     ['2020-01-01T00:00:00', 'never comes'],
   ])('refuses %s', (text, message) => {

@@ -2,9 +2,11 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupRun from '../../src/commands/backup/run.js';
+import SnapshotSave from '../../src/commands/snapshot/save.js';
 import { fileHashKv } from '../../src/offline/file-hash-kv.js';
 import { nodeFs } from '../../src/platform/node-fs.js';
 import { SnapshotResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
@@ -77,8 +79,18 @@ describe('backup run', () => {
     expect(manifest.raftIndex).toBeLessThanOrEqual(status.raftIndex);
   });
 
-  it('prints the manifest with -w json', async () => {
-    const { stdout } = await backUp(await tempDir(), '-w=json');
+  it('warns if an unencrypted backup joins encrypted ones', async () => {
+    const directory = await tempDir();
+    const recipient = `--recipient=${await identityToRecipient(await generateIdentity())}`;
+    await backUp(directory, recipient);
+    expect((await backUp(directory, recipient)).stderr).not.toContain('not encrypted');
+    const { stderr, exitCode } = await backUp(directory);
+    expect(stderr).toMatch(/^Warning: this backup is not encrypted, but .*\.db\.gz\.age\n$/);
+    expect(exitCode).toBe(0);
+  });
+
+  it.each(['json', 'jsonl'])('prints the manifest with -w %s', async (format) => {
+    const { stdout } = await backUp(await tempDir(), `-w=${format}`);
     expect(JSON.parse(stdout)).toMatchObject({ revision: 51, file: { encodings: ['gzip'] } });
   });
 
@@ -136,6 +148,36 @@ describe('a backup that fails', () => {
     expect(stderr).toContain(`Error: ${text}`);
     expect({ stdout, exitCode }).toEqual({ stdout: '', exitCode: 5 });
     expect(await readdir(directory)).toEqual(before);
+  });
+
+  it('tells a user without the role root that the snapshot was refused', async () => {
+    const guarded = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    onTestFinished(() => guarded.stop());
+    const admin = new Client({ endpoints: [guarded.endpoint] });
+    for (const name of ['root', 'alice']) await admin.auth.userAdd({ name, password: 'pw' });
+    await admin.auth.userGrantRole('root', 'root');
+    await admin.auth.enable();
+    admin.close();
+    const directory = await tempDir();
+    const flags = [`--endpoints=${guarded.endpoint}`, '--user=alice:pw'];
+    for (const to of [directory, '-']) {
+      const { stderr, exitCode } = await runCommand(BackupRun, [...flags, `--to=${to}`]);
+      expect(stderr).toContain(`cannot back up ${guarded.endpoint}: etcdserver: permission denied`);
+      expect(stderr).toContain('only a user with the role root');
+      expect(exitCode).toBe(2);
+    }
+    const saved = await runCommand(SnapshotSave, [...flags, join(directory, 'a.db')]);
+    expect(saved.stderr).toContain('permission denied\nonly a user with the role root');
+    expect(saved.exitCode).toBe(5);
+    expect(await readdir(directory)).toEqual([]);
+  });
+
+  it('shows in the metrics also if it fails before the cluster is asked', async () => {
+    const directory = await tempDir();
+    const file = join(directory, 'etcd.prom');
+    const flags = [`--recipients-file=${directory}/lost`, `--metrics-file=${file}`];
+    expect((await backUp(directory, ...flags, '--schedule=@daily')).exitCode).not.toBe(0);
+    expect(await readFile(file, 'utf8')).toContain('\netcdkit_backup_last_succeeded 0\n');
   });
 
   it('reports a directory that cannot be created', async () => {

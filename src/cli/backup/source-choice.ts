@@ -1,39 +1,66 @@
-import type { SnapshotSource } from '../../backup/snapshot-source.js';
+import type { SnapshotPart, SnapshotSource } from '../../backup/snapshot-source.js';
+import { RpcError } from '../../proto/errors.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Session } from '../session.js';
+import { callFailure, type Session } from '../session.js';
+import { withSnapshotHint } from '../snapshot-refusal.js';
 
 /**
  * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are
  * queried concurrently.
- * @throws CommandFailure that says why each endpoint cannot be used
+ * @throws CommandFailure that says why each endpoint cannot be used. The source's snapshot throws
+ *   such a failure too if the member sends none of it.
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
   const { memberSource } = await import('../../backup/snapshot-source.js');
-  const { callFailure } = await import('../session.js');
-  const answers = session.endpoints.map(async (endpoint) => {
-    const client = await session.client([endpoint]);
-    return memberSource(client, () => session.deadline());
+  const candidates = session.endpoints.map((endpoint) => {
+    const answer = session
+      .client([endpoint])
+      .then((client) => memberSource(client, () => session.deadline()));
+    answer.catch(() => {});
+    return { endpoint, answer };
   });
-  for (const answer of answers) answer.catch(() => {});
   const failures: CommandFailure[] = [];
-  for (const [index, answer] of answers.entries()) {
+  for (const { endpoint, answer } of candidates) {
+    const refusal = (error: unknown) => unusable(session, endpoint, error);
     try {
-      return await answer;
+      const source = await answer;
+      return { ...source, snapshot: (signal) => begun(source.snapshot(signal), refusal) };
     } catch (error) {
-      const prefix = `cannot back up ${session.endpoints[index]}`;
-      const told = await session.explained(callFailure(error, ExitCode.BadConnection));
-      const { exitCode, cause, hint } = told;
-      const message = `${prefix}: ${told.message}`;
-      failures.push(
-        new CommandFailure(exitCode, message, hint === undefined ? { cause } : { cause, hint }),
-      );
+      failures.push(await refusal(error));
     }
   }
-  const hint = failures.flatMap((failure) => failure.hint ?? []).join('\n');
+  const hint = [...new Set(failures.flatMap((failure) => failure.hint ?? []))].join('\n');
   const [first] = failures;
   throw new CommandFailure(
     first?.exitCode ?? ExitCode.BadConnection,
     failures.map(({ message }) => message).join('\n'),
     { cause: first?.cause, ...(hint === '' ? {} : { hint }) },
   );
+}
+
+/** Passes the parts on. An error before the first part is a refusal, not a cut-off download. */
+async function* begun(
+  parts: AsyncIterable<SnapshotPart>,
+  refusal: (error: RpcError) => Promise<CommandFailure>,
+): AsyncGenerator<SnapshotPart> {
+  let hasBegun = false;
+  try {
+    for await (const part of parts) {
+      hasBegun = true;
+      yield part;
+    }
+  } catch (error) {
+    throw hasBegun || !(error instanceof RpcError) ? error : await refusal(error);
+  }
+}
+
+async function unusable(
+  session: Session,
+  endpoint: string,
+  error: unknown,
+): Promise<CommandFailure> {
+  const told = await session.explained(callFailure(error, ExitCode.BadConnection));
+  const { exitCode, cause, hint } = withSnapshotHint(told);
+  const message = `cannot back up ${endpoint}: ${told.message}`;
+  return new CommandFailure(exitCode, message, hint === undefined ? { cause } : { cause, hint });
 }

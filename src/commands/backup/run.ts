@@ -1,3 +1,4 @@
+import type { Outcome } from '../../backup/backup-metrics.js';
 import type { EncryptionKeys } from '../../backup/encryption-keys.js';
 import type { Manifest } from '../../backup/manifest.js';
 import type { KeepRule } from '../../backup/retention.js';
@@ -6,7 +7,7 @@ import type { BackupStore } from '../../backup/store.js';
 import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
+import { type FlagValues, valueFlag } from '../../cli/args/flags.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf, machineSecretOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
@@ -77,12 +78,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     await this.withSession(async (session) => {
       try {
-        const keys = await encryptionKeysOf(flags, this.terminal);
-        if (flags.to === STDOUT) return await this.#writeOut(session, keys);
-        const { openStore } = await import('../../cli/backup/backup-location.js');
-        const store = await openStore(flags.to);
-        const { to, 'metrics-file': metricsFile } = flags;
-        const plan = { to, session, store, keys, rules, metricsFile };
+        if (flags.to === STDOUT) return await this.#writeOut(session);
+        const plan = { ...(await this.#open(flags)), session, rules };
         await undoneBySignals((signal) =>
           schedule === undefined
             ? this.#runOnce(plan, signal)
@@ -94,16 +91,32 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     });
   }
 
+  /** Reads the keys and opens the store. If that fails, the metrics show a failed backup. */
+  async #open(flags: FlagValues<typeof FLAGS>): Promise<Omit<Plan, 'session' | 'rules'>> {
+    const { openStore } = await import('../../cli/backup/backup-location.js');
+    const { to, 'metrics-file': metricsFile } = flags;
+    try {
+      const keys = await encryptionKeysOf(flags, this.terminal);
+      return { to, store: await openStore(to), keys, metricsFile };
+    } catch (error) {
+      await this.#record(metricsFile, undefined);
+      throw error;
+    }
+  }
+
+  /** Writes the metrics where a failure to do so must not replace the outcome. */
+  async #record(metricsFile: string, outcome: Outcome | undefined): Promise<void> {
+    await recordOutcome(metricsFile, 'backup', outcome).catch((refusal: unknown) => {
+      this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
+    });
+  }
+
   async #runOnce(plan: Plan, signal: AbortSignal): Promise<void> {
     let manifest: Manifest | undefined;
     try {
       manifest = await this.#store(plan, signal);
     } catch (error) {
-      if (!signal.aborted) {
-        await recordOutcome(plan.metricsFile, 'backup', undefined).catch((refusal: unknown) => {
-          this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
-        });
-      }
+      if (!signal.aborted) await this.#record(plan.metricsFile, undefined);
       throw error;
     }
     if (manifest !== undefined) await this.#finish(plan, manifest);
@@ -133,11 +146,15 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       onFailure: async (error, retryMillis) => {
         const next =
           retryMillis === undefined ? 'as scheduled' : `in ${formatGoMillis(retryMillis)}`;
-        const reason = errorMessage(backupFailure(error));
-        this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n`);
-        await recordOutcome(plan.metricsFile, 'backup', undefined).catch((refusal: unknown) => {
-          this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
-        });
+        const failure = backupFailure(error);
+        const hint = failure instanceof CommandFailure && failure.hint ? `${failure.hint}\n` : '';
+        const reason = errorMessage(failure);
+        this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n${hint}`);
+        await this.#record(plan.metricsFile, undefined);
+      },
+      onOverdue: (running) => {
+        this.terminal.error(`the backup has not ended after ${running}, and the next one is due\n`);
+        void this.#record(plan.metricsFile, undefined);
       },
     });
     signal.throwIfAborted();
@@ -149,7 +166,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
    *   then
    */
   async #store(
-    { session, store, keys }: Plan,
+    { session, store, keys, metricsFile }: Plan,
     signal: AbortSignal,
     due?: number,
   ): Promise<Manifest | undefined> {
@@ -162,7 +179,11 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       const { backupSince } = await import('../../backup/schedule.js');
       const clusterId = source.clusterId.toString(16);
       const made = await backupSince(store, clusterId, due, nodeClock.wallMillis());
-      if (made !== undefined) return undefined;
+      if (made !== undefined) {
+        const { backupOutcome } = await import('../../backup/backup-metrics.js');
+        await this.#record(metricsFile, backupOutcome(made));
+        return undefined;
+      }
     }
     const secret = keys && (await machineSecretOf(this.terminal));
     const temporaryPath = await snapshotPath(store, keys !== undefined);
@@ -176,6 +197,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         secret,
         temporaryPath,
         onProgress,
+        onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
         signal,
       }),
     );
@@ -190,7 +212,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   get #isJson(): boolean {
-    return this.parsedArguments.flags['write-out'] === 'json';
+    return this.requireFormat('simple', 'json') === 'json';
   }
 
   /**
@@ -212,7 +234,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  async #writeOut(session: Session, keys: EncryptionKeys | undefined): Promise<void> {
+  async #writeOut(session: Session): Promise<void> {
+    const keys = await encryptionKeysOf(this.parsedArguments.flags, this.terminal);
     const { packedSnapshot } = await import('../../backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
@@ -222,7 +245,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   #fetching<T>(work: Parameters<typeof withProgress<T>>[3]): Promise<T> {
-    const format = this.parsedArguments.flags['write-out'];
+    const format = this.requireFormat('simple', 'json');
     return withProgress(this.terminal, format, 'fetching snapshot', work);
   }
 }

@@ -5,6 +5,7 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { Section } from '../../cli/programs.js';
 import { ProgressLine } from '../../cli/progress-line.js';
 import { callFailure, type Session } from '../../cli/session.js';
+import { withSnapshotHint } from '../../cli/snapshot-refusal.js';
 import { ToolLogger } from '../../cli/tool-log.js';
 import type { Client } from '../../client/client.js';
 import { SnapshotChecksum } from '../../offline/snapshot-checksum.js';
@@ -165,7 +166,7 @@ function savedText(where: string, version: string): string {
 
 /** After the arguments have been checked, etcdctl exits with 5 for every error. */
 function interrupted(error: unknown): CommandFailure {
-  const failure = callFailure(error);
+  const failure = withSnapshotHint(callFailure(error));
   return new CommandFailure(ExitCode.Interrupted, failure.message, {
     cause: failure.cause,
     ...(failure.hint === undefined ? {} : { hint: failure.hint }),

@@ -27,6 +27,7 @@ export type BackupReport =
   | { readonly kind: 'made'; readonly place: string; readonly revision: number }
   | { readonly kind: 'removed'; readonly count: number }
   | { readonly kind: 'not removed'; readonly reason: string }
+  | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'backup' | 'drill'; readonly outcome: Outcome };
 
 /**
@@ -63,6 +64,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
       keys,
       secret: keys && (await machineSecret(nodeFs, nodeRandom, secretPath)),
       temporaryPath,
+      onWarning: (warning) => report({ kind: 'warning', warning }),
       signal,
     });
     report({ kind: 'backup', outcome: backupOutcome(manifest) });
@@ -76,6 +78,8 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
       report({ kind: 'not removed', reason: errorMessage(error) });
     }
   }
-  const drill = await lastDrill(store);
+  const drill = await lastDrill(store).catch((error: unknown) => {
+    report({ kind: 'warning', warning: `the last drill is unknown: ${errorMessage(error)}` });
+  });
   if (drill !== undefined) report({ kind: 'drill', outcome: drill });
 }

@@ -99,13 +99,22 @@ export class LeaderBackups {
           'next-attempt':
             retryMillis === undefined ? 'as scheduled' : `in ${formatGoMillis(retryMillis)}`,
         });
-        this.#gauges.backup.record({
-          endedAt: clock.wallMillis(),
-          isSuccess: false,
-          durationMillis: undefined,
-          bytes: undefined,
-        });
+        this.#recordFailure();
       },
+      onOverdue: (running) => {
+        const { to } = this.#options.config;
+        logger.warn('the backup has not ended, and the next one is due', { to, running });
+        this.#recordFailure();
+      },
+    });
+  }
+
+  #recordFailure(): void {
+    this.#gauges.backup.record({
+      endedAt: this.#options.clock.wallMillis(),
+      isSuccess: false,
+      durationMillis: undefined,
+      bytes: undefined,
     });
   }
 
@@ -129,6 +138,8 @@ export class LeaderBackups {
       logger.info('removed old backups', { count: report.count });
     } else if (report.kind === 'not removed') {
       logger.warn('failed to remove old backups', { error: report.reason });
+    } else if (report.kind === 'warning') {
+      logger.warn('check the backups', { warning: report.warning });
     } else {
       this.#gauges[report.kind].record(report.outcome);
     }

@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import * as retention from '../../../src/backup/retention.js';
@@ -32,6 +32,34 @@ describe('a server with --backup-to', () => {
     await until('the removal has failed', () => removal.mock.settledResults.length > 0);
     const text = await (await fetch(`${etcd.url}/metrics`)).text();
     expect(text).toContain('\netcdkit_backup_last_succeeded 1\n');
+  });
+
+  it('shows in its metrics and its log that nothing can be stored', async () => {
+    const directory = join(await tempDir(), 'missing', 'backups');
+    const warn = vi.fn();
+    const logger = { debug: vi.fn(), info: vi.fn(), warn, error: vi.fn() };
+    const etcd = await startEtcd({ flags: [`--backup-to=${directory}`], logger });
+    onTestFinished(() => etcd.stop());
+    const metrics = async () => (await fetch(`${etcd.url}/metrics`)).text();
+    await until('a backup has failed', async () => (await metrics()).includes('etcdkit_backup_'));
+    expect(await metrics()).toContain('\netcdkit_backup_last_succeeded 0\n');
+    expect(await metrics()).toContain('\netcdkit_backup_last_success_timestamp_seconds 0\n');
+    expect(warn).toHaveBeenCalledWith(
+      expect.stringContaining('failed to back up the cluster'),
+      expect.objectContaining({ error: expect.stringContaining('no such file or directory') }),
+    );
+  });
+
+  it('warns if an unencrypted backup joins encrypted ones', async () => {
+    const directory = await tempDir();
+    await writeFile(join(directory, '2020-01-01T00-00-00.000Z.db.gz.age'), '');
+    const warn = vi.fn();
+    const logger = { debug: vi.fn(), info: vi.fn(), warn, error: vi.fn() };
+    const etcd = await startEtcd({ flags: [`--backup-to=${directory}`], logger });
+    onTestFinished(() => etcd.stop());
+    await until('there is a backup', async () => (await readdir(directory)).length >= 3);
+    const warning = expect.stringContaining('this backup is not encrypted');
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('check the backups'), { warning });
   });
 
   it.each([
