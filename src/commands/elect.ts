@@ -7,10 +7,11 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { abortedBySignals } from '../cli/interruption.js';
 import { LeasedWork } from '../cli/leased-work.js';
 import type { Section } from '../cli/programs.js';
-import { Election, observeLeaders } from '../client/concurrency/election.js';
+import { Election, ElectionError, observeLeaders } from '../client/concurrency/election.js';
 import { Session } from '../client/concurrency/session.js';
 import { errorText } from '../client/errors.js';
 import { RangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
+import { CANDIDACY_LOST } from '../recipes/election.js';
 
 const FLAGS = { listen: boolFlag('observation mode', { short: 'l' }) };
 
@@ -55,9 +56,14 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
     const work = new LeasedWork(client, lease, session.flags['command-timeout']);
     const election = new Election(lease, name);
     const { interrupted: signal } = work;
-    await work.wait(election.campaign(proposal, { signal }), EXPIRED);
-    const { key } = election;
-    this.terminal.out(printer.get(await work.wait(client.kv.range({ key }), EXPIRED)));
+    const campaign = election.campaign(proposal, { signal }).catch((error: unknown) => {
+      const isLost = error instanceof ElectionError && error.message === CANDIDACY_LOST;
+      throw isLost ? new CommandFailure(ExitCode.Error, EXPIRED) : error;
+    });
+    await work.wait(campaign, EXPIRED);
+    const response = await work.wait(client.kv.range({ key: election.key }), EXPIRED);
+    if (response.kvs.length === 0) throw new CommandFailure(ExitCode.Error, EXPIRED);
+    this.terminal.out(printer.get(response));
     await work.wait(aborted(signal), EXPIRED);
     await work.finish(election.resign());
   }

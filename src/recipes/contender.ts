@@ -1,5 +1,5 @@
 import { prefixEnd } from '../base/key-range.js';
-import { etcdError } from '../proto/errors.js';
+import { etcdError, isEtcdError } from '../proto/errors.js';
 import {
   Compare,
   Compare_CompareResult,
@@ -8,10 +8,11 @@ import {
   RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
+  type RangeResponse,
   type RequestOp,
 } from '../proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../proto/gen/mvccpb/kv.js';
-import type { RecipeOptions, RecipeStore } from './store.js';
+import type { RecipeOptions, RecipeStore, WatchedRange } from './store.js';
 
 /** Default TTL of a session's lease, in seconds. */
 export const DEFAULT_SESSION_TTL_SECONDS = 60;
@@ -61,45 +62,84 @@ export function oldestUnder(prefix: Buffer): Partial<RangeRequest> {
   };
 }
 
+/** The key with which a lease waits for a lock or an election. */
+export interface Contender {
+  readonly prefix: Buffer;
+  readonly key: Buffer;
+  readonly createRevision: number;
+  /** A revision at which the key is known to exist. */
+  readonly seenRevision: number;
+}
+
 /**
- * Waits until no key with the prefix is older than the key created at `revision`. Watches only the
- * next older key, so that each deletion wakes only one waiter.
- * @throws RpcError with the code Canceled when `options.signal` is aborted, or Error if the watch
+ * Waits until no key with the prefix is older than the contender's key, and returns the response
+ * that shows that this key still exists. Returns undefined as soon as the key is deleted, which
+ * happens when its lease ends. Of the older keys only the newest is watched, so that each deletion
+ * wakes only one waiter.
+ * @throws RpcError with the code Canceled when `options.signal` is aborted, or Error if a watch
  *   ends
  */
-export async function waitForPredecessors(
+export async function waitForTurn(
   store: RecipeStore,
-  prefix: Buffer,
-  revision: number,
+  { prefix, key, createRevision, seenRevision }: Contender,
   options: RecipeOptions,
-): Promise<void> {
-  for (;;) {
-    const response = await store.range(
+): Promise<RangeResponse | undefined> {
+  for (let seen = seenRevision; ; ) {
+    const { header, kvs } = await store.range(
       {
         key: prefix,
         rangeEnd: prefixEnd(prefix),
         sortOrder: RangeRequest_SortOrder.DESCEND,
         sortTarget: RangeRequest_SortTarget.CREATE,
-        maxCreateRevision: revision - 1,
+        maxCreateRevision: createRevision - 1,
         limit: 1,
       },
       options,
     );
-    const [predecessor] = response.kvs;
-    if (predecessor === undefined) return;
-    await waitForDeletion(store, predecessor.key, response.header?.revision ?? 0, options);
+    const [predecessor] = kvs;
+    if (predecessor !== undefined) {
+      const watched = [
+        { key: predecessor.key, startRevision: header?.revision ?? 0 },
+        { key, startRevision: seen },
+      ];
+      await waitForAnyDeletion(store, watched, options);
+    }
+    const own = await store.range({ key }, options);
+    // A key that was deleted and created again has lost its place in the queue.
+    if (own.kvs[0]?.createRevision !== createRevision) return undefined;
+    if (predecessor === undefined) return own;
+    seen = own.header?.revision ?? 0;
+  }
+}
+
+/** Resolves when one of the keys is deleted, or may have been deleted in a compacted revision. */
+async function waitForAnyDeletion(
+  store: RecipeStore,
+  watched: readonly WatchedRange[],
+  { signal }: RecipeOptions,
+): Promise<void> {
+  const watches = new AbortController();
+  const stop = (): void => watches.abort();
+  signal?.addEventListener('abort', stop);
+  if (signal?.aborted) stop();
+  try {
+    await Promise.race(watched.map((range) => waitForDeletion(store, range, watches.signal)));
+  } catch (error) {
+    if (!isEtcdError(error, 'Compacted')) throw error;
+  } finally {
+    signal?.removeEventListener('abort', stop);
+    stop();
   }
 }
 
 async function waitForDeletion(
   store: RecipeStore,
-  key: Buffer,
-  startRevision: number,
-  options: RecipeOptions,
+  range: WatchedRange,
+  signal: AbortSignal,
 ): Promise<void> {
-  for await (const { events } of store.watch({ key, startRevision }, options)) {
+  for await (const { events } of store.watch(range, { signal })) {
     if (events.some(({ type }) => type === Event_EventType.DELETE)) return;
   }
-  if (options.signal?.aborted) throw etcdError('ContextCanceled');
+  if (signal.aborted) throw etcdError('ContextCanceled');
   throw new Error('lost watcher waiting for delete');
 }

@@ -10,10 +10,13 @@ import {
   createRevisionIs,
   getOperation,
   putOperation,
-  waitForPredecessors,
+  waitForTurn,
 } from './contender.js';
 import { ElectionError } from './leader.js';
 import type { RecipeOptions, RecipeStore } from './store.js';
+
+/** The message of a campaign whose key was deleted while it waited. */
+export const CANDIDACY_LOST = 'election: session is expired';
 
 /** The key of an election's winner. */
 export interface Leadership {
@@ -58,8 +61,9 @@ export class LeaseElection {
   /**
    * Becomes a candidate with `value` and waits until elected. If the wait is cancelled, the
    * candidacy is withdrawn.
-   * @throws RpcError Canceled when `options.signal` is aborted; ElectionError if the key of an
-   *   earlier candidacy is deleted before its value is replaced
+   * @throws RpcError Canceled when `options.signal` is aborted; ElectionError `election: session is
+   *   expired` as soon as the candidate's key is deleted, or `election: not leader` if the key of
+   *   an earlier candidacy is deleted before its value is replaced
    */
   async campaign(value: Buffer, options: RecipeOptions = {}): Promise<void> {
     const { lease, key } = this;
@@ -71,15 +75,17 @@ export class LeaseElection {
       },
       options,
     );
-    let revision = response.header?.revision ?? 0;
+    const seenRevision = response.header?.revision ?? 0;
     const [existing] = response.succeeded ? [] : keysOf(response);
-    if (existing !== undefined) revision = existing.createRevision;
-    this.#createRevision = revision;
+    const createRevision = existing?.createRevision ?? seenRevision;
+    this.#createRevision = createRevision;
     if (existing !== undefined && !existing.value.equals(value)) {
       await this.#reproclaim(value, options);
     }
     try {
-      await waitForPredecessors(this.#store, this.#prefix, revision, options);
+      const contender = { prefix: this.#prefix, key, createRevision, seenRevision };
+      const own = await waitForTurn(this.#store, contender, options);
+      if (own === undefined) throw new ElectionError(CANDIDACY_LOST);
     } catch (error) {
       if (options.signal?.aborted) await this.resign();
       this.#createRevision = undefined;

@@ -4,7 +4,9 @@ import { Event_EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { contenderPrefix, oldestUnder } from './contender.js';
 import type { RecipeOptions, RecipeStore, WatchedEvents } from './store.js';
 
-/** The message is `election: not leader` or `election: no leader`. */
+/**
+ * The message is `election: not leader`, `election: no leader` or `election: session is expired`.
+ */
 export class ElectionError extends Error {
   constructor(message: string) {
     super(message);

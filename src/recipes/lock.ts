@@ -7,7 +7,7 @@ import {
   getOperation,
   oldestUnder,
   putOperation,
-  waitForPredecessors,
+  waitForTurn,
 } from './contender.js';
 import type { RecipeOptions, RecipeStore } from './store.js';
 
@@ -52,7 +52,8 @@ export class LeaseLock {
   /**
    * Acquires the lock. Waits until the keys of all earlier leases are deleted. If the wait fails,
    * deletes the key of this lease.
-   * @throws LockError `mutex: session is expired`; RpcError Canceled when the signal is aborted
+   * @throws LockError `mutex: session is expired` as soon as the key of this lease is deleted;
+   *   RpcError Canceled when the signal is aborted
    */
   async acquire(options: RecipeOptions = {}): Promise<void> {
     const { response, owner } = await this.#enlist(options);
@@ -60,8 +61,8 @@ export class LeaseLock {
       this.#ownedHeader = response.header;
       return;
     }
-    const own = await this.#waitForTurn(options);
-    if (own.kvs.length === 0) throw new LockError('mutex: session is expired');
+    const own = await this.#waitForTurn(response.header?.revision ?? 0, options);
+    if (own === undefined) throw new LockError('mutex: session is expired');
     this.#ownedHeader = own.header;
   }
 
@@ -111,14 +112,14 @@ export class LeaseLock {
     return { response, owner };
   }
 
-  /**
-   * Waits until the keys of all earlier leases are deleted, then reads the key of this lease. That
-   * key is missing if the lease has expired.
-   */
-  async #waitForTurn(options: RecipeOptions): Promise<RangeResponse> {
+  /** Returns undefined if the key of this lease is deleted before its turn. */
+  async #waitForTurn(
+    seenRevision: number,
+    options: RecipeOptions,
+  ): Promise<RangeResponse | undefined> {
+    const contender = { prefix: this.#prefix, key: this.key, createRevision: this.#revision };
     try {
-      await waitForPredecessors(this.#store, this.#prefix, this.#revision, options);
-      return await this.#store.range({ key: this.key }, options);
+      return await waitForTurn(this.#store, { ...contender, seenRevision }, options);
     } catch (error) {
       // Report why the wait failed, not that the deletion failed; the key is deleted when the lease
       // expires.
