@@ -310,8 +310,9 @@ export const alarmText: Difference = {
 // Our server
 
 export const keysOnlyLease: Difference = {
-  because: 'since 3.7 a range with keys_only returns no leases',
-  oracle: stdout((text) => text.replace(/,"lease":\d+/, '')),
+  isOurOwn: true,
+  because: 'in 3.7 a range with keys_only returns no leases',
+  actual: stdout((text) => text.replace(/,"lease":\d+/, '')),
 };
 
 export const alarmHeader: Difference = {

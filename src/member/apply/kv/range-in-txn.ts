@@ -10,7 +10,6 @@ import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import {
   AT_ONCE,
-  encodeEntry,
   executeRangeWithin,
   fetchLimitOf,
   passesFilters,
@@ -105,9 +104,9 @@ function* encode(
   const keyValues: Buffer[] = [];
   let bytes = 0;
   for (const entry of entries) {
-    const keyValue = encodeEntry(reader, entry, keysOnly);
-    keyValues.push(keyValue);
-    bytes += keyValue.length;
+    const row = reader.fetch(entry);
+    keyValues.push(keysOnly ? withoutValue(row) : row);
+    bytes += row.length;
     if (bytes < STEP_BYTES && keyValues.length % STEP_KEYS !== 0) continue;
     bytes = 0;
     yield;

@@ -192,19 +192,13 @@ const SORT_COLUMNS: ReadonlyMap<SortTarget, number> = new Map([
   [SortTarget.MOD, MAIN],
 ]);
 
-/** Size of a reference to a key in bytes. The key itself is in the index, so it is not counted. */
-const KEY_POINTER_BYTES = 8;
-
 async function readSortedByNumber(range: RangeSteps): Promise<Found> {
   const { reader, request, response, pace } = range;
   const { keysOnly, sortOrder, sortTarget } = request;
   const table = new NumberTable(4);
-  const keys: KeyText[] = [];
-  const heldBytes = (): number =>
-    table.heldBytes + keys.length * KEY_POINTER_BYTES + response.heldBytes;
+  const heldBytes = (): number => table.heldBytes + response.heldBytes;
   const found = await selectToSort(range, heldBytes, (entry) => {
     table.push(entry.main, entry.sub, entry.created, entry.version);
-    if (keysOnly) keys.push(entry.key);
     return undefined;
   });
   const column = SORT_COLUMNS.get(sortTarget);
@@ -221,13 +215,7 @@ async function readSortedByNumber(range: RangeSteps): Promise<Found> {
         );
   for (let i = 0; i < found.length; i++) {
     const row = order === undefined ? table.length - 1 - i : (order[i] as number);
-    const entry: IndexEntry = {
-      key: keys[row] ?? '',
-      main: table.get(row, MAIN),
-      sub: table.get(row, SUB),
-      created: table.get(row, CREATED),
-      version: table.get(row, VERSION),
-    };
+    const entry = { main: table.get(row, MAIN), sub: table.get(row, SUB) };
     appendRangeKeyValue(response, encodeEntry(reader, entry, keysOnly));
     const waiting = pace.pause(heldBytes());
     if (waiting !== undefined) await waiting;

@@ -3,6 +3,7 @@ import {
   type RangeRequest,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../proto/gen/etcdserverpb/rpc.js';
+import { withoutValue } from '../../../proto/hot/key-value.js';
 import { bytesFieldsSize } from '../../../proto/wire/fields.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { RangeEnd } from '../../../storage/mvcc/key-range.js';
@@ -139,16 +140,18 @@ export class RangeStream {
     );
     const { keysOnly, sortTarget } = this.#request;
     const candidates = entries.slice(0, limit);
-    const rows = keysOnly ? undefined : this.#fetchSome(reader, candidates);
-    const { length } = rows ?? candidates;
+    const rows = this.#fetchSome(reader, candidates);
+    const { length } = rows;
     const nextKey = entries[length]?.key ?? next;
     this.#nextKey = nextKey ?? this.#nextKey;
     this.#sent += length;
+    this.#resize(bytesFieldsSize(rows));
     const keyValues =
-      rows !== undefined && sortTarget === SortTarget.KEY
-        ? rows
-        : arrange(reader, candidates.slice(0, length), this.#request, length);
-    this.#resize(bytesFieldsSize(keyValues));
+      sortTarget !== SortTarget.KEY
+        ? arrange(reader, candidates.slice(0, length), this.#request, length)
+        : keysOnly
+          ? rows.map(withoutValue)
+          : rows;
     return { keyValues, isLast: nextKey === undefined };
   }
 
@@ -169,8 +172,8 @@ export class RangeStream {
   }
 
   /**
-   * Adjusts the number of keys per chunk, aiming at a chunk size between half and twice
-   * `maxRequestBytes`.
+   * Adjusts the number of keys per chunk, so that the rows read for a chunk have between half and
+   * twice `maxRequestBytes`.
    */
   #resize(chunkBytes: number): void {
     if (chunkBytes < this.#maxRequestBytes / 2) {

@@ -1,10 +1,10 @@
-import { EMPTY_BYTES, keyBytes, keyText } from '../../../base/bytes.js';
+import { keyText } from '../../../base/bytes.js';
 import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../proto/gen/etcdserverpb/rpc.js';
-import { encodeKeyValue, valueBytesOf, withoutValue } from '../../../proto/hot/key-value.js';
+import { valueBytesOf, withoutValue } from '../../../proto/hot/key-value.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 
@@ -27,7 +27,7 @@ export interface RangeResult {
 export interface RangeBounds {
   /** Number of keys examined, including keys that do not exist at the revision. */
   readonly keys: number;
-  /** Total size of the KeyValues. */
+  /** Total size of the rows that are read, including values that the response omits. */
   readonly bytes: number;
 }
 
@@ -164,10 +164,10 @@ function encodeEntries(
   const keyValues: Buffer[] = [];
   let bytes = 0;
   for (let i = 0; i < length; i++) {
-    const keyValue = encodeEntry(reader, entries[i] as IndexEntry, keysOnly);
-    bytes += keyValue.length;
+    const row = reader.fetch(entries[i] as IndexEntry);
+    bytes += row.length;
     if (bytes > maxBytes) return undefined;
-    keyValues.push(keyValue);
+    keyValues.push(keysOnly ? withoutValue(row) : row);
   }
   return keyValues;
 }
@@ -200,17 +200,14 @@ function sortByValue(rows: readonly Buffer[], isDescending: boolean): Buffer[] {
 }
 
 /**
- * Returns the encoded KeyValue of a selected key. With `keysOnly` it is built from the index, which
- * does not contain the lease: as in etcd, the lease is 0 in the response.
+ * Returns the encoded KeyValue of a selected key. The row is read even with `keysOnly`, because the
+ * index does not contain the lease.
  */
-export function encodeEntry(reader: MvccReader, entry: IndexEntry, keysOnly: boolean): Buffer {
-  if (!keysOnly) return reader.fetch(entry);
-  return encodeKeyValue({
-    key: keyBytes(entry.key),
-    createRevision: entry.created,
-    modRevision: entry.main,
-    version: entry.version,
-    value: EMPTY_BYTES,
-    lease: 0n,
-  });
+export function encodeEntry(
+  reader: MvccReader,
+  entry: Pick<IndexEntry, 'main' | 'sub'>,
+  keysOnly: boolean,
+): Buffer {
+  const row = reader.fetch(entry);
+  return keysOnly ? withoutValue(row) : row;
 }

@@ -177,16 +177,18 @@ describe('count_only and keys_only', () => {
     expect(counted('a', 'z', { minModRevision: 4 })).toEqual([3, 0, false]);
   });
 
-  it('omit the lease ID for keys_only, unless the keys are sorted by value', () => {
+  it('keep the lease ID for keys_only, in every order and at past revisions', () => {
     client.put('k', 'v', { lease: 5n });
     client.put('k', 'v', { lease: 5n });
-    const expected = { createRevision: 2, modRevision: 3, version: 2 };
-    const [fromIndex] = keyValues(client.range('k', '', { keysOnly: true }));
-    expect(fromIndex).toMatchObject({ ...expected, lease: 0n });
-    expect(fromIndex?.value).toHaveLength(0);
-    const [sorted] = keyValues(client.range('k', '', { keysOnly: true, sortTarget: VALUE }));
-    expect(sorted).toMatchObject({ ...expected, lease: 5n });
-    expect(sorted?.value).toHaveLength(0);
+    client.put('k', 'without a lease');
+    const expected = { createRevision: 2, modRevision: 3, version: 2, lease: 5n };
+    for (const sortTarget of [0, 1, 2, 3, VALUE] as const) {
+      const [past] = keyValues(client.range('k', '', { keysOnly: true, sortTarget, revision: 3 }));
+      expect(past).toMatchObject(expected);
+      expect(past?.value).toHaveLength(0);
+      const [now] = keyValues(client.range('k', '', { keysOnly: true, sortTarget }));
+      expect(now?.lease).toBe(0n);
+    }
   });
 });
 
