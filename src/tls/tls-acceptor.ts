@@ -103,6 +103,11 @@ export class TlsAcceptor {
 
   #shakeHands(raw: Socket, secureContext: SecureContext, visitor: Visitor): void {
     const { clientAuthorities, clock } = this.#options.tls;
+    if (raw.readableEnded) {
+      this.#logRejection(visitor, 'EOF');
+      raw.destroy();
+      return;
+    }
     const isMutual = clientAuthorities !== undefined;
     const socket = new TLSSocket(raw, {
       isServer: true,
@@ -132,11 +137,19 @@ export class TlsAcceptor {
     // Errors of the TCP connection during the handshake are emitted only as `_tlsError`.
     socket.on('_tlsError', onError);
     socket.once('close', onClose);
+    // Listeners allow half-open connections, so a client that hangs up causes no `close`. The TCP
+    // socket reports the end if it has read it before the TLS socket took over.
+    socket.once('end', onClose);
+    raw.once('end', onClose);
     const timer = clock.setTimer(HANDSHAKE_TIMEOUT_MILLIS, () => refuse('i/o timeout'));
     socket.once('secure', () => {
       alert?.handshakeIsOver();
+      // From here on, a refused certificate is the better reason to log.
+      socket.off('end', onClose);
+      raw.off('end', onClose);
       this.#verify(socket, visitor).then(
         () => {
+          if (socket.readableEnded) onClose();
           if (isOver) return;
           isOver = true;
           timer.cancel();

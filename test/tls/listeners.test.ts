@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { GrpcCode } from '../../src/proto/errors.js';
@@ -40,6 +42,27 @@ async function client(endpoint: string, shows?: LeafFiles): Promise<Client> {
     },
   });
 }
+
+it.each([
+  ['before its first byte', Buffer.alloc(0)],
+  ['within its first message', Buffer.from('16030100c8010000c40303', 'hex')],
+])('closes the connection of a client that hangs up %s, without a warning', async (_when, sent) => {
+  const etcd = await startTls(pairFlags(server));
+  try {
+    const port = Number(etcd.endpoint.split(':')[1]);
+    for (const waits of [false, true]) {
+      const socket = connect(port, '127.0.0.1').resume();
+      socket.write(sent);
+      // After another client's handshake, the server has started this one, too.
+      if (waits) await shakeHands(etcd.endpoint, { trusts: authority }, ['h2']);
+      await once(socket.end(), 'close');
+    }
+    expect(etcd.rejections('client').length).toBeGreaterThanOrEqual(2);
+    expect(new Set(etcd.rejections('client'))).toEqual(new Set(['EOF']));
+  } finally {
+    await etcd.stop();
+  }
+});
 
 describe('the protocol on a TLS port', () => {
   it('is negotiated with the client', async () => {
