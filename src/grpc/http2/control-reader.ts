@@ -16,6 +16,7 @@ import {
 } from './connection-error.js';
 import type { ControlWriter } from './control-writer.js';
 import type { FloodGuard } from './flood-guard.js';
+import { checkDependency, PRIORITY_BYTES } from './header-blocks.js';
 import type { CallConnection } from './http2-call.js';
 import type { ResponseWriter } from './response-writer.js';
 import type { StreamTable } from './stream-table.js';
@@ -32,7 +33,10 @@ export interface ControlReaderOptions {
   readonly pings: PingPolicy | undefined;
 }
 
-/** Handles SETTINGS and PING frames, which apply to the whole connection. */
+/** Size of a GOAWAY frame without debug data. */
+const GOAWAY_BYTES = 8;
+
+/** Handles the frames that change no single stream: SETTINGS, PING, PRIORITY and GOAWAY. */
 export class ControlReader {
   readonly #options: ControlReaderOptions;
   #hasSettings = false;
@@ -78,6 +82,21 @@ export class ControlReader {
     } else if (setting === Setting.EnablePush && value > 1) {
       throw protocolError('invalid SETTINGS_ENABLE_PUSH');
     }
+  }
+
+  /** Priorities are checked, and then ignored. */
+  priority(streamId: number, bytes: Buffer, start: number, end: number): void {
+    if (streamId === 0) throw protocolError('PRIORITY on stream 0');
+    checkLength(end - start, PRIORITY_BYTES);
+    checkDependency(streamId, bytes, start);
+    this.#options.guard.idleFrame();
+  }
+
+  /** A client's GOAWAY has no effect, because the server opens no streams. */
+  goaway(streamId: number, length: number): void {
+    if (streamId !== 0) throw protocolError('GOAWAY on a stream');
+    if (length < GOAWAY_BYTES) checkLength(length, GOAWAY_BYTES);
+    this.#options.guard.idleFrame();
   }
 
   ping(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {

@@ -17,6 +17,7 @@ const MAX_DEBUG_BYTES = 256;
 /** Writes control frames: all frames except HEADERS and DATA. */
 export class ControlWriter {
   readonly #outgoing: Outgoing;
+  #highestResetId = 0;
 
   constructor(outgoing: Outgoing) {
     this.#outgoing = outgoing;
@@ -57,6 +58,7 @@ export class ControlWriter {
   }
 
   reset(streamId: number, code: Http2Code): void {
+    if (streamId > this.#highestResetId) this.#highestResetId = streamId;
     const at = this.#frame(4, FrameType.RstStream, 0, streamId);
     this.#outgoing.slab.writeUInt32BE(code, at);
   }
@@ -73,5 +75,13 @@ export class ControlWriter {
   #frame(payloadBytes: number, type: number, flags: number, streamId: number): number {
     const at = this.#outgoing.reserve(FRAME_HEADER_BYTES + payloadBytes);
     return writeFrameHeader(this.#outgoing.slab, at, payloadBytes, type, flags, streamId);
+  }
+
+  /**
+   * Whether the server may have reset a stream. Frames that the client sent before it saw the reset
+   * are no error. Only the highest id is kept, so the answer errs in favour of the client.
+   */
+  mayHaveReset(streamId: number): boolean {
+    return streamId <= this.#highestResetId;
   }
 }

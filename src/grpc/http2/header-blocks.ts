@@ -8,7 +8,8 @@ import {
 import { HeaderListTooLargeError, HpackError } from '../framing/hpack.js';
 import { ConnectionError } from './connection-error.js';
 
-const PRIORITY_BYTES = 5;
+/** Size of a PRIORITY frame, and of the same fields in a HEADERS frame. */
+export const PRIORITY_BYTES = 5;
 
 /** A complete header block, decoded. */
 export interface HeaderBlock<Head> {
@@ -65,6 +66,7 @@ export abstract class HeaderBlocks<Head> {
     }
     if ((flags & FLAG_PRIORITY) !== 0) from += PRIORITY_BYTES;
     if (from > to) throw new ConnectionError(Http2Code.ProtocolError, 'padding beyond the frame');
+    if ((flags & FLAG_PRIORITY) !== 0) checkDependency(streamId, bytes, from - PRIORITY_BYTES);
     const endStream = (flags & FLAG_END_STREAM) !== 0;
     if ((flags & FLAG_END_HEADERS) !== 0) {
       return { streamId, endStream, head: this.decode(bytes, from, to) };
@@ -103,6 +105,12 @@ export abstract class HeaderBlocks<Head> {
 
   /** Decodes `bytes[start, end)`. @throws ConnectionError */
   protected abstract decode(bytes: Buffer, start: number, end: number): Head;
+}
+
+/** @throws ConnectionError if the priority fields at `at` make a stream depend on itself */
+export function checkDependency(streamId: number, bytes: Buffer, at: number): void {
+  if ((bytes.readUInt32BE(at) & 0x7fffffff) !== streamId) return;
+  throw new ConnectionError(Http2Code.ProtocolError, 'a stream that depends on itself');
 }
 
 /**

@@ -5,8 +5,7 @@ import { MAX_CONTINUATIONS, MAX_HEADER_BLOCK_BYTES, MAX_HEADER_LIST_BYTES } from
 import { type RequestHead, readRequestHead } from './request-head.js';
 
 /**
- * A complete header block. `head` is undefined if the block is not a valid list of request headers,
- * for example because it contains trailers.
+ * A complete header block. `head` is undefined if a field is malformed or misplaced.
  */
 export type ReadHeaders = HeaderBlock<RequestHead | undefined>;
 

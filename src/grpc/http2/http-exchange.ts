@@ -8,19 +8,10 @@ import type { CountedBody } from '../transport-options.js';
 import type { CallConnection } from './http2-call.js';
 import { Http2Stream } from './http2-stream.js';
 import { MAX_HELD_BYTES } from './limits.js';
-import type { RequestHead } from './request-head.js';
+import { CONNECTION_HEADERS, type RequestHead } from './request-head.js';
 
 /** Once this many body bytes are unread, the client's flow-control window is not refilled. */
 const BODY_BUFFER_BYTES = 64 * 1024;
-
-/** Connection-specific headers of HTTP/1, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
-const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
-  'connection',
-  'keep-alive',
-  'proxy-connection',
-  'transfer-encoding',
-  'upgrade',
-]);
 
 /**
  * A plain HTTP request. It implements the part of Node's `IncomingMessage` that the handlers use.

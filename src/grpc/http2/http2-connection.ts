@@ -182,10 +182,14 @@ export class Http2Connection implements FrameSink, CallConnection {
         return;
       case FrameType.PushPromise:
         throw protocolError('PUSH_PROMISE from a client');
+      case FrameType.Priority:
+        this.#controlReader.priority(streamId, bytes, start, end);
+        return;
       case FrameType.Goaway:
+        this.#controlReader.goaway(streamId, end - start);
         return;
       default:
-        // PRIORITY, and frames of unknown types, are ignored.
+        // Frames of unknown types are ignored.
         this.#guard.idleFrame();
     }
   }
@@ -288,11 +292,19 @@ export class Http2Connection implements FrameSink, CallConnection {
     const isEnd = (flags & FLAG_END_STREAM) !== 0;
     if (from === to && !isEnd) this.#guard.idleFrame();
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return;
+    if (stream === undefined) {
+      if (!this.#control.mayHaveReset(streamId))
+        this.#control.reset(streamId, Http2Code.StreamClosed);
+      return;
+    }
     stream.receiveWindow -= length;
     if (stream.remoteEnded || stream.receiveWindow < 0) {
       const code = stream.remoteEnded ? Http2Code.StreamClosed : Http2Code.FlowControlError;
       this.#reset(stream, code);
+      return;
+    }
+    if (!stream.countBody(to - from, isEnd)) {
+      this.#reset(stream, Http2Code.ProtocolError);
       return;
     }
     if (isEnd) stream.remoteEnded = true;
@@ -306,7 +318,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     const { streamId, endStream, head } = headers;
     if (streamId % 2 === 0) throw protocolError('a request with an even stream id');
     if (streamId <= this.#lastStreamId) {
-      this.#onTrailers(streamId, endStream);
+      this.#onTrailers(headers);
       return;
     }
     this.#lastStreamId = streamId;
@@ -321,18 +333,20 @@ export class Http2Connection implements FrameSink, CallConnection {
     else this.#opener.open(streamId, endStream, head);
   }
 
-  #onTrailers(streamId: number, endStream: boolean): void {
+  #onTrailers({ streamId, endStream, head }: ReadHeaders): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
+      if (!this.#control.mayHaveReset(streamId)) throw protocolError('HEADERS on a closed stream');
       // Reset the stream. This may be a new request whose id is too low, and without a reset the
       // client would wait forever.
       this.#control.reset(streamId, Http2Code.StreamClosed);
       this.#guard.reset(true);
       return;
     }
+    const isMalformed = head === undefined || head.fields[0]?.name.startsWith(':') === true;
     if (stream.remoteEnded) {
       this.#reset(stream, Http2Code.StreamClosed);
-    } else if (!endStream) {
+    } else if (!endStream || isMalformed || !stream.countBody(0, true)) {
       this.#reset(stream, Http2Code.ProtocolError);
     } else {
       stream.remoteEnded = true;

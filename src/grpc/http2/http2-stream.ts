@@ -1,6 +1,9 @@
 import { STREAM_WINDOW_BYTES } from './limits.js';
 import type { SendQueue } from './send-queue.js';
 
+/** The body length of a request whose length is not checked. */
+export const NO_LENGTH = -1;
+
 /** One HTTP/2 stream: the state and methods that the connection needs. */
 export abstract class Http2Stream {
   readonly id: number;
@@ -8,6 +11,8 @@ export abstract class Http2Stream {
   remoteEnded = false;
   /** Whether the stream has ended. Nothing may be written to it then. */
   isClosed = false;
+  /** Body bytes that `content-length` still announces, or {@link NO_LENGTH}. */
+  announcedBytes: number = NO_LENGTH;
   /** Bytes that the client may still send. */
   receiveWindow: number = STREAM_WINDOW_BYTES;
   /**
@@ -20,6 +25,16 @@ export abstract class Http2Stream {
   constructor(id: number, sendWindow: number) {
     this.id = id;
     this.sendWindow = sendWindow;
+  }
+
+  /**
+   * Counts received body bytes. Returns false if the body contradicts `content-length` (RFC 9113,
+   * section 8.1.1).
+   */
+  countBody(bytes: number, isEnd: boolean): boolean {
+    if (this.announcedBytes === NO_LENGTH) return true;
+    this.announcedBytes -= bytes;
+    return isEnd ? this.announcedBytes === 0 : this.announcedBytes >= 0;
   }
 
   /**

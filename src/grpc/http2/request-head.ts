@@ -4,6 +4,7 @@ import { GrpcCode, type RpcStatus } from '../../proto/errors.js';
 import type { HeaderField } from '../framing/hpack.js';
 import { GZIP } from '../framing/message-prefix.js';
 import type { CallMetadata } from '../transport.js';
+import { NO_LENGTH } from './http2-stream.js';
 import { compressedHeaders, RESPONSE_HEADERS, responseHeaders } from './response-headers.js';
 import { parseTimeout } from './timeout.js';
 
@@ -16,6 +17,10 @@ export interface Refusal {
 /** The headers of a request. Immutable: requests with the same headers share one object. */
 export interface RequestHead {
   readonly fields: readonly HeaderField[];
+  /** Whether the fields may start a request. Trailers, for example, may not. */
+  readonly isRequest: boolean;
+  /** `content-length`, or {@link NO_LENGTH}. */
+  readonly contentLength: number;
   readonly path: string;
   /** Whether the content type contains `application/grpc`. etcd treats such a request as a call. */
   readonly looksLikeCall: boolean;
@@ -47,6 +52,21 @@ export class FieldMetadata implements CallMetadata {
   }
 }
 
+/** Connection-specific headers of HTTP/1, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
+export const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-connection',
+  'transfer-encoding',
+  'upgrade',
+]);
+
+/**
+ * A larger `content-length` is not compared with the body, which no handler accepts anyway. The
+ * counter of every stream thus stays a small integer, for which V8 allocates nothing.
+ */
+const MAX_CHECKED_LENGTH = 2 ** 30 - 1;
+
 const CONTENT_TYPE = 'application/grpc';
 const PSEUDO_HEADERS: ReadonlySet<string> = new Set([':method', ':scheme', ':path', ':authority']);
 /** The header names and values that Go's HTTP/2 library accepts (RFC 9113, section 8.2.1). */
@@ -66,10 +86,18 @@ export function readRequestHead(fields: readonly HeaderField[]): RequestHead | u
   const timeoutFault = typeof parsedTimeout === 'string' ? parsedTimeout : undefined;
   const timeoutMillis = typeof parsedTimeout === 'string' ? undefined : parsedTimeout;
   const malformed = malformedMetadata(fields, timeoutFault);
+  const looksLikeCall = contentType.includes(CONTENT_TYPE);
+  const contentLength = contentLengthOf(fields);
   return {
     fields,
+    isRequest:
+      contentLength !== undefined &&
+      hasPseudoHeaders(metadata) &&
+      // Like etcd's gRPC library, tolerate the other faults in a call.
+      (looksLikeCall || isPlainRequest(fields)),
+    contentLength: contentLength ?? NO_LENGTH,
     path: metadata.get(':path') ?? '',
-    looksLikeCall: contentType.includes(CONTENT_TYPE),
+    looksLikeCall,
     metadata,
     timeoutMillis,
     encoding,
@@ -126,6 +154,33 @@ function isWellFormed(fields: readonly HeaderField[]): boolean {
     }
   }
   return true;
+}
+
+/** Whether the pseudo-headers that a request needs are there (RFC 9113, sections 8.3.1 and 8.5). */
+function hasPseudoHeaders(metadata: CallMetadata): boolean {
+  const method = metadata.get(':method');
+  if (method === 'CONNECT') return metadata.get(':authority') !== undefined;
+  return !!method && !!metadata.get(':scheme') && metadata.get(':path') !== undefined;
+}
+
+/** Whether the path is not empty and no header is connection-specific. */
+function isPlainRequest(fields: readonly HeaderField[]): boolean {
+  return fields.every(({ name, value }) => {
+    if (name === ':path') return value !== '';
+    return name === 'te' ? value.toLowerCase() === 'trailers' : !CONNECTION_HEADERS.has(name);
+  });
+}
+
+/** Returns undefined if `content-length` is not a number, or is repeated with another value. */
+function contentLengthOf(fields: readonly HeaderField[]): number | undefined {
+  let length = NO_LENGTH;
+  for (const { name, value } of fields) {
+    if (name !== 'content-length') continue;
+    if (!/^\d+$/.test(value) || (length !== NO_LENGTH && length !== Number(value)))
+      return undefined;
+    length = Number(value);
+  }
+  return length > MAX_CHECKED_LENGTH ? NO_LENGTH : length | 0;
 }
 
 /**

@@ -47,7 +47,9 @@ export class RequestOpener {
 
   /** Starts, queues or refuses a new request. */
   open(streamId: number, endStream: boolean, head: RequestHead): void {
-    if (!this.#hasRoom) {
+    if (!head.isRequest || (endStream && head.contentLength > 0)) {
+      this.#control.reset(streamId, Http2Code.ProtocolError);
+    } else if (!this.#hasRoom) {
       this.#control.reset(streamId, Http2Code.RefusedStream);
     } else if (!this.#isFullOfResponses) {
       this.#start(streamId, endStream, head);
@@ -56,6 +58,7 @@ export class RequestOpener {
     } else {
       const request = this.#waiting.add(streamId, head, this.#writer.initialWindow);
       request.remoteEnded = endStream;
+      request.announcedBytes = head.contentLength;
       this.#streams.add(request);
     }
   }
@@ -94,6 +97,7 @@ export class RequestOpener {
     if (stream === undefined) return;
     stream.receiveWindow = receiveWindow;
     stream.remoteEnded = remoteEnded;
+    stream.announcedBytes = request.announcedBytes;
     for (const part of parts) stream.receive(part, 0, part.length);
     if (remoteEnded) stream.receiveEnd();
     else this.#connection.replenish(stream);
@@ -118,6 +122,7 @@ export class RequestOpener {
       return;
     }
     call.remoteEnded = endStream;
+    call.announcedBytes = head.contentLength;
     call.sendWindow = sendWindow;
     this.#streams.add(call);
     call.start();
@@ -134,6 +139,7 @@ export class RequestOpener {
     const now = this.#core.clock.wallMillis();
     const exchange = new HttpExchange(streamId, head, this.#connection, this.#socket, now);
     exchange.remoteEnded = endStream;
+    exchange.announcedBytes = head.contentLength;
     exchange.sendWindow = sendWindow;
     this.#streams.add(exchange);
     if (endStream) exchange.receiveEnd();

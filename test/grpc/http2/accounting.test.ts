@@ -306,7 +306,7 @@ describe('the rest of a request that was already answered', () => {
     await client.send(headers(1, POST)).settle();
     expect(client.answer(1)).toMatchObject({ isEnded: true, resetCode: undefined });
     await client.send(data(1, Buffer.alloc(1000), 0), data(1, Buffer.alloc(10))).settle();
-    client.send(data(1, Buffer.alloc(1)), headers(3, POST, 1));
+    client.send(headers(3, POST, 1));
     await client.settle();
     expect(client.answer(1).resetCode).toBeUndefined();
     expect(client.answer(3)).toMatchObject({ isEnded: true, resetCode: undefined });
@@ -367,12 +367,12 @@ describe('headers', () => {
     expect(client.goaway?.code).toBe(1);
   });
 
-  it('on a stream id that was skipped are answered with a reset', async () => {
+  it('on a stream id that was skipped end the connection', async () => {
     const client = await peer()
       .open()
       .send(call(5, SAY, 'x'), call(3, SAY, 'y'))
       .settle();
-    expect(client.answer(3).resetCode).toBe(5);
+    expect(client.goaway?.code).toBe(1);
     expect(client.answer(5).body).toEqual(message('x'));
   });
 
