@@ -5,5 +5,5 @@ if (['gateway', 'grpc-proxy'].includes(process.argv[2])) {
 } else {
   // Node 22 and later can keep compiled code between runs.
   require('node:module').enableCompileCache?.();
-  void require('../dist/cli/server.cjs').serveAndExit(process.argv.slice(2));
+  void require('../dist/cli/server.cjs').serveAndExit(process.argv.slice(2), 'etcd');
 }

@@ -3,7 +3,7 @@ import type { Flags } from './args/flags.js';
 import { BaseCommand } from './base-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import type { ProgramName, Section } from './programs.js';
-import { processNotifier } from './serve-host.js';
+import { logsForTerminal, processNotifier } from './serve-host.js';
 
 /**
  * Base of the commands that run a proxy until a signal ends the process. They take no global flags
@@ -25,7 +25,7 @@ export abstract class ProxyCommand<Declared extends Flags> extends BaseCommand<D
         environment,
         stdout: out,
         stderr: error,
-        stderrIsTerminal: errorIsTerminal,
+        stderrIsTerminal: logsForTerminal(this.invocation.program, errorIsTerminal),
         runtimeVersion: `node${process.versions.node}`,
         ...processNotifier(),
       });

@@ -2,12 +2,21 @@ import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import type { NotifyServiceManager } from '../platform/service-manager.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../server/serve.js';
+import type { ProgramName } from './programs.js';
 
 /** Signals that stop a server. */
 const SIGNALS: readonly StopSignal[] = ['SIGINT', 'SIGTERM'];
 
-/** The interface between a server and this process. */
-export function processServeHost(): ServeHost {
+/**
+ * Whether the log on stderr is written for a person. Under the name `etcd` it never is: programs
+ * that read etcd's JSON lines often attach a terminal (`docker run -t`, etcd's test harness).
+ */
+export function logsForTerminal(program: ProgramName, isTerminal: boolean): boolean {
+  return isTerminal && program !== 'etcd';
+}
+
+/** The interface between a server and this process, which was started under the name `program`. */
+export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
   return {
     environment: process.env,
     // With ETCDKIT_TRANSPORT=grpc-js the server uses the library grpc-js instead of our own gRPC
@@ -25,7 +34,7 @@ export function processServeHost(): ServeHost {
     ...processNotifier(),
     stdout: (text) => void process.stdout.write(text),
     stderr: (text) => void process.stderr.write(text),
-    stderrIsTerminal: process.stderr.isTTY === true,
+    stderrIsTerminal: logsForTerminal(program, process.stderr.isTTY === true),
     onStopSignal(callback) {
       let signalled = false;
       for (const signal of SIGNALS) {

@@ -1,16 +1,17 @@
 import { writeFileSync } from 'node:fs';
 import { tuneRuntime } from '../platform/tune-runtime.js';
+import type { ProgramName } from './programs.js';
 import { exitAs, processServeHost } from './serve-host.js';
 
 /**
  * Runs a server until it stops, then ends the process. The build bundles this function and the
  * server as `dist/cli/server.cjs`.
  */
-export async function serveAndExit(argv: readonly string[]): Promise<never> {
+export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess();
   tuneRuntime();
   const { runServe } = await import('../server/serve.js');
-  return exitAs(await runServe(argv, processServeHost()));
+  return exitAs(await runServe(argv, processServeHost(program)));
 }
 
 /**

@@ -24,7 +24,7 @@ export default class Serve extends BaseCommand<Record<string, never>> {
 
   #serve(): Promise<never> {
     const program: typeof serverProgram = createRequire(import.meta.url)('../cli/server.cjs');
-    return program.serveAndExit(this.argv);
+    return program.serveAndExit(this.argv, this.invocation.program);
   }
 
   /** @throws CommandFailure if the server cannot start */
