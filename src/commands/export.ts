@@ -8,7 +8,11 @@ import { fileFailure, OfflineCommand } from '../cli/offline-command.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { ProgressLine } from '../cli/progress-line.js';
 import { ToolLogger } from '../cli/tool-log.js';
-import type { ExportTarget } from '../offline/export/export-data-directory.js';
+import {
+  EXPORT_TARGETS,
+  type ExportedVersions,
+  type ExportTarget,
+} from '../offline/export/exported-versions.js';
 import { acquireDirectoryLock, DirectoryLockedError } from '../platform/directory-lock.js';
 import { isSystemError } from '../platform/errno.js';
 import { nodeClock } from '../platform/node-clock.js';
@@ -22,8 +26,8 @@ const FLAGS = {
   ),
   'target-version': valueFlag(
     'string',
-    '3.5',
-    'Oldest etcd version that must be able to use the directory: 3.4, 3.5, 3.6 or 3.7',
+    '',
+    'Oldest etcd version that must be able to use the directory: 3.4, 3.5, 3.6 or 3.7 (default: the target of a running downgrade, else the cluster version if there are other members, else 3.5)',
   ),
 };
 
@@ -41,13 +45,14 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
 
   protected override async execute({
     flags,
+    given,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [dataDirectory, outputDirectory] = positionals;
     if (dataDirectory === undefined || outputDirectory === undefined || positionals.length !== 2) {
       throw badArguments('export requires two arguments: <data-dir> <output dir>');
     }
-    const target = targetOf(flags['target-version']);
+    const target = given.has('target-version') ? targetOf(flags['target-version']) : undefined;
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
     const { exportDataDirectory, ...errors } = await import(
       '../offline/export/export-data-directory.js'
@@ -57,7 +62,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
     const logger = new ToolLogger(this.terminal, 'info', undefined, 'export.ts');
     logger.info('exporting data directory', { from: dataDirectory, to: outputDirectory });
     try {
-      const { index, term, entries, bytes } = await exportDataDirectory({
+      const { index, term, entries, bytes, versions } = await exportDataDirectory({
         fs: nodeFs,
         clock: nodeClock,
         logger,
@@ -70,8 +75,10 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
         onProgress: (done, total) => progress.update(done, total),
       });
       progress.end();
+      warnOfDropped(logger, versions);
       logger.info('exported data directory', {
         to: outputDirectory,
+        'target-version': versions.target,
         'raft-index': index,
         'raft-term': term,
         'entries-behind': entries,
@@ -90,10 +97,25 @@ function badArguments(message: string): CommandFailure {
 }
 
 function targetOf(text: string): ExportTarget {
-  if (text === '3.4') return '3.4';
-  // etcd 3.6 and later accept the data of 3.5 and upgrade them.
-  if (text === '3.5' || text === '3.6' || text === '3.7') return '3.5';
+  const target = EXPORT_TARGETS.find((known) => known === text);
+  if (target !== undefined) return target;
   throw badArguments(`unknown --target-version "${text}": it is 3.4, 3.5, 3.6 or 3.7`);
+}
+
+function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
+  const { target, droppedClusterVersion, droppedDowngrade } = versions;
+  if (droppedClusterVersion !== undefined) {
+    logger.warn(
+      'left out the cluster version, which is newer than the target; export all members for this target and start them together, or downgrade the cluster first',
+      { 'cluster-version': droppedClusterVersion, 'target-version': target },
+    );
+  }
+  if (droppedDowngrade !== undefined) {
+    logger.warn('left out the running downgrade, whose version is newer than the target', {
+      'downgrade-version': droppedDowngrade,
+      'target-version': target,
+    });
+  }
 }
 
 type ExportErrors = Pick<

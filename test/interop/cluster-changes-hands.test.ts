@@ -4,6 +4,7 @@ import { contentsOf, fillEtcd, withClient } from '../support/etcd-contents.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { freePort } from '../support/loopback.js';
 import { hasRealEtcd, type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
+import { realMinor } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -87,6 +88,16 @@ async function agreed(members: readonly RunningMember[]) {
   return contents;
 }
 
+/** Returns the different cluster versions that the members know. */
+async function clusterVersions(members: readonly RunningMember[]): Promise<string[]> {
+  const versions = new Set<string>();
+  for (const { endpoint } of members) {
+    const answer = await fetch(`http://${endpoint.replace('http://', '')}/version`);
+    versions.add(((await answer.json()) as { etcdcluster: string }).etcdcluster);
+  }
+  return [...versions];
+}
+
 describe.skipIf(!hasRealEtcd)('a cluster of real etcds', () => {
   it('can run each of its members with etcdkit, and then with etcd again after an export', async () => {
     const root = await tempDir();
@@ -109,6 +120,10 @@ describe.skipIf(!hasRealEtcd)('a cluster of real etcds', () => {
       expect(exitCode).toBe(0);
       members[index] = await startReal(sites, site, exported);
       expect(await agreed(members)).toEqual(contents);
+      // The leader does not announce the cluster version again.
+      await expect
+        .poll(() => clusterVersions(members), { timeout: 30_000 })
+        .toEqual([`3.${realMinor}.0`]);
       for (const member of members) await put(member, `after-${index}`);
       contents = await agreed(members);
     }

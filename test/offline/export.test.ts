@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { fileHashKv } from '../../src/offline/file-hash-kv.js';
 import { nodeClock } from '../../src/platform/node-clock.js';
 import { nodeFs } from '../../src/platform/node-fs.js';
+import { DowngradeRequest_DowngradeAction } from '../../src/proto/gen/etcdserverpb/rpc.js';
 import { ClusterVersionSetRequest } from '../../src/proto/gen/membershippb/membership.js';
 import { EntryType } from '../../src/proto/gen/raftpb/raft.js';
 import { encodeInternalRequest } from '../../src/proto/hot/internal-request.js';
@@ -13,7 +14,7 @@ import { readWal, validSnapshots, WAL_BEGINNING } from '../../src/storage/wal/re
 import { readWalWithRepair } from '../../src/storage/wal/repair.js';
 import { WalWriter } from '../../src/storage/wal/writer.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { contentsOf, fillEtcd } from '../support/etcd-contents.js';
+import { contentsOf, fillEtcd, withClient } from '../support/etcd-contents.js';
 import { tempDir } from '../support/temp-dir.js';
 import { exportTo } from './support.js';
 
@@ -95,6 +96,30 @@ describe('exportDataDirectory', () => {
     expect(await keysOf(output, 'cluster')).toEqual([]);
     await exportTo(data, `${output}-3.4`, { target: '3.4' });
     expect(await keysOf(`${output}-3.4`, 'meta')).toEqual(meta.slice(1));
+  });
+
+  it('keeps the cluster version and a running downgrade', async () => {
+    const { data, output } = await filledDirectory();
+    const downgrade = (endpoint: string) =>
+      withClient(endpoint, ({ maintenance }) =>
+        maintenance.downgrade({ action: DowngradeRequest_DowngradeAction.ENABLE, version: '3.6' }),
+      );
+    const etcd = await serve(data);
+    await downgrade(etcd.endpoint);
+    const status = (endpoint: string) =>
+      withClient(endpoint, ({ maintenance }) => maintenance.status({}));
+    await expect
+      .poll(() => status(etcd.endpoint), { timeout: 30_000 })
+      .toMatchObject({ storageVersion: '3.6.0' });
+    await etcd.stop();
+    const { versions } = await exportTo(data, output, { target: undefined });
+    expect(versions.target).toBe('3.6');
+    expect(await keysOf(output, 'cluster')).toEqual(['clusterVersion', 'downgrade']);
+    expect(await keysOf(output, 'meta')).toContain('storageVersion');
+    expect(await status((await serve(output)).endpoint)).toMatchObject({
+      storageVersion: '3.6.0',
+      downgradeInfo: { enabled: true, targetVersion: '3.6.0' },
+    });
   });
 
   it('keeps the entries that the database lacks', async () => {

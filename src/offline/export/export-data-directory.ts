@@ -4,6 +4,7 @@ import type { Clock } from '../../platform/clock.js';
 import type { Fs } from '../../platform/fs.js';
 import type { BackendSnapshot } from '../../storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
+import type { ImageSource } from '../../storage/bbolt/image.js';
 import { writeBboltFile } from '../../storage/bbolt/write-file.js';
 import { Snapshotter } from '../../storage/snap/snapshotter.js';
 import { encodeV2Store } from '../../storage/snap/v2-store-json.js';
@@ -11,8 +12,9 @@ import { haveWal } from '../../storage/wal/segments.js';
 import { WalWriter } from '../../storage/wal/writer.js';
 import { RestoreTarget, type TakeDirectory } from '../restore/restore-target.js';
 import { ExportError } from './export-error.js';
-import { type ExportTarget, exportedImage, verifyImage } from './exported-database.js';
+import { exportedImage, verifyImage } from './exported-database.js';
 import { type ExportedMember, type MemberSource, readExportedMember } from './exported-member.js';
+import { type ExportedVersions, type ExportTarget, exportedVersions } from './exported-versions.js';
 
 export { BackendOpenError } from '../../storage/backend/backend.js';
 export { BboltError } from '../../storage/bbolt/bbolt-error.js';
@@ -33,7 +35,8 @@ export interface ExportOptions {
   readonly walDirectory: string;
   /** The new data directory. It must be absent or empty. */
   readonly outputDirectory: string;
-  readonly target: ExportTarget;
+  /** Default: the target of a running downgrade, else what the other members need, else 3.5. */
+  readonly target?: ExportTarget | undefined;
   readonly decodeMember: MemberSource['decodeMember'];
   /** Locks a directory for this process. Rejects if an etcdkit server is using the directory. */
   readonly takeDirectory: TakeDirectory;
@@ -50,6 +53,7 @@ export interface ExportSummary {
   readonly entries: number;
   /** Size of the database file. */
   readonly bytes: number;
+  readonly versions: ExportedVersions;
 }
 
 /**
@@ -115,7 +119,9 @@ async function exportFrom(
   options: ExportOptions,
 ): Promise<ExportSummary> {
   const { fs, outputDirectory, takeDirectory } = options;
-  const member = await readExportedMember({ ...options, snapshot });
+  const versions = exportedVersions(snapshot, options.target);
+  const { storeVersion, leftOut } = versions;
+  const member = await readExportedMember({ ...options, snapshot, storeVersion });
   const target = await RestoreTarget.prepare(
     fs,
     outputDirectory,
@@ -123,10 +129,15 @@ async function exportFrom(
     takeDirectory,
   );
   try {
-    const bytes = await writeDatabase(snapshot, target.snapDirectory, options);
+    const bytes = await writeDatabase(
+      exportedImage(snapshot, leftOut),
+      target.snapDirectory,
+      options,
+    );
     await writeLog(member, target, options);
     await target.finish();
-    return { index: member.index, term: member.term, entries: member.entries.length, bytes };
+    const { index, term, entries } = member;
+    return { index, term, entries: entries.length, bytes, versions };
   } catch (error) {
     await target.discard();
     throw error;
@@ -134,12 +145,11 @@ async function exportFrom(
 }
 
 async function writeDatabase(
-  snapshot: BackendSnapshot,
+  source: ImageSource,
   directory: string,
-  { fs, target, onProgress = () => {} }: ExportOptions,
+  { fs, onProgress = () => {} }: ExportOptions,
 ): Promise<number> {
   const path = join(directory, 'db');
-  const source = exportedImage(snapshot, target);
   const bytes = await writeBboltFile(fs, path, source, {
     onProgress: (written, total) => onProgress(written, 2 * total),
   });

@@ -7,32 +7,16 @@ import type { StoredElement } from '../../storage/bbolt/leaf.js';
 import { PageUse } from '../../storage/bbolt/page-use.js';
 import { ExportError } from './export-error.js';
 
-/** The oldest etcd that must be able to use the export. `3.5` includes all later releases. */
-export type ExportTarget = '3.4' | '3.5';
-
 /**
- * Rows that would keep an older etcd from starting. These are the version rows (the exported
- * cluster writes them again) and the rows from which 3.4 would conclude that a later release wrote
- * the data.
+ * Returns the content of the database file. The snapshot must stay open as long as the result is in
+ * use.
+ * @param leftOut rows of the buckets `meta` and `cluster`, as `bucket/key`
  */
-const LEFT_OUT: Readonly<Record<ExportTarget, ReadonlySet<string>>> = {
-  '3.5': new Set(['meta/storageVersion', 'cluster/clusterVersion', 'cluster/downgrade']),
-  '3.4': new Set([
-    'meta/storageVersion',
-    'meta/term',
-    'meta/confState',
-    'cluster/clusterVersion',
-    'cluster/downgrade',
-  ]),
-};
-
-/**
- * Returns the content of the database file for a target. The snapshot must stay open as long as the
- * result is in use.
- */
-export function exportedImage(snapshot: BackendSnapshot, target: ExportTarget): ImageSource {
+export function exportedImage(
+  snapshot: BackendSnapshot,
+  leftOut: ReadonlySet<string>,
+): ImageSource {
   const whole = backendImageSource(snapshot);
-  const leftOut = LEFT_OUT[target];
   const isFiltered = (bucket: string) => bucket === 'meta' || bucket === 'cluster';
   function* keptRows(bucket: string) {
     for (const row of whole.rows(bucket)) {

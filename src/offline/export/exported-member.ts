@@ -34,6 +34,8 @@ export interface MemberSource {
   readonly walDirectory: string;
   /** Snapshot of the member's database. */
   readonly snapshot: BackendSnapshot;
+  /** The cluster version for the `.snap` file. */
+  readonly storeVersion: string | undefined;
   /** Parses a row of the bucket `members`. */
   readonly decodeMember: (text: string) => V2Member;
 }
@@ -71,9 +73,7 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
     index,
     term,
     confState: confStateOf(members),
-    // Omit the cluster version: etcd exits if the cluster version is higher than its own version.
-    // The members agree on a new cluster version.
-    membership: { members, removed: removedIds(snapshot), clusterVersion: undefined },
+    membership: { members, removed: removedIds(snapshot), clusterVersion: source.storeVersion },
     hardState: { ...log.hardState, commit: Math.max(commit, index) },
     entries,
   };
