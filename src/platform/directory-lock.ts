@@ -1,9 +1,9 @@
-import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs/promises';
-import * as net from 'node:net';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from './errno.js';
+import { type Flock, hasExclusiveFlock, tryFlock } from './flock.js';
+import { acquireSocketLock, clearSocketLocks, hasSocketLock } from './socket-lock.js';
 
 /** Thrown if another server uses the directory, whether in this process or in another process. */
 export class DirectoryLockedError extends Error {
@@ -22,52 +22,35 @@ export interface DirectoryLock {
   release(): Promise<void>;
 }
 
-const LOCK_NAME = /^etcdkit-[0-9a-f]{16}\.lock$/;
-const BINDING_NAME = /^etcdkit-[0-9a-f]{16}\.bind$/;
 /**
- * A process that accepts the connection but does not answer within this time counts as the lock
- * holder.
+ * An empty directory that announces the flock to processes that can only use a socket lock. An
+ * earlier release takes it for the socket of a dead process, fails to remove it, and stops.
  */
-const ANSWER_TIMEOUT_MILLIS = 2_000;
-/**
- * Maximum time to wait for competing processes to give up. A process must give up if the name of
- * its socket sorts after ours.
- */
-const CONTEST_TIMEOUT_MILLIS = 5_000;
-const CONTEST_POLL_MILLIS = 10;
-/**
- * A socket path of up to 103 bytes is valid on all supported systems: `sun_path` has at least 104
- * bytes, including the terminating zero.
- */
-const MAX_SOCKET_PATH_BYTES = 103;
+const MARKER_NAME = 'etcdkit-0000000000000000.lock';
+/** Maximum time to wait for processes that only look whether the directory is locked. */
+const ONLOOKER_TIMEOUT_MILLIS = 5_000;
+/** Longest pause between two attempts. It is random, so that two processes do not stay in step. */
+const MAX_RETRY_MILLIS = 20;
+
+type Release = () => Promise<void>;
 
 /**
- * Locks a directory for this process. If another server has the lock, throws
- * {@link DirectoryLockedError}. The lock is released when the process ends, even if the process is
- * killed.
+ * Locks a directory for this process. The lock is released when the process ends, even if the
+ * process is killed.
  *
- * Node.js cannot lock files. The lock is therefore a Unix socket named `etcdkit-<random>.lock` in
- * the directory. The socket accepts connections until the lock is released or the process ends.
+ * The lock is flock(2) on the directory itself, so the directory holds nothing that a program could
+ * not copy. Where flock is unavailable, it is a socket in the directory (`socket-lock.ts`). Each
+ * kind of holder first announces itself and then looks for the other kind, so two never both succeed.
  *
- * To get the lock, a process first creates its own socket and then connects to all other sockets.
- * If a connection is refused, that socket's process is dead. Removing the dead socket is safe,
- * because names are never reused. If two processes compete, the later one always sees the socket of
- * the earlier one, so they cannot both succeed. If neither has the lock yet, the process whose
- * socket name sorts first has priority.
+ * @throws DirectoryLockedError if another server has the lock
+ * @throws ErrnoException
  */
 export async function acquireDirectoryLock(directory: string): Promise<DirectoryLock> {
   const path = resolve(directory);
-  const handle = await fs.open(path, 'r');
-  const sockets = new SocketDirectory(path, handle);
-  try {
-    const deadline = performance.now() + CONTEST_TIMEOUT_MILLIS;
-    for (;;) {
-      const lock = await contend(sockets, deadline);
-      if (lock !== undefined) return lock;
-    }
-  } finally {
-    await handle.close();
-  }
+  const flock = await takeFlock(path);
+  const release = flock === undefined ? await lockWithoutFlock(path) : await announce(path, flock);
+  let released: Promise<void> | undefined;
+  return { directory: path, release: () => (released ??= release()) };
 }
 
 /**
@@ -76,184 +59,71 @@ export async function acquireDirectoryLock(directory: string): Promise<Directory
  */
 export async function isDirectoryLocked(directory: string): Promise<boolean> {
   const path = resolve(directory);
-  const handle = await fs.open(path, 'r');
-  try {
-    const sockets = new SocketDirectory(path, handle);
-    const names = await sockets.names(LOCK_NAME);
-    const answers = await Promise.all(names.map((name) => call(sockets.socketPath(name))));
-    return answers.includes('held');
-  } finally {
-    await handle.close();
+  return (await hasSocketLock(path)) || hasExclusiveFlock(path);
+}
+
+/** Returns undefined if flock is unavailable. */
+async function takeFlock(path: string): Promise<Flock | undefined> {
+  const deadline = performance.now() + ONLOOKER_TIMEOUT_MILLIS;
+  for (;;) {
+    const flock = await tryFlock(path, 'exclusive');
+    if (flock !== 'busy') return flock === 'unavailable' ? undefined : flock;
+    if ((await hasExclusiveFlock(path)) || performance.now() > deadline) {
+      throw new DirectoryLockedError(path);
+    }
+    await sleep(Math.random() * MAX_RETRY_MILLIS);
   }
 }
 
-/**
- * `unclear` means that the socket was closed without an answer or was too busy, so the caller must
- * connect again.
- */
-type Answer = 'held' | 'contending' | 'unclear' | 'dead';
-
-/**
- * Tries once to get the lock. Returns undefined if another process removed our socket because the
- * socket seemed to be dead; the caller must then try again.
- */
-async function contend(
-  sockets: SocketDirectory,
-  deadline: number,
-): Promise<DirectoryLock | undefined> {
-  const candidate = await Candidate.show(sockets);
-  if (candidate === undefined) return undefined;
-  try {
-    for (;;) {
-      const names = await sockets.names(LOCK_NAME);
-      const rivals = await liveRivals(sockets, names, candidate.name);
-      const outranked = rivals.some(
-        ({ name, answer }) =>
-          answer === 'held' || (answer === 'contending' && name < candidate.name),
-      );
-      if (outranked || performance.now() > deadline) throw new DirectoryLockedError(sockets.path);
-      if (rivals.length > 0) {
-        await sleep(CONTEST_POLL_MILLIS);
-        continue;
-      }
-      if (!names.includes(candidate.name)) {
-        await candidate.close();
-        return undefined;
-      }
-      await sweepBindings(sockets);
-      return candidate.hold();
+/** Excludes the holders of socket locks. Releases `flock` if that fails. */
+async function announce(path: string, flock: Flock): Promise<Release> {
+  let withdraw: Release | undefined;
+  const release = async (): Promise<void> => {
+    try {
+      await withdraw?.();
+    } finally {
+      flock.release();
     }
+  };
+  try {
+    // A socket needs no space, so an export from a full disk is still possible.
+    withdraw = await placeMarker(path);
+    if (withdraw === undefined) withdraw = await lockBySocket(path);
+    else if (!(await clearSocketLocks(path))) throw new DirectoryLockedError(path);
+    return release;
   } catch (error) {
-    await candidate.close();
+    await release();
     throw error;
   }
 }
 
-async function liveRivals(
-  sockets: SocketDirectory,
-  names: readonly string[],
-  own: string,
-): Promise<{ name: string; answer: Answer }[]> {
-  const others = names.filter((name) => name !== own);
-  const rivals = await Promise.all(
-    others.map(async (name) => ({ name, answer: await call(sockets.socketPath(name)) })),
-  );
-  const dead = rivals.filter((rival) => rival.answer === 'dead');
-  await Promise.all(dead.map((rival) => sockets.remove(rival.name)));
-  return rivals.filter((rival) => rival.answer !== 'dead');
+/** Returns undefined if the disk is full. A marker that a crash left behind is taken over. */
+async function placeMarker(path: string): Promise<Release | undefined> {
+  const marker = join(path, MARKER_NAME);
+  try {
+    await fs.mkdir(marker);
+  } catch (error) {
+    if (isErrno(error, 'ENOSPC', 'EDQUOT')) return undefined;
+    if (!isErrno(error, 'EEXIST')) throw error;
+  }
+  return () => fs.rm(marker, { recursive: true, force: true });
 }
 
-/** Removes sockets that still have a temporary name because their process died before renaming. */
-async function sweepBindings(sockets: SocketDirectory): Promise<void> {
-  for (const name of await sockets.names(BINDING_NAME)) {
-    if ((await call(sockets.socketPath(name))) === 'dead') await sockets.remove(name);
-  }
+async function lockBySocket(path: string): Promise<Release> {
+  const lock = await acquireSocketLock(path);
+  if (lock === undefined) throw new DirectoryLockedError(path);
+  return () => lock.release();
 }
 
-/**
- * Our own socket. It tells other processes whether we hold the lock or are still trying to get it.
- */
-class Candidate {
-  readonly name: string;
-  readonly #sockets: SocketDirectory;
-  readonly #server: net.Server;
-  #held = false;
-  #closing: Promise<void> | undefined;
-
-  private constructor(sockets: SocketDirectory, name: string) {
-    this.#sockets = sockets;
-    this.name = name;
-    this.#server = net.createServer((socket) => {
-      socket.on('error', () => socket.destroy());
-      socket.end(this.#held ? 'held' : 'contending');
-      socket.destroySoon();
-    });
-    this.#server.unref();
-  }
-
-  /**
-   * Creates the socket under a temporary name and renames it once it answers connections. Until it
-   * answers, other processes could mistake it for the socket of a dead process. Returns undefined
-   * if another process removed it before the rename.
-   */
-  static async show(sockets: SocketDirectory): Promise<Candidate | undefined> {
-    const stem = `etcdkit-${randomBytes(8).toString('hex')}`;
-    const candidate = new Candidate(sockets, `${stem}.lock`);
-    await new Promise<void>((done, failed) => {
-      candidate.#server.once('error', failed);
-      candidate.#server.listen(sockets.socketPath(`${stem}.bind`), done);
-    });
-    try {
-      await fs.rename(join(sockets.path, `${stem}.bind`), join(sockets.path, candidate.name));
-      return candidate;
-    } catch (error) {
-      await candidate.close();
-      if (isErrno(error, 'ENOENT')) return undefined;
-      throw error;
-    }
-  }
-
-  hold(): DirectoryLock {
-    this.#held = true;
-    return { directory: this.#sockets.path, release: () => this.close() };
-  }
-
-  close(): Promise<void> {
-    this.#closing ??= (async () => {
-      await this.#sockets.remove(this.name);
-      await new Promise((done) => this.#server.close(done));
-    })();
-    return this.#closing;
-  }
-}
-
-/** Connects to a socket and asks for its state. */
-function call(path: string): Promise<Answer> {
-  return new Promise((done, failed) => {
-    let answer = '';
-    const socket = net.connect({ path });
-    socket.setEncoding('latin1');
-    socket.setTimeout(ANSWER_TIMEOUT_MILLIS, () => {
-      socket.destroy();
-      done('held');
-    });
-    socket.on('data', (text: string) => {
-      answer += text;
-    });
-    socket.on('end', () => done(answer === 'held' || answer === 'contending' ? answer : 'unclear'));
-    socket.on('error', (error) => {
-      if (isErrno(error, 'ECONNREFUSED', 'ENOENT')) done('dead');
-      else if (isErrno(error, 'ECONNRESET', 'EPIPE', 'EAGAIN')) done('unclear');
-      else failed(error);
-    });
-  });
-}
-
-/**
- * Provides paths of sockets in the directory. On Linux, if the directory's own path is too long for
- * a socket, a short path through `/proc` is used instead. That path is valid as long as `handle` is
- * open.
- */
-class SocketDirectory {
-  readonly path: string;
-  readonly #prefix: string;
-
-  constructor(path: string, handle: fs.FileHandle) {
-    this.path = path;
-    const longest = join(path, `etcdkit-${'0'.repeat(16)}.lock`);
-    const tooLong = Buffer.byteLength(longest) > MAX_SOCKET_PATH_BYTES;
-    this.#prefix = tooLong && process.platform === 'linux' ? `/proc/self/fd/${handle.fd}` : path;
-  }
-
-  socketPath(name: string): string {
-    return join(this.#prefix, name);
-  }
-
-  async names(pattern: RegExp): Promise<string[]> {
-    return (await fs.readdir(this.path)).filter((name) => pattern.test(name));
-  }
-
-  remove(name: string): Promise<void> {
-    return fs.rm(join(this.path, name), { force: true });
+async function lockWithoutFlock(path: string): Promise<Release> {
+  const release = await lockBySocket(path);
+  try {
+    if (!(await fs.readdir(path)).includes(MARKER_NAME)) return release;
+    throw new Error(
+      `cannot tell whether another server uses ${path}, because flock is not available here; if none does, remove the empty directory ${join(path, MARKER_NAME)}`,
+    );
+  } catch (error) {
+    await release();
+    throw error;
   }
 }

@@ -1,5 +1,6 @@
 import * as fs from 'node:fs/promises';
 import { isErrno } from './errno.js';
+import { hasExclusiveFlock } from './flock.js';
 
 /**
  * The kernel's list of file locks, available only on Linux. It contains only locks of processes
@@ -14,18 +15,22 @@ const EXCLUSIVE_LOCK = /^\d+: \S+\s+\S+\s+WRITE\s+-?\d+\s+([0-9a-f]+:[0-9a-f]+:\
 
 /**
  * Whether a process has an exclusive kernel lock on a file, as etcd has on its database and its
- * log. Node.js cannot take such locks, but Linux lists them. Returns false if the file does not
- * exist or the list is not available.
+ * log. The list of Linux shows locks of every kind; trying flock(2) also finds a process in another
+ * container. Returns false if the file does not exist or neither way is available.
  */
 export async function isFileLocked(path: string): Promise<boolean> {
-  try {
-    const wanted = await nameInLocks(path);
-    const locks = await fs.readFile(LOCKS_FILE, 'latin1');
-    return locks.split('\n').some((line) => EXCLUSIVE_LOCK.exec(line)?.[1] === wanted);
-  } catch (error) {
-    if (isErrno(error, 'ENOENT') || isErrno(error, 'EACCES')) return false;
-    throw error;
-  }
+  const isFound = (search: Promise<boolean>): Promise<boolean> =>
+    search.catch((error: unknown) => {
+      if (isErrno(error, 'ENOENT', 'EACCES')) return false;
+      throw error;
+    });
+  return (await isFound(isListed(path))) || isFound(hasExclusiveFlock(path));
+}
+
+async function isListed(path: string): Promise<boolean> {
+  const wanted = await nameInLocks(path);
+  const locks = await fs.readFile(LOCKS_FILE, 'latin1');
+  return locks.split('\n').some((line) => EXCLUSIVE_LOCK.exec(line)?.[1] === wanted);
 }
 
 /**
