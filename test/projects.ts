@@ -60,7 +60,7 @@ const E2E = [
   'test/services/transports/*.test.ts',
   'test/server/threads/{default-threads,threaded-server}.test.ts',
   'test/server/audit/{audit-thread,audited-methods,certificate}.test.ts',
-  'test/storage/{backend/lmdb-crash,bbolt/lmdb-image}.test.ts',
+  'test/storage/{backend/lmdb-crash,backend/lmdb-readers,bbolt/lmdb-image}.test.ts',
   'test/{bench/run,proto/generate,commonjs,testing/*}.test.ts',
   'test/docs/examples.test.ts',
 ];

@@ -302,7 +302,7 @@ class LmdbDatabase implements Database {
   static async open(fs: Fs, path: string): Promise<LmdbDatabase> {
     // The pin holds an LMDB read transaction. The transaction must begin before the file is read,
     // so that the pages being read stay unchanged.
-    const pin = fs === nodeFs ? await pinLmdbFile(fs, path) : undefined;
+    const pin = await pinLmdbFile(fs, path);
     try {
       return new LmdbDatabase(await LmdbFile.open(fs, path), pin);
     } catch (error) {
@@ -330,7 +330,10 @@ class LmdbDatabase implements Database {
       yield {
         name: bucket,
         rows: (options = {}) => this.#rows(bucket, tree, options),
-        get: (key) => file.get(tree, key),
+        get: (key) => {
+          this.#pin?.touch();
+          return file.get(tree, key);
+        },
       };
     }
   }
@@ -343,6 +346,7 @@ class LmdbDatabase implements Database {
     const isAffected = bucket === 'key' || bucket === 'meta';
     const aheadFrom = isAffected ? await this.#aheadFrom() : undefined;
     for await (const rows of this.#file.rows(tree, options)) {
+      this.#pin?.touch();
       yield committedRows(bucket, rows, aheadFrom);
     }
   }
@@ -364,7 +368,7 @@ class LmdbDatabase implements Database {
   }
 
   async isChanged(): Promise<boolean> {
-    return this.#pin === undefined && (await this.#file.isChanged());
+    return this.#pin?.isHeld !== true && (await this.#file.isChanged());
   }
 
   async close(): Promise<void> {

@@ -15,9 +15,9 @@ const PROBE_BYTES = 4 * 1024 * 1024;
  * LMDB reports that as "Input/output error". A test write next to the file gets the real error.
  *
  * @param path the LMDB file
- * @returns the error of the test write, or `error` itself if the system did not refuse that write
+ * @returns the error of the test write, or undefined if the system did not refuse that write
  */
-export async function diskRefusal(fs: Fs, path: string, error: unknown): Promise<unknown> {
+export async function diskRefusal(fs: Fs, path: string): Promise<Error | undefined> {
   const probe = join(dirname(path), PROBE_NAME);
   try {
     const file = await fs.open(probe, { write: true, create: true, truncate: true });
@@ -28,10 +28,10 @@ export async function diskRefusal(fs: Fs, path: string, error: unknown): Promise
       await file.close();
       await fs.remove(probe);
     }
-    return error;
+    return undefined;
   } catch (refusal) {
-    if (!isSystemError(refusal)) return error;
+    if (!isSystemError(refusal)) return undefined;
     refusal.path = path;
-    return new Error(`commit failed: ${refusal.message}`, { cause: refusal });
+    return refusal;
   }
 }

@@ -1,39 +1,21 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
-import type { DatabaseOptions, RootDatabase, RootDatabaseOptions } from 'lmdb';
+import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
 import { asBuffer, EMPTY_BYTES, type KeyText, keyText, writeKeyText } from '../../base/bytes.js';
-import { errorMessage } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
 import type { Gauge } from '../../base/metrics.js';
+import { addressSpaceLimit, freeAddressSpace } from '../../platform/address-space.js';
 import { SyncFile } from '../../platform/sync-file.js';
-import {
-  BackendOpenError,
-  type BackendSize,
-  BUCKETS,
-  MAX_KEY_BYTES,
-  mapBuckets,
-  type RowBatch,
-} from './backend.js';
-import { LMDB_PAGE_BYTES } from './lmdb-page.js';
+import { type BackendSize, BUCKETS, MAX_KEY_BYTES, mapBuckets, type RowBatch } from './backend.js';
+import { ForeignReaders } from './foreign-readers.js';
+import { LastLeaf } from './last-leaf.js';
+import { requireRoomToGrow } from './lmdb-map.js';
+import { type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
-import { copyBytes, type LmdbTable, type LmdbTables, LmdbView } from './lmdb-view.js';
+import { copyBytes, type LmdbTables, LmdbView } from './lmdb-view.js';
+import { APPEND, feedRow, leaveToBatch } from './lmdb-writes.js';
 import { SizeMeter } from './size-meter.js';
 import type { WriteBuffer } from './write-buffer.js';
 import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
-
-/**
- * Address space reserved for the file, in bytes. It is twice the largest quota that etcd
- * recommends. If the file outgrows this space, lmdb-js maps the file again, which is slower but
- * works.
- */
-const MAP_BYTES = 2 ** 34;
-
-/**
- * Maximum number of named databases. It exceeds the number of buckets, so that later versions can
- * add some.
- */
-const MAX_DATABASES = 32;
-
-/** Maximum number of open snapshots. */
-export const MAX_SNAPSHOTS = 500;
 
 /**
  * Pause after each part of a large batch, in ms. The batch is not urgent, and other requests and
@@ -44,8 +26,10 @@ const PART_PAUSE_MILLIS = 4;
 /** Number of leaf pages read in one turn of the event loop. */
 const LEAVES_PER_TURN = 1000;
 
-/** Number of slots in LMDB's reader table, for the snapshots and for the backend's own reads. */
-const MAX_READERS = MAX_SNAPSHOTS + 12;
+export { MAX_SNAPSHOTS };
+
+/** Allowance for the growth of the file per write, besides the key and the value, in bytes. */
+const WRITE_OVERHEAD_BYTES = 512;
 
 /** Accepts keys as text or bytes and returns them as bytes. */
 const keyEncoder = {
@@ -74,11 +58,13 @@ const TABLE_OPTIONS: DatabaseOptions & Pick<RootDatabaseOptions, 'encoder' | 'ke
   keyEncoder,
 };
 
-/** Makes LMDB fill pages completely and skip the search for each row's position. */
-const APPEND = { append: true };
-
-/** Sorts after every stored key. */
-const HIGHEST_KEY = Buffer.alloc(MAX_KEY_BYTES, 0xff);
+/** Without `end`, lmdb-js would skip the keys that begin with a byte below 5, as revisions do. */
+const ALL_KEYS_DESCENDING = {
+  start: Buffer.alloc(MAX_KEY_BYTES, 0xff),
+  end: Buffer.alloc(1),
+  inclusiveEnd: true,
+  reverse: true,
+};
 
 /**
  * A key in the bucket `meta` that is written and removed within one transaction. etcd has no such
@@ -97,6 +83,7 @@ interface TableStats {
 interface EnvironmentStats extends TableStats {
   readonly lastTxnId: number;
   readonly pageSize: number;
+  readonly mapSize: number;
   readonly lastPageNumber: number;
   readonly root: TableStats;
   readonly free: TableStats;
@@ -109,6 +96,7 @@ export interface LmdbEnvironmentOptions {
   readonly onMapped?: ((path: string) => void) | undefined;
   /** Counts the open read transactions of all environments. */
   readonly readTransactions?: Gauge | undefined;
+  readonly logger?: Logger | undefined;
 }
 
 /**
@@ -120,7 +108,9 @@ export interface LmdbEnvironmentOptions {
 export class LmdbEnvironment {
   /** A view of the newest committed state. */
   readonly current: LmdbView;
-  readonly #root: RootDatabase<Buffer, KeyText | Uint8Array>;
+  readonly #root: LmdbRoot;
+  readonly #readers: ForeignReaders;
+  readonly #hasAddressLimit = addressSpaceLimit() !== undefined;
   /** Reads pages directly, for scans of whole tables. */
   readonly #file: SyncFile;
   readonly #readTransactions: Gauge | undefined;
@@ -130,6 +120,9 @@ export class LmdbEnvironment {
   #rootClosed: Promise<void> | undefined;
   /** An upper bound for the committed keys of the bucket `key`. */
   #lastKey: KeyText;
+  /** The last leaf of the bucket `key`. If it is wrong, pages are only filled less well. */
+  #lastLeaf = new LastLeaf(0);
+  #isLastLeafKnown = false;
   readonly #meter = new SizeMeter();
   /** Whether the file's list of free pages is known to be non-empty. */
   #listsFreePages = false;
@@ -140,48 +133,36 @@ export class LmdbEnvironment {
    * @throws BackendOpenError
    */
   static async open(path: string, options: LmdbEnvironmentOptions): Promise<LmdbEnvironment> {
-    const { open } = await import('lmdb').catch((error: unknown) => {
-      const reason = 'the native module of lmdb is not installed (npm treats it as optional)';
-      throw new BackendOpenError(path, reason, { cause: error });
-    });
+    let root: LmdbRoot | undefined;
+    let file: SyncFile | undefined;
     try {
-      const root = open<Buffer, KeyText | Uint8Array>(path, {
-        ...TABLE_OPTIONS,
-        noSubdir: true,
-        pageSize: LMDB_PAGE_BYTES,
-        mapSize: MAP_BYTES,
-        maxDbs: MAX_DATABASES,
-        maxReaders: MAX_READERS,
-        overlappingSync: false,
-        noSync: options.noSync,
-        // Without this, lmdb-js would add other writes of the same turn to our transaction.
-        eventTurnBatching: false,
-        ...{ permissionsMode: 0o600 },
-      });
+      root = await openLmdb(path, { ...TABLE_OPTIONS, noSync: options.noSync });
       options.onMapped?.(path);
       // The descriptor stays valid when the file is renamed.
-      const environment = new LmdbEnvironment(root, SyncFile.open(path), options.readTransactions);
+      file = SyncFile.open(path);
+      const environment = new LmdbEnvironment(root, file, options);
       await environment.#dropUnfinishedBatch();
       await environment.#meterValues();
       return environment;
     } catch (error) {
-      throw new BackendOpenError(path, errorMessage(error), {
-        cause: error,
-      });
+      file?.close();
+      await root?.close();
+      throw await openFailure(path, error);
     }
   }
 
   constructor(
-    root: RootDatabase<Buffer, KeyText | Uint8Array>,
+    root: LmdbRoot,
     file: SyncFile,
-    readTransactions?: Gauge,
+    { readTransactions, logger }: LmdbEnvironmentOptions,
   ) {
+    this.#readers = new ForeignReaders(root, logger);
     this.#root = root;
     this.#file = file;
     this.#readTransactions = readTransactions;
     this.#tables = mapBuckets((bucket) => root.openDB(bucket, TABLE_OPTIONS));
     this.current = new LmdbView(this.#tables, undefined, () => {});
-    const [last] = this.#tables.key.getKeys({ start: HIGHEST_KEY, reverse: true, limit: 1 });
+    const [last] = this.#tables.key.getKeys({ ...ALL_KEYS_DESCENDING, limit: 1 });
     this.#lastKey = last === undefined ? '' : keyText(last as Uint8Array);
   }
 
@@ -191,7 +172,12 @@ export class LmdbEnvironment {
    * others.
    */
   async write(batch: WriteBuffer): Promise<void> {
-    const { key: table, meta } = this.#tables;
+    const { meta } = this.#tables;
+    this.#requireRoom(batch.bytes, batch.operations);
+    if (!this.#isLastLeafKnown) {
+      this.#lastLeaf = new LastLeaf(this.#rowPages()?.roomInLastLeaf('key') ?? 0);
+      this.#isLastLeafKnown = true;
+    }
     const ahead = rowsAhead(batch, this.#lastKey);
     const from = ahead?.key;
     // Yield first. The turn of the event loop that completes a large batch has already done a lot
@@ -201,9 +187,7 @@ export class LmdbEnvironment {
       await this.#transact(() => {
         if (isFirst) leaveToBatch(meta.put(WRITTEN_AHEAD_KEY, Buffer.from(from ?? '', 'latin1')));
         for (let rows = 0; rows < MAX_FED_ROWS && ahead.key !== undefined; rows++) {
-          const value = batch.view(ahead.value ?? null);
-          this.#meter.add(value?.length ?? 0);
-          feedRow(table, ahead.key, value);
+          this.#feedRevision(ahead.key, batch.view(ahead.value ?? null), true);
           ahead.advance();
         }
       });
@@ -213,8 +197,11 @@ export class LmdbEnvironment {
       this.#feed(batch, from);
       if (from !== undefined) leaveToBatch(meta.remove(WRITTEN_AHEAD_KEY));
     });
-    const last = batch.tables.key.lastKey;
-    if (last !== undefined && last > this.#lastKey) this.#lastKey = last;
+    this.#noteKey(batch.tables.key.lastKey ?? '');
+  }
+
+  #noteKey(key: KeyText): void {
+    if (key > this.#lastKey) this.#lastKey = key;
   }
 
   /** Removes the rows of a batch that a crash interrupted, and then the batch's marker. */
@@ -237,8 +224,15 @@ export class LmdbEnvironment {
    * Commits rows in one transaction. The caller must ensure that the rows sort after all existing
    * rows of their bucket, because LMDB silently drops rows that do not.
    */
-  append(batches: readonly RowBatch[]): Promise<void> {
-    return this.#transact(() => {
+  async append(batches: readonly RowBatch[]): Promise<void> {
+    let bytes = 0;
+    for (const { bucket, rows } of batches) {
+      for (const [key, value] of rows) bytes += key.length + value.length;
+      const last = rows.at(-1);
+      if (bucket === 'key' && last !== undefined) this.#noteKey(keyText(last[0]));
+    }
+    this.#requireRoom(bytes, 0);
+    await this.#transact(() => {
       for (const { bucket, rows } of batches) {
         const table = this.#tables[bucket];
         for (const [key, value] of rows) leaveToBatch(table.put(key, value, APPEND));
@@ -248,6 +242,7 @@ export class LmdbEnvironment {
 
   /** `feed` must not throw, because lmdb-js would then commit the rows it has received so far. */
   async #transact(feed: () => void): Promise<void> {
+    this.#readers.forgetEnded();
     if (!this.#listsFreePages) await this.#beginFreeList();
     await this.#commit(feed);
   }
@@ -310,9 +305,7 @@ export class LmdbEnvironment {
       }
     };
     const transaction = this.#root.useReadTransaction();
-    const { lastTxnId } = this.#root.getStats() as EnvironmentStats;
-    const pages = LmdbRowPages.open(this.#file, lastTxnId);
-    const view = new LmdbView(this.#tables, transaction, onClose, pages);
+    const view = new LmdbView(this.#tables, transaction, onClose, this.#rowPages());
     this.#snapshots.add(view);
     this.#readTransactions?.inc();
     return view;
@@ -321,7 +314,9 @@ export class LmdbEnvironment {
   /** Returns the size at the last commit, as counted for the quota; see {@link SizeMeter}. */
   size(): BackendSize {
     const { overflowPages } = this.#tables.key.getStats() as TableStats;
-    return this.#meter.measure(overflowPages, this.#fileSize());
+    const size = this.#fileSize();
+    this.#readers.noteSize(size);
+    return this.#meter.measure(overflowPages, size);
   }
 
   /** Measures the lengths of all stored values if the file has many large values. */
@@ -395,32 +390,41 @@ export class LmdbEnvironment {
       for (const row = batch.tables[bucket].cursor(''); row.key !== undefined; row.advance()) {
         if (end !== undefined && row.key >= end) break;
         const value = batch.view(row.value ?? null);
-        if (bucket === 'key') this.#meter.add(value?.length ?? 0);
-        feedRow(table, row.key, value);
+        if (bucket !== 'key') feedRow(table, row.key, value);
+        else this.#feedRevision(row.key, value, row.key > this.#lastKey);
       }
     }
   }
-}
 
-function feedRow(table: LmdbTable, key: KeyText, value: Buffer | null): void {
-  leaveToBatch(value ? table.put(key, value) : table.remove(key));
-}
+  /** @param isLast whether the key sorts after all keys that LMDB has in the bucket `key` */
+  #feedRevision(key: KeyText, value: Buffer | null, isLast: boolean): void {
+    const table = this.#tables.key;
+    if (value !== null) this.#meter.add(value.length);
+    if (value === null || !isLast) {
+      this.#isLastLeafKnown = false;
+      feedRow(table, key, value);
+      return;
+    }
+    // APPEND is slower, and matters only for the first row of a page.
+    const beginsPage = this.#lastLeaf.isFullFor(key.length, value.length);
+    this.#lastLeaf.add(key.length, value.length);
+    leaveToBatch(beginsPage ? table.put(key, value, APPEND) : table.put(key, value));
+  }
 
-/**
- * The promise of the most recent write. lmdb-js returns the same promise for all writes of a batch,
- * so one rejection handler is enough.
- */
-let leftToBatch: Promise<boolean> | undefined;
+  /** No commit may be in progress. */
+  #rowPages(): LmdbRowPages | undefined {
+    const { lastTxnId } = this.#root.getStats() as EnvironmentStats;
+    return LmdbRowPages.open(this.#file, lastTxnId);
+  }
 
-/**
- * Marks the promise of a single write as handled. When a commit fails, lmdb-js rejects the promises
- * of its writes as well as the promise of the batch, and an unhandled rejection would end the
- * process before the failure is reported.
- */
-function leaveToBatch(write: Promise<boolean>): void {
-  if (write === leftToBatch) return;
-  leftToBatch = write;
-  write.catch(() => {});
+  /** @throws Error if a limit on the address space leaves no room for these writes */
+  #requireRoom(bytes: number, writes: number): void {
+    if (!this.#hasAddressLimit) return;
+    const { lastPageNumber, pageSize, mapSize } = this.#root.getStats() as EnvironmentStats;
+    // A value takes up to twice its length.
+    const growth = 2 * bytes + writes * WRITE_OVERHEAD_BYTES;
+    requireRoomToGrow(lastPageNumber * pageSize + growth, mapSize, freeAddressSpace);
+  }
 }
 
 function pagesOf(stats: TableStats): number {

@@ -166,6 +166,11 @@ export function flagsOf(bytes: Buffer): number {
   return bytes.readUInt16LE(18);
 }
 
+/** Returns the free space of a branch page or a leaf page. */
+export function unusedBytesOf(page: Buffer): number {
+  return page.readUInt16LE(22) - page.readUInt16LE(20);
+}
+
 /** The number of pages occupied by the value that starts on this overflow page. */
 export function overflowPagesOf(bytes: Buffer): number {
   return bytes.readUInt32LE(20);

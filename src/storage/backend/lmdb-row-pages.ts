@@ -12,6 +12,7 @@ import {
   META_PAGES,
   type OverflowValue,
   PAGE_HEADER_BYTES,
+  unusedBytesOf,
   visitLmdbRows,
 } from './lmdb-page.js';
 
@@ -82,6 +83,16 @@ export class LmdbRowPages {
       this.#show(leaf, lengthsOnly, visit);
       yield;
     }
+  }
+
+  /** Returns the number of unused bytes in the last leaf page of a table, or 0 if it has none. */
+  roomInLastLeaf(table: string): number {
+    const tree = this.#table(table);
+    let number = tree?.root;
+    for (let level = tree?.depth ?? 0; level > 1 && number !== undefined; level--) {
+      number = [...lmdbChildren(this.#page(number))].at(-1);
+    }
+    return number === undefined ? 0 : unusedBytesOf(this.#page(number).bytes);
   }
 
   #show(leaf: LmdbPage, lengthsOnly: boolean, visit: RowVisitor): void {

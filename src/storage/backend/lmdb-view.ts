@@ -12,7 +12,7 @@ import type { LmdbRowPages } from './lmdb-row-pages.js';
 /** A named LMDB database, with method options that lmdb-js supports but its types lack. */
 export type LmdbTable = Database<Buffer, KeyText | Uint8Array> & {
   getBinaryFast(key: Uint8Array, options?: { transaction?: Transaction }): Buffer | undefined;
-  put(key: Uint8Array, value: Buffer, options: { append: boolean }): Promise<boolean>;
+  put(key: KeyText | Uint8Array, value: Buffer, options: { append: boolean }): Promise<boolean>;
 };
 export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 

@@ -144,7 +144,10 @@ export class LmdbBackend implements Backend {
         try {
           await this.#environment.write(batch);
         } catch (error) {
-          throw await diskRefusal(this.#fs, join(options.directory, LMDB_FILE_NAME), error);
+          const cause = await diskRefusal(this.#fs, join(options.directory, LMDB_FILE_NAME));
+          throw cause === undefined
+            ? error
+            : new Error(`commit failed: ${cause.message}`, { cause });
         }
         const millis = options.clock.monotonicMillis() - started;
         (options.metrics?.commitSeconds ?? silentHistogram).observe(millis / 1000);
@@ -385,8 +388,8 @@ export class LmdbBackend implements Backend {
   }
 }
 
-function environmentOptions({ noSync = false, onMapped, metrics }: LmdbBackendOptions) {
-  return { noSync, onMapped, readTransactions: metrics?.openReadTransactions };
+function environmentOptions({ noSync = false, onMapped, metrics, logger }: LmdbBackendOptions) {
+  return { noSync, onMapped, logger, readTransactions: metrics?.openReadTransactions };
 }
 
 async function removeLeftovers(fs: Fs, directory: string): Promise<void> {

@@ -1,28 +1,25 @@
 import type { BackendSize } from './backend.js';
+import { hasOwnPages, LastLeaf } from './last-leaf.js';
 import { LMDB_PAGE_BYTES, PAGE_HEADER_BYTES } from './lmdb-page.js';
 
-/** LMDB stores a value longer than this many bytes on pages of its own. */
-const LONGEST_IN_LEAF = 2009;
-/**
- * Bytes that the row of such a large value takes in its leaf page: node header (8), key (17),
- * reference to the pages (24), padding (1), node offset (2).
- */
-const LEAF_ENTRY_BYTES = 52;
-/**
- * Additional bytes that a value of the bucket `key` takes in bbolt: the key, the row header and
- * half a page header.
- */
-const BBOLT_EXTRA_BYTES = 17 + 16 + 8;
-/** bbolt packs two large rows into neighbouring pages, so each takes a multiple of half a page. */
-const HALF_PAGE_BYTES = LMDB_PAGE_BYTES / 2;
+/** Length of a key of the bucket `key`. */
+const KEY_BYTES = 17;
+/** Bytes that a row takes in bbolt besides its value: header and key. */
+const BBOLT_ROW_BYTES = 16 + KEY_BYTES;
+const BBOLT_LEAF_HEADER_BYTES = 16;
+/** A leaf of bbolt takes this many rows, however large they are. It then spans several pages. */
+const BBOLT_LEAST_ROWS = 2;
+/** Further rows are added while the leaf stays within this length: etcd fills pages to 90%. */
+const BBOLT_FILLED_BYTES = 0.9 * LMDB_PAGE_BYTES;
 /** Approximate maximum of the extra bytes that LMDB needs over bbolt, per page of a large value. */
-const MAX_EXCESS_OF_PAGE = HALF_PAGE_BYTES / 2;
+const MAX_EXCESS_OF_PAGE = LMDB_PAGE_BYTES / 2;
 
 /**
  * Converts the size of an LMDB file into the size that a bbolt file with the same rows would have,
- * which is what the quota counts. LMDB rounds each large value up to whole pages, so a value
- * slightly larger than a page takes a third more space than in bbolt. This excess is subtracted, so
- * that a quota holds as many keys as in etcd.
+ * which is what the quota counts. LMDB rounds each large value up to whole pages, whereas bbolt lets
+ * it share its pages with a neighbour. The meter divides the rows into leaves as bbolt would. For
+ * each leaf with a large value, it subtracts the excess that LMDB needs for the same rows. Small
+ * values take no more space in LMDB than in bbolt.
  *
  * For deleted values only the number of pages is known; they are assumed to have had the average
  * excess. The excess of the freed pages continues to be subtracted until the file is rewritten, so
@@ -36,14 +33,37 @@ export class SizeMeter {
   #subtracted = 0;
   #addedPages = 0;
   #addedExcess = 0;
+  /** The leaf that bbolt would be filling: its rows, its length, and the rows' length in LMDB. */
+  #leafRows = 0;
+  #leafBytes = BBOLT_LEAF_HEADER_BYTES;
+  #leafBytesInLmdb = 0;
+  #leafHasLarge = false;
+  readonly #inLmdb = new LastLeaf(0);
 
-  /** Counts a value that is written to the bucket `key`. */
+  /** Counts a value that is appended to the bucket `key`. */
   add(bytes: number): void {
-    if (bytes <= LONGEST_IN_LEAF) return;
+    const row = bytes + BBOLT_ROW_BYTES;
+    const isFull = this.#leafBytes + row > BBOLT_FILLED_BYTES;
+    if (isFull && this.#leafRows >= BBOLT_LEAST_ROWS) this.#endLeaf();
+    this.#leafRows++;
+    this.#leafBytes += row;
+    this.#leafBytesInLmdb += this.#inLmdb.add(KEY_BYTES, bytes);
+    if (!hasOwnPages(KEY_BYTES, bytes)) return;
     const pages = Math.ceil((bytes + PAGE_HEADER_BYTES) / LMDB_PAGE_BYTES);
-    const inBbolt = Math.ceil((bytes + BBOLT_EXTRA_BYTES) / HALF_PAGE_BYTES) * HALF_PAGE_BYTES;
     this.#addedPages += pages;
-    this.#addedExcess += Math.max(0, pages * LMDB_PAGE_BYTES + LEAF_ENTRY_BYTES - inBbolt);
+    this.#leafBytesInLmdb += pages * LMDB_PAGE_BYTES;
+    this.#leafHasLarge = true;
+  }
+
+  #endLeaf(): void {
+    if (this.#leafHasLarge) {
+      const inBbolt = Math.ceil(this.#leafBytes / LMDB_PAGE_BYTES) * LMDB_PAGE_BYTES;
+      this.#addedExcess += this.#leafBytesInLmdb - inBbolt;
+    }
+    this.#leafRows = 0;
+    this.#leafBytes = BBOLT_LEAF_HEADER_BYTES;
+    this.#leafBytesInLmdb = 0;
+    this.#leafHasLarge = false;
   }
 
   /**
@@ -58,7 +78,7 @@ export class SizeMeter {
   measure(pages: number, { allocated, inUse }: BackendSize): BackendSize {
     const isFirst = this.#pages === 0 && this.#subtracted === 0;
     const kept = this.#pages === 0 ? 0 : (pages - this.#addedPages) / this.#pages;
-    this.#excess = this.#excess * Math.min(1, Math.max(0, kept)) + this.#addedExcess;
+    this.#excess = Math.max(0, this.#excess * Math.min(1, Math.max(0, kept)) + this.#addedExcess);
     this.#pages = pages;
     this.#addedPages = 0;
     this.#addedExcess = 0;

@@ -18,6 +18,7 @@ describe('the size of an LMDB backend', () => {
   // etcd packs two large rows into neighbouring pages, so a row takes a multiple of half a page.
   it.each([
     [100, 142],
+    [1500, 2048],
     [2100, 4096],
     [4100, 6144],
     [8300, 10_240],
@@ -38,6 +39,47 @@ describe('the size of an LMDB backend', () => {
     expect(again.size().inUse / inUse).toBeCloseTo(1, 1);
     expect(again.size().allocated / allocated).toBeCloseTo(1, 1);
     await again.close();
+  });
+
+  // In etcd these neighbours share their pages.
+  it.each([
+    [[2100, 1400], 4096],
+    [[5000, 2500], 8192],
+    [[2300, 600, 600], 4096],
+    [[1100, 1100, 1100], 4096],
+  ])('counts values of %j bytes in turn as about %i bytes', async (lengths, counted) => {
+    const directory = await tempDir();
+    const backend = await LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
+    const empty = backend.size().inUse;
+    for (let row = 0; row < ROWS; row++) {
+      const value = Buffer.alloc(lengths[row % lengths.length] ?? 0);
+      backend.put('key', encodeRevisionKey(row + 2, 0), value);
+      if (row % 7 === 0) await backend.commit();
+    }
+    await backend.commit();
+    const ofGroup = ((backend.size().inUse - empty) / ROWS) * lengths.length;
+    expect(ofGroup / counted).toBeCloseTo(1, 1);
+    await backend.close();
+  });
+
+  it('fills its pages between restarts and deletions, too', async () => {
+    const options = { directory: await tempDir(), clock: nodeClock, noSync: true };
+    let main = 2;
+    let inUse = 0;
+    for (let start = 0; start < 3; start++) {
+      const backend = await LmdbBackend.open(options);
+      for (let batch = 0; batch < 4; batch++) {
+        for (let row = 0; row < 52; row++) {
+          backend.put('key', encodeRevisionKey(main++, 0), Buffer.alloc(1500));
+        }
+        await backend.commit();
+        backend.delete('key', encodeRevisionKey(main - 1, 0));
+        await backend.commit();
+      }
+      ({ inUse } = backend.size());
+      await backend.close();
+    }
+    expect(inUse / (3 * 4 * 51) / 2048).toBeLessThan(1.1);
   });
 
   it('does not grow when keys are deleted, and shrinks when it is defragmented', async () => {
