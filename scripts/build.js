@@ -37,9 +37,9 @@ process.chdir(root);
 /**
  * Packages that can't be bundled, because they load native modules or their own files by path.
  * bcrypt, koffi and similar packages need not be listed: they are loaded in a way that esbuild does
- * not follow.
+ * not follow. Amazon's SDK stays outside because of its size: every bundle would get a copy.
  */
-const EXTERNAL = ['lmdb'];
+const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*'];
 
 const commandFiles = readdirSync('src/commands', { recursive: true })
   .filter((name) => name.endsWith('.ts'))

@@ -31,7 +31,7 @@ const INTEROP = [
 
 /** Tests that take more than a second, because they wait or need a lot of data. */
 const SLOW = [
-  'test/backup/{s3/s3-store,segments/point-in-time}.test.ts',
+  'test/backup/{s3/{s3-store,misbehaviour,credentials,proxies},segments/point-in-time}.test.ts',
   'test/client/proxy.test.ts',
   'test/docs/compatibility.test.ts',
   'test/grpc/http2/{accounting,large-responses,real-clients}.test.ts',

@@ -1,5 +1,6 @@
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { decodeText, TextError } from '../base/decode-text.js';
 import { isErrno } from '../platform/errno.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { nodeEnvironment } from '../platform/node-environment.js';
@@ -56,7 +57,7 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
   return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
 }
 
-/** Opens a bucket. The S3 client is loaded only when it is needed. */
+/** Opens a bucket. The code for buckets is loaded only when it is needed. */
 async function openBucket(location: string): Promise<BackupStore> {
   const { openS3Store } = await import('./s3/open-s3-store.js');
   return openS3Store(location, {
@@ -73,12 +74,22 @@ async function readText(path: string): Promise<string | undefined> {
   try {
     const file = await nodeFs.open(path, { read: true });
     try {
-      return (await file.read(0, await file.size())).toString();
+      return textOf(await file.read(0, await file.size()));
     } finally {
       await file.close();
     }
   } catch (error) {
     if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined;
     throw error;
+  }
+}
+
+/** An AWS file may have comments in an older encoding. The settings themselves are ASCII. */
+function textOf(bytes: Buffer): string {
+  try {
+    return decodeText(bytes);
+  } catch (error) {
+    if (!(error instanceof TextError) || bytes.includes(0)) throw error;
+    return bytes.toString();
   }
 }

@@ -1,7 +1,7 @@
 import { type CatalogEntry, readCatalog } from './catalog.js';
 import { type Manifest, ManifestError, problemOf } from './manifest.js';
 import { parseSegment } from './segments/segment.js';
-import type { BackupStore } from './store.js';
+import { type BackupStore, StoreError } from './store.js';
 
 const MINUTE = 60 * 1000;
 const HOUR = 60 * MINUTE;
@@ -81,7 +81,7 @@ export function expiredBackups(
  * Removes the backups that no rule keeps, except the one that `backup follow` extends and those
  * with a later revision than the new backup. Returns the removed backups.
  * @param latest the backup that was just made. It stays, even if the clock went back
- * @throws StoreError
+ * @throws StoreError, also if the store does not have the new backup or a later one
  */
 export async function removeExpired(
   store: BackupStore,
@@ -91,6 +91,15 @@ export async function removeExpired(
   const ofCluster = (await readCatalog(store)).filter(
     ({ manifest }) => manifest instanceof ManifestError || manifest.clusterId === latest.clusterId,
   );
+  // Another process may already have replaced the new backup with a later one.
+  const hasNewBackup = ofCluster.some(
+    ({ name, manifest }) =>
+      name >= latest.name && !(manifest instanceof ManifestError) && !problemOf(manifest),
+  );
+  if (!hasNewBackup) {
+    const message = `${store.locate(latest.file.name)} is missing or damaged, so no old backup was removed`;
+    throw new StoreError(message, undefined);
+  }
   const names = new Set(ofCluster.map(({ name }) => name));
   // Keep the backup that `backup follow` extends: its segments may have changes that the new backup
   // lacks.

@@ -45,6 +45,11 @@ export interface BackupStore {
   removeBackup(backup: string): Promise<void>;
   /** Returns the published files, sorted by name. */
   list(): Promise<readonly StoredFile[]>;
+  /**
+   * Returns the locations of some places that the user may have meant if this one has no backups:
+   * those inside it, or else those beside it. Absent if the store cannot tell.
+   */
+  nearby?(): Promise<readonly string[]>;
   /** Yields the content of a file in pieces. */
   read(name: string): AsyncIterable<Uint8Array>;
   /** @param signal aborts the wait for a lost connection to come back */

@@ -7,6 +7,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** grpc-go uses the same default port for a proxy as for a server. */
 const DEFAULT_PORT = 443;
+const HTTP_PORT = 80;
 
 /**
  * Assigns to each endpoint the proxy that `HTTPS_PROXY` and `NO_PROXY` select. Follows the rules of
@@ -28,8 +29,26 @@ export function withProxies(endpoints: readonly Endpoint[], environment: Environ
   });
 }
 
+/**
+ * Returns the proxy for a request to a web service: `HTTPS_PROXY` or `HTTP_PROXY`, depending on the
+ * scheme, unless `NO_PROXY` excludes the host or the host is this machine.
+ * @throws Error if the variable does not name an HTTP proxy
+ */
+export function proxyForUrl(url: URL, environment: Environment): HttpProxy | undefined {
+  const isSecure = url.protocol === 'https:';
+  const name = isSecure ? 'HTTPS_PROXY' : 'HTTP_PROXY';
+  const text = environment[name] || environment[name.toLowerCase()] || '';
+  if (text === '') return undefined;
+  const excluded = exclusions(environment.NO_PROXY || environment.no_proxy || '');
+  const port = Number(url.port) || (isSecure ? DEFAULT_PORT : HTTP_PORT);
+  if (excluded(url.hostname.replace(/^\[|\]$/g, ''), port)) return undefined;
+  const proxy = parseProxy(text, HTTP_PORT);
+  if (proxy !== undefined && (!text.includes('://') || /^http:/i.test(text))) return proxy;
+  throw new Error(`${name} must have the form http://HOST:PORT`);
+}
+
 /** Parses a proxy given as a URL or as `host:port`. Returns undefined if it is neither. */
-function parseProxy(text: string): HttpProxy | undefined {
+function parseProxy(text: string, defaultPort = DEFAULT_PORT): HttpProxy | undefined {
   if (text === '') return undefined;
   const rest = text.replace(/^[a-z][a-z0-9+.-]*:\/\//i, '');
   // Replace the scheme, because `URL` drops the port if it is the scheme's default port.
@@ -40,7 +59,7 @@ function parseProxy(text: string): HttpProxy | undefined {
   const login = [username, password].map(unescaped).join(':');
   return {
     host: hostname.replace(/^\[|\]$/g, ''),
-    port: port === '' ? DEFAULT_PORT : Number(port),
+    port: port === '' ? defaultPort : Number(port),
     ...(login === ':' ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
   };
 }

@@ -1,4 +1,4 @@
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { DirectoryStore } from '../../src/backup/directory-store.js';
@@ -50,6 +50,23 @@ it('lists backups with their last check', async () => {
   ]);
   const table = await runCommand(BackupList, [directory, '-w=table']);
   expect(table.stdout).toContain('│ REVISION │');
+});
+
+it('fails for a directory that has other things than backups, and names them', async () => {
+  const directory = await tempDir();
+  expect(await runCommand(BackupList, [directory, '-w=json'])).toEqual({
+    stdout: '',
+    stderr: `Warning: there are no backups in ${directory}\n`,
+    exitCode: 0,
+  });
+  await backUp(join(directory, 'prod'));
+  await writeFile(join(directory, 'a\x1b'), '');
+  expect(await runCommand(BackupList, [directory])).toEqual({
+    stdout: '',
+    stderr: `Error: there are no backups in ${directory}; it has other files: "a\\x1b"; nearby: ${directory}/prod\n`,
+    exitCode: 1,
+  });
+  expect((await runCommand(BackupList, [join(directory, 'prd')])).exitCode).toBe(6);
 });
 
 it('removes old backups with --keep, but not the last verified backup', async () => {

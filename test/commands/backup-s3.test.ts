@@ -1,11 +1,12 @@
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupList from '../../src/commands/backup/list.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { isolateFromAws } from '../support/aws-isolation.js';
 import { runCommand } from '../support/run-command.js';
 import {
   hasS3Server,
@@ -16,12 +17,13 @@ import {
 } from '../support/s3-server.js';
 import { tempDir } from '../support/temp-dir.js';
 
+isolateFromAws(S3_KEYS);
+
 describe.skipIf(!hasS3Server)('backups in a bucket', () => {
   let server: S3Server;
   let etcd: TestEtcd;
 
   beforeAll(async () => {
-    for (const [name, value] of Object.entries(S3_KEYS)) vi.stubEnv(name, value);
     [server, etcd] = await Promise.all([startS3Server(), startEtcd()]);
   }, S3_START_MILLIS);
 
@@ -56,6 +58,28 @@ describe.skipIf(!hasS3Server)('backups in a bucket', () => {
     const { kvs } = await reader.kv.range({ key: Buffer.from('a') });
     reader.close();
     expect(kvs[0]?.value.toString()).toBe('b');
+  });
+
+  it('are not listed as none if the prefix is mistyped', async () => {
+    for (const prefix of ['etcd/other', 'etcd/prod']) {
+      await runCommand(BackupRun, [
+        `--endpoints=${etcd.endpoint}`,
+        `--to=${server.location(prefix)}`,
+      ]);
+    }
+    const list = (prefix: string) => runCommand(BackupList, [server.location(prefix), '-w=json']);
+    expect(await list('etcd/prd')).toEqual({
+      stdout: '',
+      stderr:
+        'Error: there are no backups in s3://backups/etcd/prd; nearby: s3://backups/etcd/prod, s3://backups/etcd/other\n',
+      exitCode: 1,
+    });
+    for (const prefix of ['etcd', 'etcd/prod/daily']) {
+      expect(await list(prefix)).toMatchObject({
+        stderr: expect.stringContaining('nearby: s3://backups/etcd/'),
+        exitCode: 1,
+      });
+    }
   });
 
   it('fail with exit code 6 if the bucket is missing', async () => {

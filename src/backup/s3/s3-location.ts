@@ -1,3 +1,4 @@
+import { parseGoDuration } from '../../base/go-format.js';
 import { StoreLocationError } from '../store.js';
 
 const SCHEME = 's3:';
@@ -6,10 +7,22 @@ const SCHEME = 's3:';
  * paths.
  */
 const BUCKET = /^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$/i;
-const OPTIONS = ['endpoint', 'region', 'path-style', 'sse', 'sse-kms-key-id'];
-const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'];
+const OPTIONS = [
+  'endpoint',
+  'region',
+  'path-style',
+  'sse',
+  'sse-kms-key-id',
+  'instance-role',
+  'timeout',
+];
+const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
 const IP_ADDRESS = /^[\d.]+$|^\[/;
 const DEFAULT_REGION = 'us-east-1';
+/** A region at Amazon becomes part of a host name. */
+const AMAZON_REGION = /^[a-z0-9-]+$/i;
+const DEFAULT_TIMEOUT_MILLIS = 20_000;
+const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
 
 /** Environment variables. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -22,21 +35,38 @@ export interface S3Location {
   readonly region: string;
   /** URL of the bucket, without a slash at its end. */
   readonly bucketUrl: string;
-  /** Request headers that tell the service how to encrypt new objects. */
-  readonly encryption: Readonly<Record<string, string>>;
+  /** How the service encrypts new objects, as parameters of the SDK's commands. */
+  readonly encryption: {
+    readonly ServerSideEncryption?: (typeof ENCRYPTIONS)[number];
+    readonly SSEKMSKeyId?: string;
+  };
+  /** Whether the metadata service of the machine may be asked for credentials. */
+  readonly usesInstanceRole: boolean;
+  /** How long a connection may carry no data. */
+  readonly timeoutMillis: number;
+}
+
+/** What an AWS profile says about the service. The URL and the environment take precedence. */
+export interface ProfileDefaults {
+  readonly region?: string | undefined;
+  readonly endpoint?: string | undefined;
+  /** The name of the profile's `services` section, if there is no such section. */
+  readonly missingServices?: string | undefined;
+  /** The setting `ignore_configured_endpoint_urls`. */
+  readonly ignoresEndpoints?: string | undefined;
+  /** `path`, `virtual` or `auto`. */
+  readonly addressingStyle?: string | undefined;
 }
 
 /**
  * Parses `s3://BUCKET/PREFIX?endpoint=URL&region=R&path-style=true&sse=AES256&sse-kms-key-id=ID`.
- * If the URL has no endpoint or region, the missing value is taken from the environment.
- * @param profileRegion the region from the profile files, used if neither the URL nor the
- *   environment has one
+ * What the URL does not say is taken from the environment, or else from the profile.
  * @throws StoreLocationError
  */
 export function parseS3Location(
   text: string,
   environment: Environment,
-  profileRegion?: string,
+  profile: ProfileDefaults = {},
 ): S3Location {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== SCHEME || url.host === '' || url.hash !== '') {
@@ -53,23 +83,57 @@ export function parseS3Location(
     options.get('region') ||
     environment.AWS_REGION ||
     environment.AWS_DEFAULT_REGION ||
-    profileRegion ||
+    profile.region ||
     DEFAULT_REGION;
   const prefix = prefixOf(url);
-  const endpoint =
-    options.get('endpoint') ||
-    environment.AWS_ENDPOINT_URL_S3 ||
-    environment.AWS_ENDPOINT_URL ||
-    undefined;
+  const endpoint = options.get('endpoint') || configuredEndpoint(environment, profile);
+  // An unset variable in the URL must not send the backups to Amazon.
+  if (endpoint === undefined && options.has('endpoint')) {
+    throw new StoreLocationError('the endpoint is empty; leave it out for a bucket at Amazon');
+  }
   const service = serviceUrl(endpoint, region);
-  const usesPath = pathStyle(options.get('path-style'), endpoint !== undefined, bucket, service);
+  const style = booleanOf(options, 'path-style');
+  const usesPath = pathStyle(style, profile, endpoint !== undefined, bucket, service);
   return {
     bucket,
     prefix,
     region,
     bucketUrl: bucketUrl(service, bucket, usesPath),
     encryption: encryptionOf(options),
+    usesInstanceRole: booleanOf(options, 'instance-role') ?? false,
+    timeoutMillis: timeoutOf(options.get('timeout')),
   };
+}
+
+function configuredEndpoint(
+  environment: Environment,
+  { endpoint, missingServices, ignoresEndpoints }: ProfileDefaults,
+): string | undefined {
+  const ignores = environment.AWS_IGNORE_CONFIGURED_ENDPOINT_URLS || ignoresEndpoints;
+  if (ignores?.toLowerCase() === 'true') return undefined;
+  const variable = environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL;
+  if (variable || missingServices === undefined) return variable || endpoint;
+  throw new StoreLocationError(`the AWS configuration has no [services ${missingServices}]`);
+}
+
+function booleanOf(options: ReadonlyMap<string, string>, name: string): boolean | undefined {
+  const text = options.get(name);
+  if (text === undefined) return undefined;
+  if (text === 'true' || text === 'false') return text === 'true';
+  throw new StoreLocationError(`${name} is true or false, not "${text}"`);
+}
+
+function timeoutOf(text: string | undefined): number {
+  if (text === undefined) return DEFAULT_TIMEOUT_MILLIS;
+  const message = `timeout is a duration such as 30s, at most 1h, not "${text}"`;
+  let millis: number;
+  try {
+    millis = Math.ceil(parseGoDuration(text) / 1e6);
+  } catch (error) {
+    throw new StoreLocationError(message, { cause: error });
+  }
+  if (millis <= 0 || millis > MAX_TIMEOUT_MILLIS) throw new StoreLocationError(message);
+  return millis;
 }
 
 function optionsOf({ searchParams }: URL): ReadonlyMap<string, string> {
@@ -94,6 +158,7 @@ function prefixOf({ pathname }: URL): string {
 
 function serviceUrl(endpoint: string | undefined, region: string): URL {
   if (endpoint === undefined) {
+    if (!AMAZON_REGION.test(region)) throw new StoreLocationError(`"${region}" is not a region`);
     const domain = region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com';
     return new URL(`https://s3.${region}.${domain}`);
   }
@@ -114,21 +179,22 @@ function serviceUrl(endpoint: string | undefined, region: string): URL {
  * bucket names with a dot, which do not match Amazon's wildcard certificate.
  */
 function pathStyle(
-  option: string | undefined,
+  option: boolean | undefined,
+  { addressingStyle }: ProfileDefaults,
   isOtherService: boolean,
   bucket: string,
   { hostname }: URL,
 ): boolean {
-  if (option === undefined) return isOtherService || bucket.includes('.');
-  if (option !== 'true' && option !== 'false') {
-    throw new StoreLocationError(`path-style is true or false, not "${option}"`);
+  if (option === undefined) {
+    if (addressingStyle === 'virtual') return IP_ADDRESS.test(hostname) || bucket.includes('.');
+    return addressingStyle === 'path' || isOtherService || bucket.includes('.');
   }
-  if (option === 'false' && IP_ADDRESS.test(hostname)) {
+  if (!option && IP_ADDRESS.test(hostname)) {
     throw new StoreLocationError(
       `path-style=false needs a host name, and ${hostname} is an address`,
     );
   }
-  return option === 'true';
+  return option;
 }
 
 function bucketUrl({ protocol, host, pathname }: URL, bucket: string, usesPath: boolean): string {
@@ -138,15 +204,16 @@ function bucketUrl({ protocol, host, pathname }: URL, bucket: string, usesPath: 
     : `${protocol}//${bucket}.${host}${path}`;
 }
 
-function encryptionOf(options: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
+function encryptionOf(options: ReadonlyMap<string, string>): S3Location['encryption'] {
   const keyId = options.get('sse-kms-key-id');
-  const encryption = options.get('sse') ?? (keyId === undefined ? undefined : 'aws:kms');
-  if (encryption === undefined) return {};
-  if (!ENCRYPTIONS.includes(encryption)) {
-    throw new StoreLocationError(`sse is ${ENCRYPTIONS.join(', ')}, not "${encryption}"`);
+  const text = options.get('sse') ?? (keyId === undefined ? undefined : 'aws:kms');
+  if (text === undefined) return {};
+  const encryption = ENCRYPTIONS.find((each) => each === text);
+  if (encryption === undefined) {
+    throw new StoreLocationError(`sse is ${ENCRYPTIONS.join(', ')}, not "${text}"`);
   }
-  const headers = { 'x-amz-server-side-encryption': encryption };
-  if (keyId === undefined) return headers;
+  if (keyId === undefined) return { ServerSideEncryption: encryption };
+  if (keyId === '') throw new StoreLocationError('sse-kms-key-id is empty');
   if (encryption === 'AES256') throw new StoreLocationError('sse-kms-key-id excludes sse=AES256');
-  return { ...headers, 'x-amz-server-side-encryption-aws-kms-key-id': keyId };
+  return { ServerSideEncryption: encryption, SSEKMSKeyId: keyId };
 }

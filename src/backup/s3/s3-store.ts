@@ -12,14 +12,17 @@ import {
   StoreError,
   type UnpublishedFile,
 } from '../store.js';
-import { encodedKey, type S3Client } from './s3-client.js';
-import { S3Error } from './s3-errors.js';
+import type { S3Client } from './s3-client.js';
+import { download } from './s3-download.js';
+import { S3Error, unlessMissing } from './s3-errors.js';
+import { listObjects, nearbyPrefixes } from './s3-listing.js';
 import type { S3Location } from './s3-location.js';
-import { S3Upload } from './s3-upload.js';
-import { elements, elementText } from './xml.js';
+import { bodyOf, S3Upload } from './s3-upload.js';
 
-/** A read fails after this many consecutive attempts to resume it have received no data. */
-const MAX_RESUMES = 10;
+/** The statuses with which services say that a file exists, or that someone else is creating it. */
+const TAKEN_STATUS = [409, 412];
+/** The statuses with which services refuse a condition that they do not support. */
+const UNSUPPORTED_STATUS = [400, 405, 501];
 /** Matches the file names of backups and of their segments. */
 const BACKUP_FILE = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.[^/]+$/;
 
@@ -63,35 +66,12 @@ export class S3Store implements BackupStore, ClaimFiles {
     return publishedFiles(await this.entries());
   }
 
-  async *read(name: string): AsyncGenerator<Uint8Array> {
-    const key = this.#key(name);
-    let at = 0;
-    let tag: string | undefined;
-    for (let failures = 0; ; failures++) {
-      // When resuming, the ETag ensures that the remaining bytes come from the same object version.
-      const headers = tag === undefined ? {} : { range: `bytes=${at}-`, 'if-match': tag };
-      const response = await this.#client.open({ method: 'GET', key, headers });
-      if (tag !== undefined && response.status !== 206) {
-        await response.body?.cancel();
-        throw new StoreError(`${this.locate(name)}: the connection was lost`, undefined);
-      }
-      tag = response.headers.get('etag') ?? undefined;
-      const chunks = response.body?.values() ?? [];
-      try {
-        for await (const chunk of received(chunks)) {
-          at += chunk.length;
-          failures = 0;
-          yield chunk;
-        }
-        return;
-      } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
-        if (tag === undefined || failures === MAX_RESUMES) {
-          throw new StoreError(`${this.locate(name)}: the connection was lost`, error.cause);
-        }
-      }
-      await this.#client.pause(failures, undefined);
-    }
+  read(name: string): AsyncGenerator<Uint8Array> {
+    return download(this.#client, this.#object(name));
+  }
+
+  nearby(): Promise<readonly string[]> {
+    return nearbyPrefixes(this.#client, this.#options.location);
   }
 
   async create(name: string, signal?: AbortSignal): Promise<UnpublishedFile> {
@@ -102,11 +82,15 @@ export class S3Store implements BackupStore, ClaimFiles {
   /** Makes a server-side copy. Some services refuse to copy objects larger than 5 GB. */
   async duplicate({ name }: { readonly name: string }, to: string): Promise<boolean> {
     const { bucket, encryption } = this.#options.location;
-    const source = `/${bucket}/${encodedKey(this.#key(name))}`;
-    const headers = { ...encryption, 'x-amz-copy-source': source };
+    const source = this.#key(name);
+    const key = this.#key(to);
+    const CopySource = `/${bucket}/${source.split('/').map(encoded).join('/')}`;
+    const input = { ...this.#object(to), ...encryption, CopySource };
     try {
-      await this.#client.request({ method: 'PUT', key: this.#key(to), headers });
-      return true;
+      const bytes = await this.#client.sizeOf({ key: source });
+      if (bytes === undefined) return false;
+      await this.#client.request({ key }, (sdk) => sdk.copyObject(input));
+      return (await this.#client.sizeOf({ key })) === bytes;
     } catch (error) {
       if (error instanceof StoreError) return false;
       throw error;
@@ -114,7 +98,10 @@ export class S3Store implements BackupStore, ClaimFiles {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#client.request({ method: 'DELETE', key: this.#key(name) }).catch(unlessMissing);
+    const input = this.#object(name);
+    await this.#client
+      .request({ key: input.Key }, (sdk) => sdk.deleteObject(input))
+      .catch(unlessMissing);
   }
 
   locate(name: string): string {
@@ -125,26 +112,8 @@ export class S3Store implements BackupStore, ClaimFiles {
     return this.#options.temporaryPath(name);
   }
 
-  async entries(): Promise<readonly StoreEntry[]> {
-    const { prefix } = this.#options.location;
-    const entries: StoreEntry[] = [];
-    for (let token: string | undefined; ; ) {
-      const continuation = token === undefined ? {} : { 'continuation-token': token };
-      const query = { 'list-type': '2', delimiter: '/', prefix, ...continuation };
-      const { body, headers } = await this.#client.request({ method: 'GET', query });
-      for (const content of elements(body, 'Contents')) {
-        const name = elementText(content, 'Key').slice(prefix.length);
-        if (name === '') continue;
-        const bytes = Number(elementText(content, 'Size'));
-        entries.push({
-          name,
-          bytes,
-          ageMillis: age(elementText(content, 'LastModified'), headers),
-        });
-      }
-      token = elementText(body, 'NextContinuationToken') || undefined;
-      if (token === undefined) return entries;
-    }
+  entries(): Promise<readonly StoreEntry[]> {
+    return listObjects(this.#client, this.#options.location);
   }
 
   /**
@@ -153,17 +122,18 @@ export class S3Store implements BackupStore, ClaimFiles {
    */
   async createExclusively(name: string): Promise<boolean> {
     const key = this.#key(name);
-    const existing = await this.#client.request({ method: 'HEAD', key }).catch(unlessMissing);
-    if (existing !== undefined) return false;
+    if ((await this.#client.sizeOf({ key })) !== undefined) return false;
     const { encryption } = this.#options.location;
-    const put = { method: 'PUT', key, body: new Uint8Array() } as const;
+    const input = { ...this.#object(name), ...encryption, ...bodyOf(Buffer.alloc(0)) };
     try {
-      await this.#client.request({ ...put, headers: { ...encryption, 'if-none-match': '*' } });
+      await this.#client.request({ key }, (sdk) => sdk.putObject({ ...input, IfNoneMatch: '*' }));
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
-      if (error.status === 412 || error.status === 409) return false;
-      if (error.status !== 501) throw error;
-      await this.#client.request({ ...put, headers: { ...encryption } });
+      if (TAKEN_STATUS.includes(error.status)) return false;
+      // If the refusal has another cause, the plain request reports it.
+      if (!UNSUPPORTED_STATUS.includes(error.status) && error.code !== 'NotImplemented')
+        throw error;
+      await this.#client.request({ key }, (sdk) => sdk.putObject(input));
     }
     return true;
   }
@@ -174,62 +144,38 @@ export class S3Store implements BackupStore, ClaimFiles {
    */
   async #removeAbandonedParts(): Promise<void> {
     const { location, abandonedMillis = ABANDONED_MILLIS } = this.#options;
-    const { prefix } = location;
-    const query = { uploads: '', prefix };
-    const answer = await this.#client.request({ method: 'GET', query }).catch((error: unknown) => {
-      if (error instanceof S3Error) return undefined;
-      throw error;
-    });
-    if (answer === undefined) return;
-    for (const upload of elements(answer.body, 'Upload')) {
-      const key = elementText(upload, 'Key');
-      const isOurs = BACKUP_FILE.test(key.slice(prefix.length));
-      const ageMillis = age(elementText(upload, 'Initiated'), answer.headers) ?? 0;
-      if (!isOurs || ageMillis < abandonedMillis) continue;
-      const uploadId = elementText(upload, 'UploadId');
+    const { bucket: Bucket, prefix: Prefix } = location;
+    const answer = await this.#client
+      .request({ retryMillis: 0 }, (sdk) => sdk.listMultipartUploads({ Bucket, Prefix }))
+      .catch(unlessRefused);
+    for (const { Key = '', UploadId, Initiated } of answer?.Uploads ?? []) {
+      const isOurs = BACKUP_FILE.test(Key.slice(Prefix.length));
+      if (!isOurs || (this.#client.ageMillis(Initiated) ?? 0) < abandonedMillis) continue;
       await this.#client
-        .request({ method: 'DELETE', key, query: { uploadId } })
-        .catch((error: unknown) => {
-          if (!(error instanceof S3Error)) throw error;
-        });
+        .request({ key: Key }, (sdk) => sdk.abortMultipartUpload({ Bucket, Key, UploadId }))
+        .catch(unlessRefused);
     }
   }
 
   #key(name: string): string {
     return this.#options.location.prefix + name;
   }
-}
 
-/** Reading the response body failed. `cause` holds the original error. */
-class ConnectionLost extends Error {
-  override readonly name = 'ConnectionLost';
-}
-
-/**
- * Yields the chunks. Wraps read errors in ConnectionLost, to tell them from the caller's errors.
- */
-async function* received(
-  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-): AsyncGenerator<Uint8Array> {
-  try {
-    yield* chunks;
-  } catch (error) {
-    throw new ConnectionLost('', { cause: error });
+  #object(name: string) {
+    return { Bucket: this.#options.location.bucket, Key: this.#key(name) };
   }
 }
 
-/**
- * Returns the age by the service's clock, or undefined if the response does not include the current
- * time.
- */
-function age(time: string, headers: Headers): number | undefined {
-  const millis = Date.parse(headers.get('date') ?? '') - Date.parse(time);
-  return Number.isNaN(millis) ? undefined : millis;
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (error instanceof S3Error && error.status === 404 && error.code !== 'NoSuchBucket') {
-    return undefined;
-  }
+/** A failed cleanup must not prevent a backup. The next backup tries again. */
+function unlessRefused(error: unknown): undefined {
+  if (error instanceof StoreError) return undefined;
   throw error;
+}
+
+/** Percent-encodes the same characters as the signature algorithm. */
+function encoded(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }

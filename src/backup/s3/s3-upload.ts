@@ -1,9 +1,9 @@
-import { createHash, type Hash } from 'node:crypto';
+import { createHash, getFips } from 'node:crypto';
+import type { S3 } from '@aws-sdk/client-s3';
 import { StoreError, type UnpublishedFile } from '../store.js';
 import type { S3Client } from './s3-client.js';
-import { S3Error } from './s3-errors.js';
+import { IncompleteAnswer, S3Error } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
-import { elementText } from './xml.js';
 
 /**
  * Some services require parts of equal size. The smallest size that all services accept is 5 MiB.
@@ -28,7 +28,6 @@ export interface S3UploadOptions {
 /** A part of the file that is being collected or sent. */
 interface Part {
   readonly bytes: Buffer;
-  readonly hash: Hash;
   size: number;
 }
 
@@ -55,7 +54,6 @@ export class S3Upload implements UnpublishedFile {
       if (this.#part.size === PART_BYTES) await this.#startPart();
       const piece = chunk.subarray(at, at + PART_BYTES - this.#part.size);
       this.#part.bytes.set(piece, this.#part.size);
-      this.#part.hash.update(piece);
       this.#part.size += piece.length;
       this.#bytes += piece.length;
       at += piece.length;
@@ -64,8 +62,7 @@ export class S3Upload implements UnpublishedFile {
 
   async publish(): Promise<void> {
     if (this.#uploadId === undefined) {
-      const { encryption } = this.#options.location;
-      await this.#request('PUT', {}, this.#part, encryption);
+      await this.#put();
     } else {
       await this.#startPart();
       await this.#sending;
@@ -79,11 +76,13 @@ export class S3Upload implements UnpublishedFile {
     this.#isDone = true;
     await this.#sending.catch(() => {});
     const { client, key } = this.#options;
-    const query = { uploadId: this.#uploadId };
+    const input = { ...this.#object(), UploadId: this.#uploadId };
     // If the service cannot be reached, S3Store.prepare removes the parts later.
-    await client.request({ method: 'DELETE', key, query }).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-    });
+    await client
+      .request({ key }, (sdk) => sdk.abortMultipartUpload(input))
+      .catch((error: unknown) => {
+        if (!(error instanceof StoreError)) throw error;
+      });
   }
 
   /** Waits for the part that is being sent, then starts to send the collected part. */
@@ -100,68 +99,85 @@ export class S3Upload implements UnpublishedFile {
     this.#sending.catch(() => {});
   }
 
-  async #begin(): Promise<string> {
+  async #put(): Promise<void> {
     const { encryption } = this.#options.location;
-    const { body } = await this.#request('POST', { uploads: '' }, undefined, encryption);
-    return elementText(body, 'UploadId');
+    const input = { ...this.#object(), ...encryption, ...bodyOf(collected(this.#part)) };
+    const { ETag } = await this.#request((sdk) => sdk.putObject(input));
+    if (!ETag) await this.#requireStored();
   }
 
-  async #sendPart(uploadId: string, part: Part): Promise<void> {
-    const partNumber = String(this.#tags.length + 1);
-    const { headers } = await this.#request('PUT', { partNumber, uploadId }, part);
-    this.#tags.push(headers.get('etag') ?? '');
+  async #begin(): Promise<string> {
+    const input = { ...this.#object(), ...this.#options.location.encryption };
+    const { UploadId = '' } = await this.#request((sdk) => sdk.createMultipartUpload(input));
+    return UploadId;
   }
 
-  async #complete(uploadId: string): Promise<void> {
-    const parts = this.#tags.map(
-      (tag, index) =>
-        `<Part><PartNumber>${index + 1}</PartNumber><ETag>${escaped(tag)}</ETag></Part>`,
-    );
-    const text = `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`;
-    const body = { ...newPart(0), bytes: Buffer.from(text), size: text.length };
-    body.hash.update(body.bytes);
+  async #sendPart(UploadId: string, part: Part): Promise<void> {
+    const { signal } = this.#options;
+    const PartNumber = this.#tags.length + 1;
+    const input = { ...this.#object(), UploadId, PartNumber, ...bodyOf(collected(part)) };
+    const tag = await this.#request(async (sdk) => {
+      // The signal may abort this request, because a part does not make the object visible. Others
+      // run to their end: the service might carry them out after the caller has cleaned up.
+      const { ETag } = await sdk.uploadPart(input, signal && { abortSignal: signal });
+      if (!ETag) throw new IncompleteAnswer(`the service did not confirm part ${PartNumber}`);
+      return ETag;
+    });
+    this.#tags.push(tag);
+  }
+
+  async #complete(UploadId: string): Promise<void> {
+    const Parts = this.#tags.map((ETag, index) => ({ ETag, PartNumber: index + 1 }));
+    const input = { ...this.#object(), UploadId, MultipartUpload: { Parts } };
     try {
-      await this.#request('POST', { uploadId }, body);
+      await this.#request((sdk) => sdk.completeMultipartUpload(input));
     } catch (error) {
       // An earlier attempt may have completed the upload although its answer was lost. The service
       // then no longer knows the upload.
       const isUnknown = error instanceof S3Error && error.code === 'NoSuchUpload';
-      if (!isUnknown || !(await this.#isComplete())) throw error;
+      if (isUnknown && (await this.#isStored())) return;
+      throw error;
     }
+    await this.#requireStored();
   }
 
-  async #isComplete(): Promise<boolean> {
-    const { headers } = await this.#request('HEAD', {});
-    return headers.get('content-length') === String(this.#bytes);
+  async #requireStored(): Promise<void> {
+    if (await this.#isStored()) return;
+    const place = `s3://${this.#options.location.bucket}/${this.#options.key}`;
+    throw new StoreError(`${place}: the service took the file, but has not stored it`, undefined);
   }
 
-  #request(
-    method: 'HEAD' | 'PUT' | 'POST',
-    query: Readonly<Record<string, string>>,
-    part?: Part,
-    headers?: Readonly<Record<string, string>>,
-  ) {
-    const { client, key, signal, retryMillis = UPLOAD_RETRY_MILLIS } = this.#options;
-    return client.request({
-      method,
-      key,
-      query,
-      headers,
-      body: part?.bytes.subarray(0, part.size),
-      bodyHash: part?.hash.copy().digest('hex'),
-      retryMillis,
-      signal,
-      // The signal may abort the upload of a part, because a part does not make the object visible.
-      // Other requests run to their end, because some of them publish the object.
-      isIndivisible: query.partNumber === undefined,
-    });
+  async #isStored(): Promise<boolean> {
+    return (await this.#options.client.sizeOf(this.#limits())) === this.#bytes;
+  }
+
+  #request<T>(call: (sdk: S3) => Promise<T>): Promise<T> {
+    return this.#options.client.request(this.#limits(), call);
+  }
+
+  #limits() {
+    const { key, signal, retryMillis = UPLOAD_RETRY_MILLIS } = this.#options;
+    return { key, signal, retryMillis };
+  }
+
+  #object() {
+    return { Bucket: this.#options.location.bucket, Key: this.#options.key };
   }
 }
 
-function newPart(bytes = PART_BYTES): Part {
-  return { bytes: Buffer.allocUnsafeSlow(bytes), hash: createHash('sha256'), size: 0 };
+/**
+ * Returns the parameters for the content of an object or a part. A bucket with Object Lock requires
+ * a checksum, and Content-MD5 is the only one that all services accept. FIPS mode has no MD5.
+ */
+export function bodyOf(Body: Uint8Array): { Body: Uint8Array; ContentMD5?: string } {
+  if (getFips() === 1) return { Body };
+  return { Body, ContentMD5: createHash('md5').update(Body).digest('base64') };
 }
 
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+function newPart(): Part {
+  return { bytes: Buffer.allocUnsafeSlow(PART_BYTES), size: 0 };
+}
+
+function collected({ bytes, size }: Part): Buffer {
+  return bytes.subarray(0, size);
 }

@@ -3,6 +3,7 @@ import { problemOf } from '../../backup/manifest.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { OfflineCommand } from '../../cli/offline-command.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { nodeClock } from '../../platform/node-clock.js';
@@ -39,6 +40,12 @@ export default class BackupList extends OfflineCommand<NoFlags> {
     const read = async () => {
       const store = await openStore(path);
       const entries = await readCatalog(store);
+      if (entries.length === 0) {
+        const { noBackups } = await import('../../cli/backup/no-backups.js');
+        const { message, isUnused } = await noBackups(path, store);
+        if (!isUnused) throw new CommandFailure(ExitCode.Error, message);
+        this.terminal.error(`Warning: ${message}\n`);
+      }
       const manifests = entries.flatMap(({ manifest }) =>
         manifest instanceof Error ? [] : [manifest],
       );

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { awsSettings } from '../../../src/backup/s3/aws-profile.js';
 import { parseS3Location } from '../../../src/backup/s3/s3-location.js';
 
 const urlOf = (text: string, environment = {}) => parseS3Location(text, environment).bucketUrl;
@@ -18,14 +17,27 @@ describe('parseS3Location', () => {
     expect(urlOf(text, environment)).toBe(url);
   });
 
+  it('prefers the URL to the environment, and the environment to the profile', () => {
+    const profile = { endpoint: 'http://profile', region: 'r', addressingStyle: 'virtual' };
+    const at = (text: string, environment = {}) =>
+      parseS3Location(text, environment, profile).bucketUrl;
+    const variables = { AWS_ENDPOINT_URL: 'http://all', AWS_ENDPOINT_URL_S3: 'http://s3' };
+    expect(at('s3://b-1')).toBe('http://b-1.profile');
+    expect(at('s3://b-1', variables)).toBe('http://b-1.s3');
+    expect(at('s3://b-1?endpoint=http://url&path-style=true', variables)).toBe('http://url/b-1');
+    expect(at('s3://b-1', { ...variables, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' })).toBe(
+      'https://b-1.s3.r.amazonaws.com',
+    );
+  });
+
   it('takes the prefix and the encryption from the URL', () => {
     const id = 'arn:aws:kms:eu-west-1:1:key/2';
     const options = `sse-kms-key-id=${encodeURIComponent(id)}`;
     expect(parseS3Location(`s3://bucket//etcd/a%20b/?${options}`, {})).toMatchObject({
       prefix: 'etcd/a b/',
       encryption: {
-        'x-amz-server-side-encryption': 'aws:kms',
-        'x-amz-server-side-encryption-aws-kms-key-id': id,
+        ServerSideEncryption: 'aws:kms',
+        SSEKMSKeyId: id,
       },
     });
     expect(parseS3Location('s3://bucket/?sse=AES256', {}).prefix).toBe('');
@@ -40,36 +52,15 @@ describe('parseS3Location', () => {
     ['s3://bucket?endpoint=ftp://host', 'not an http or https URL'],
     ['s3://bucket?sse=aes', 'sse is AES256'],
     ['s3://bucket?sse=AES256&sse-kms-key-id=1', 'excludes sse=AES256'],
+    ['s3://bucket?sse-kms-key-id=', 'sse-kms-key-id is empty'],
+    ['s3://bucket?endpoint=', 'the endpoint is empty'],
+    ['s3://bucket?region=a/b', '"a/b" is not a region'],
+    ['s3://bucket?instance-role=', 'instance-role is true or false'],
+    ['s3://bucket?timeout=5', 'timeout is a duration'],
+    ['s3://bucket?timeout=0s', 'timeout is a duration'],
     ['s3://bucket/%zz', 'wrong escape sequence'],
     ['s3://bu%20cket', 'cannot be the name of a bucket'],
   ])('refuses %s', (text, message) => {
     expect(() => parseS3Location(text, {})).toThrow(message);
-  });
-});
-
-describe('awsSettings', () => {
-  const files: Readonly<Record<string, string>> = {
-    '/home/.aws/credentials':
-      '[default]\naws_access_key_id = A\naws_secret_access_key=1\n[other]\naws_access_key_id=B\naws_secret_access_key=2\naws_session_token=t=\n',
-    '/home/.aws/config': '[profile other]\nregion = eu-west-1\ns3 =\n  region = nested\n',
-  };
-  const read = async (path: string) => files[path];
-
-  it('prefers the environment to the default profile', async () => {
-    for (const environment of [{}, { AWS_PROFILE: '', AWS_CONFIG_FILE: '' }]) {
-      const { credentials } = await awsSettings(environment, '/home', read);
-      expect(credentials?.accessKeyId).toBe('A');
-    }
-    const keys = { AWS_ACCESS_KEY_ID: 'E', AWS_SECRET_ACCESS_KEY: '3' };
-    expect((await awsSettings(keys, '/home', read)).credentials?.accessKeyId).toBe('E');
-  });
-
-  it('reads the profile that AWS_PROFILE names', async () => {
-    expect(await awsSettings({ AWS_PROFILE: 'other' }, '/home', read)).toEqual({
-      credentials: { accessKeyId: 'B', secretAccessKey: '2', sessionToken: 't=' },
-      region: 'eu-west-1',
-    });
-    const { credentials } = await awsSettings({ AWS_PROFILE: 'none' }, '/home', read);
-    expect(credentials).toBeUndefined();
   });
 });

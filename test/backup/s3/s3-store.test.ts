@@ -1,12 +1,9 @@
 import { createServer, connect as openSocket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { claimName } from '../../../src/backup/claims.js';
-import { type OpenS3StoreOptions, openS3Store } from '../../../src/backup/s3/open-s3-store.js';
-import type { BackupStore } from '../../../src/backup/store.js';
 import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeRandom } from '../../../src/platform/node-random.js';
 import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { isolateFromAws } from '../../support/aws-isolation.js';
 import { listenOnLoopback, refusingAddress } from '../../support/loopback.js';
 import {
   hasS3Server,
@@ -17,34 +14,12 @@ import {
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.js';
+import { contentOf, open, put } from './stores.js';
+
+isolateFromAws();
 
 const NAME = '2026-01-31T00-00-00.000Z';
 const MEGABYTE = 1024 * 1024;
-
-function open(location: string, options: Partial<OpenS3StoreOptions> = {}) {
-  return openS3Store(location, {
-    environment: S3_KEYS,
-    homeDirectory: '/nonexistent',
-    temporaryDirectory: tmpdir(),
-    readText: async () => undefined,
-    clock: nodeClock,
-    random: nodeRandom,
-    uploadRetryMillis: 5000,
-    ...options,
-  });
-}
-
-async function put(store: BackupStore, name: string, ...chunks: Uint8Array[]): Promise<void> {
-  const file = await store.create(name);
-  for (const chunk of chunks) await file.write(chunk);
-  await file.publish();
-}
-
-async function contentOf(store: BackupStore, name: string): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of store.read(name)) chunks.push(chunk);
-  return Buffer.concat(chunks);
-}
 
 /**
  * Forwards connections to the server, and breaks each connection after it has carried a given
@@ -168,8 +143,9 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
     await expect(reader.claim(NAME)).rejects.toThrow('the access key reader has no permission');
     const missing = await open(`s3://missing?endpoint=${server.endpoint}`);
     await expect(missing.prepare()).rejects.toThrow('s3://missing: there is no bucket missing');
-    const clock = { ...nodeClock, wallMillis: () => nodeClock.wallMillis() + 3_600_000 };
-    const late = await open(server.location('p'), { clock });
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_600_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    const late = await open(server.location('p'));
     await expect(late.prepare()).rejects.toThrow('the clock of this machine is wrong');
     await expect(open(server.location('p'), { environment: {} })).rejects.toThrow('AWS_PROFILE');
   });

@@ -1,0 +1,166 @@
+import type { fromIni } from '@aws-sdk/credential-providers';
+import { StoreError } from '../store.js';
+import type { AwsProfiles, Profile } from './aws-profile.js';
+import { SDK_SETTINGS } from './aws-sdk.js';
+import type { S3Credentials } from './s3-errors.js';
+import type { Environment, S3Location } from './s3-location.js';
+import type { S3Transport } from './s3-transport.js';
+
+/** A profile with one of these settings is meant to supply the credentials. */
+const CREDENTIAL_SETTINGS = [
+  'aws_access_key_id',
+  'role_arn',
+  'credential_source',
+  'credential_process',
+  'sso_session',
+  'sso_start_url',
+  'login_session',
+];
+/** Limits for the services of the container and of the machine, which are on the local link. */
+const LOCAL_SERVICE = { timeout: 2000, maxRetries: 2 };
+
+export interface SourceOptions {
+  readonly environment: Environment;
+  readonly location: S3Location;
+  /** Carries the requests to STS and to the single sign-on services. */
+  readonly transport: S3Transport;
+}
+
+/** A place from which credentials come. */
+export interface CredentialSource {
+  /** Names the source in messages. */
+  readonly title: string;
+  fetch(): Promise<S3Credentials>;
+}
+
+const providers = () => import('@aws-sdk/credential-providers');
+
+/**
+ * Returns the first source that is configured, without asking any service. This replaces the SDK's
+ * default chain, which ends at the metadata service, and which turns to another identity if a
+ * source fails.
+ * @throws StoreError if there is none
+ */
+export function credentialSource(profiles: AwsProfiles, options: SourceOptions): CredentialSource {
+  const { environment, location } = options;
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
+  if (accessKeyId && secretAccessKey) {
+    const token = environment.AWS_SESSION_TOKEN;
+    const keys = { accessKeyId, secretAccessKey, ...(token ? { sessionToken: token } : {}) };
+    return { title: 'the environment', fetch: async () => keys };
+  }
+  const profile = profiles.sections[profiles.name];
+  if (profile === undefined && (environment.AWS_PROFILE || 'default') !== 'default') {
+    const { filepath, configFilepath } = profiles.paths;
+    const reason = `there is no profile ${environment.AWS_PROFILE} in ${filepath} or ${configFilepath}`;
+    throw noKeys(location, reason);
+  }
+  if (CREDENTIAL_SETTINGS.some((name) => profile?.[name])) return profileSource(profiles, options);
+  const source = webIdentitySource(options) ?? containerSource(environment);
+  if (source !== undefined) return source;
+  if (location.usesInstanceRole) return instanceSource(options);
+  const variables = 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE';
+  throw noKeys(location, `set ${variables}; on EC2, add instance-role=true to the bucket's URL`);
+}
+
+function profileSource(profiles: AwsProfiles, options: SourceOptions): CredentialSource {
+  const { environment, location } = options;
+  const title = `the profile ${environment.AWS_PROFILE || 'default'}`;
+  if (leadsToInstanceRole(profiles)) {
+    const advice = `${title} needs the role of this machine: add instance-role=true to the bucket's URL`;
+    if (!location.usesInstanceRole) throw noKeys(location, advice);
+    requireMetadataService(options);
+  }
+  const settings = serviceSettings(options);
+  const init: Parameters<typeof fromIni>[0] = {
+    ...settings,
+    ...LOCAL_SERVICE,
+    ...profiles.paths,
+    profile: profiles.name,
+    ignoreCache: true,
+    // For a web identity in a profile, the SDK would make a client without our settings.
+    roleAssumerWithWebIdentity: async ({ RoleArn, RoleSessionName, WebIdentityToken }) =>
+      (await providers()).fromWebToken({
+        ...settings,
+        roleArn: RoleArn,
+        roleSessionName: RoleSessionName,
+        webIdentityToken: WebIdentityToken,
+      })(),
+  };
+  // A client without a region would ask the metadata service for one.
+  const callerClientConfig = { region: async () => location.region };
+  return { title, fetch: async () => (await providers()).fromIni(init)({ callerClientConfig }) };
+}
+
+/** Whether the profile, or one that it takes its credentials from, names the metadata service. */
+function leadsToInstanceRole({ name, sections }: AwsProfiles): boolean {
+  const seen = new Set<Profile>();
+  for (let at = sections[name]; at !== undefined && !seen.has(at); ) {
+    if (at.credential_source === 'Ec2InstanceMetadata') return true;
+    seen.add(at);
+    at = at.source_profile === undefined ? undefined : sections[at.source_profile];
+  }
+  return false;
+}
+
+function webIdentitySource(options: SourceOptions): CredentialSource | undefined {
+  const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: roleArn } = options.environment;
+  if (!file) return undefined;
+  if (!roleArn) throw noKeys(options.location, 'AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
+  const init = {
+    ...serviceSettings(options),
+    webIdentityTokenFile: file,
+    roleArn,
+    roleSessionName: options.environment.AWS_ROLE_SESSION_NAME || 'etcdkit',
+  };
+  return {
+    title: `the web identity in ${file}`,
+    fetch: async () => (await providers()).fromTokenFile(init)(),
+  };
+}
+
+function containerSource(environment: Environment): CredentialSource | undefined {
+  const init = {
+    ...LOCAL_SERVICE,
+    logger: SDK_SETTINGS.logger,
+    awsContainerCredentialsRelativeUri: environment.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI ?? '',
+    awsContainerCredentialsFullUri: environment.AWS_CONTAINER_CREDENTIALS_FULL_URI ?? '',
+    awsContainerAuthorizationToken: environment.AWS_CONTAINER_AUTHORIZATION_TOKEN ?? '',
+    awsContainerAuthorizationTokenFile: environment.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE ?? '',
+  };
+  if (init.awsContainerCredentialsRelativeUri + init.awsContainerCredentialsFullUri === '') {
+    return undefined;
+  }
+  return {
+    title: 'the role of this container',
+    fetch: async () => (await providers()).fromHttp(init)(),
+  };
+}
+
+function instanceSource(options: SourceOptions): CredentialSource {
+  requireMetadataService(options);
+  const init = { ...LOCAL_SERVICE, logger: SDK_SETTINGS.logger };
+  return {
+    title: 'the role of this machine',
+    fetch: async () => (await providers()).fromInstanceMetadata(init)(),
+  };
+}
+
+function requireMetadataService({ environment, location }: SourceOptions): void {
+  if ((environment.AWS_EC2_METADATA_DISABLED || 'false').toLowerCase() === 'false') return;
+  throw noKeys(location, 'instance-role=true has no effect while AWS_EC2_METADATA_DISABLED is set');
+}
+
+/** Returns the settings of the clients that the providers make. */
+function serviceSettings({ location, transport }: SourceOptions) {
+  return {
+    logger: SDK_SETTINGS.logger,
+    clientConfig: { ...SDK_SETTINGS, requestHandler: transport },
+    // In `clientConfig`, the region would replace the one of single sign-on.
+    parentClientConfig: { region: location.region },
+  };
+}
+
+function noKeys({ bucket }: S3Location, reason: string): StoreError {
+  return new StoreError(`no access keys for s3://${bucket}: ${reason}`, undefined);
+}
