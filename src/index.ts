@@ -17,7 +17,13 @@ export {
   type SessionState,
 } from './client/concurrency/session.js';
 export type { ConnectionDiagnosis } from './client/diagnosis.js';
-export { CallError, ClientConfigError, CompactedError, LeaseLostError } from './client/errors.js';
+export {
+  CallError,
+  ClientConfigError,
+  CompactedError,
+  LeaseLostError,
+  RollbackError,
+} from './client/errors.js';
 export { followRange, type RangeUpdate } from './client/follow-range.js';
 export * from './client/messages.js';
 export { type BytesInput, prefixRange } from './client/request-fields.js';

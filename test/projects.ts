@@ -32,7 +32,7 @@ const INTEROP = [
 /** Tests that take more than a second, because they wait or need a lot of data. */
 const SLOW = [
   'test/backup/{s3/{s3-store,misbehaviour,credentials,proxies},segments/point-in-time}.test.ts',
-  'test/client/proxy.test.ts',
+  'test/client/{proxy,rollback}.test.ts',
   'test/docs/compatibility.test.ts',
   'test/grpc/http2/{accounting,large-responses,real-clients}.test.ts',
   'test/member/apply/kv/{large-results,range-steps}.test.ts',
@@ -44,6 +44,7 @@ const SLOW = [
   'test/peers/{snapshots,stream-reader}.test.ts',
   'test/proxy/grpc-proxy.test.ts',
   'test/server/{gateway/json-gateway,profiling/pprof,tracing/tracing}.test.ts',
+  'test/sources/complete-history.test.ts',
   'test/storage/backend/{lmdb,replace}.test.ts',
 ];
 

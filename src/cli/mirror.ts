@@ -1,5 +1,6 @@
 import { FROM_KEY_END, prefixEnd } from '../base/key-range.js';
 import type { Client } from '../client/client.js';
+import { newestOf, type RangeRead } from '../client/seen-history.js';
 import type { Clock } from '../platform/clock.js';
 import { GrpcCode, RpcError } from '../proto/errors.js';
 import type { RequestOp } from '../proto/gen/etcdserverpb/rpc.js';
@@ -42,6 +43,8 @@ export class Mirror {
   readonly #options: MirrorOptions;
   readonly #range: { readonly key: Buffer; readonly rangeEnd: Buffer };
   #copied = 0;
+  /** What {@link copyKeys} has read. Of the keys, only the one changed last is kept. */
+  #read: RangeRead | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
@@ -65,9 +68,17 @@ export class Mirror {
     let revision = 0;
     let limit = FIRST_PAGE_KEYS;
     for (;;) {
-      const { header, kvs, more } = await source.kv.range({ key, rangeEnd, revision, limit });
+      const { header, kvs, more, count } = await source.kv.range({
+        key,
+        rangeEnd,
+        revision,
+        limit,
+      });
       // Read all pages at the revision of the first page.
       if (revision === 0) revision = header?.revision ?? 0;
+      const read = this.#read ?? { header, count, kvs: [] };
+      const newest = newestOf([...read.kvs, ...kvs]);
+      this.#read = { ...read, kvs: newest === undefined ? [] : [newest] };
       await this.#putAll(kvs);
       const last = kvs.at(-1);
       if (!more || last === undefined) return revision;
@@ -78,11 +89,13 @@ export class Mirror {
 
   /**
    * Copies every change, starting at `startRevision`.
-   * @throws Error if the watch or a write fails; otherwise the method runs forever
+   * @throws RollbackError if the source was restored or replaced; Error if the watch or a write
+   *   fails; otherwise the method runs forever
    */
   async copyChanges(startRevision: number): Promise<never> {
     const { source } = this.#options;
-    for await (const { events, error } of source.watch.watch({ ...this.#range, startRevision })) {
+    const watcher = source.watch.watch({ ...this.#range, startRevision, after: this.#read });
+    for await (const { events, error } of watcher) {
       if (error !== undefined) throw error;
       await this.#apply(events);
     }

@@ -54,6 +54,30 @@ export class CompactedError extends EtcdError {
   }
 }
 
+/**
+ * The cluster no longer has the history that a watch has seen: it was restored from a backup, or
+ * another cluster has taken its place. Discard what was learned from it and read the keys again.
+ */
+export class RollbackError extends RpcError {
+  constructor(message: string) {
+    super(GrpcCode.DataLoss, message);
+    this.name = 'RollbackError';
+  }
+
+  static lowerRevision(seen: number, current: number): RollbackError {
+    return new RollbackError(`the cluster has gone back from revision ${seen} to ${current}`);
+  }
+
+  static otherHistory(revision: number): RollbackError {
+    return new RollbackError(`the cluster now has another history up to revision ${revision}`);
+  }
+
+  static otherCluster(seen: bigint, current: bigint): RollbackError {
+    const ids = `its id has changed from ${seen.toString(16)} to ${current.toString(16)}`;
+    return new RollbackError(`the cluster now has another history: ${ids}`);
+  }
+}
+
 /** A lease has expired or was revoked, so the keys attached to it are gone. */
 export class LeaseLostError extends Error {
   readonly lease: bigint;
@@ -146,7 +170,7 @@ export function errorFromReason(reason: string): RpcError {
 
 /** Returns the text that etcdctl prints after `Error: `. */
 export function errorText(error: unknown): string {
-  if (error instanceof EtcdError) return error.message;
+  if (error instanceof EtcdError || error instanceof RollbackError) return error.message;
   if (error instanceof CallError && error.contextEnded) return error.message;
   if (error instanceof RpcError) return grpcErrorText(error);
   return errorMessage(error);

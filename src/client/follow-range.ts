@@ -1,7 +1,8 @@
 import type { Event, KeyValue } from '../proto/gen/mvccpb/kv.js';
 import type { Client } from './client.js';
-import { CompactedError } from './errors.js';
+import { CompactedError, RollbackError } from './errors.js';
 import { type BytesInput, bytesOf } from './request-fields.js';
+import { newestOf } from './seen-history.js';
 import type { WatchBounds } from './watcher.js';
 
 /** The keys of a range at a revision, or what has changed since the last update. */
@@ -11,8 +12,8 @@ export type RangeUpdate =
 
 /**
  * Yields all keys of a range, then each change. If changes were compacted before they arrived, for
- * example after a long interruption, yields all keys again. Ends when `options.signal` is aborted or
- * the client is closed.
+ * example after a long interruption, or if the cluster was restored or replaced, yields all keys
+ * again. Ends when `options.signal` is aborted or the client is closed.
  * @throws RpcError if the keys cannot be read or watched
  */
 export async function* followRange(
@@ -29,13 +30,15 @@ export async function* followRange(
     if (response === undefined) return;
     const { header, kvs } = response;
     const revision = header?.revision ?? 0;
+    const newest = newestOf(kvs);
+    const after = { header, count: response.count, kvs: newest === undefined ? [] : [newest] };
     yield { type: 'keys', revision, kvs };
     isComplete = true;
     for await (const { error, events } of client.watch.watch(
-      { ...range, startRevision: revision + 1 },
+      { ...range, startRevision: revision + 1, after },
       options,
     )) {
-      if (error instanceof CompactedError) isComplete = false;
+      if (error instanceof CompactedError || error instanceof RollbackError) isComplete = false;
       else if (error !== undefined) throw error;
       const last = events.at(-1)?.kv?.modRevision;
       if (last !== undefined) yield { type: 'events', revision: last, events };

@@ -6,7 +6,8 @@ import type { RpcCaller, StreamCall } from './caller.js';
 import { MAX_REFUSALS } from './credentials.js';
 import { errorFromReason } from './errors.js';
 import { isHaltError } from './halt.js';
-import { type WatchBounds, Watcher, type WatchOptions } from './watcher.js';
+import { checkHistory } from './history-check.js';
+import { type HistoryCheck, type WatchBounds, Watcher, type WatchOptions } from './watcher.js';
 
 const REOPEN_MIN_MILLIS = 1;
 const REOPEN_FACTOR = 1.25;
@@ -19,10 +20,13 @@ const REOPEN_MAX_MILLIS = 100;
 export class WatchClient {
   readonly #caller: RpcCaller;
   readonly #streams = new Map<boolean, WatchStream>();
+  readonly #onData: (() => void) | undefined;
   #closed = false;
 
-  constructor(caller: RpcCaller) {
+  /** @param onData called whenever bytes arrive, even if they do not complete a response */
+  constructor(caller: RpcCaller, onData?: () => void) {
     this.#caller = caller;
+    this.#onData = onData;
   }
 
   /** Watches a key or a range until the caller stops iterating or `bounds.signal` is aborted. */
@@ -49,7 +53,7 @@ export class WatchClient {
   #stream(requireLeader: boolean): WatchStream {
     let stream = this.#streams.get(requireLeader);
     if (stream === undefined) {
-      stream = new WatchStream(this.#caller, requireLeader);
+      stream = new WatchStream(this.#caller, requireLeader, this.#onData);
       this.#streams.set(requireLeader, stream);
       if (this.#closed) {
         stream.close();
@@ -63,6 +67,7 @@ export class WatchClient {
 class WatchStream {
   readonly #caller: RpcCaller;
   readonly #requireLeader: boolean;
+  readonly #onData: (() => void) | undefined;
   readonly #active = new Map<bigint, Watcher>();
   /**
    * Watches that the server has not created yet. If the stream is open, the create request for the
@@ -80,8 +85,9 @@ class WatchStream {
   #refusals = 0;
   #closed = false;
 
-  constructor(caller: RpcCaller, requireLeader: boolean) {
+  constructor(caller: RpcCaller, requireLeader: boolean, onData: (() => void) | undefined) {
     this.#caller = caller;
+    this.#onData = onData;
     this.#requireLeader = requireLeader;
   }
 
@@ -90,6 +96,7 @@ class WatchStream {
       onFull: () => this.#onFull(),
       onDrained: () => this.#onDrained(),
       onAbandoned: (abandoned: Watcher) => this.#remove(abandoned),
+      checkHistory: (check: HistoryCheck) => checkHistory(this.#caller, check),
     };
     const watcher = new Watcher(options, hooks, bounds);
     if (this.#closed) watcher.finish();
@@ -125,6 +132,7 @@ class WatchStream {
     if (this.#call !== undefined || this.#opening || this.#reopenTimer !== undefined) return;
     this.#opening = true;
     const listener = {
+      onData: this.#onData,
       onMessage: (response: WatchResponse) => this.#onMessage(response),
       onClose: (error: RpcError | undefined) => this.#onBroken(error),
     };
@@ -255,6 +263,7 @@ class WatchStream {
   #resume(): void {
     this.#leaveStream();
     if (this.#closed || this.#isIdle) return;
+    for (const watcher of this.#active.values()) watcher.interrupt();
     this.#pending = [...this.#active.values(), ...this.#pending];
     this.#active.clear();
     this.#reopenLater();

@@ -8,8 +8,9 @@ import {
 } from '../proto/gen/etcdserverpb/rpc.js';
 import type { Event } from '../proto/gen/mvccpb/kv.js';
 import { AsyncQueue, type QueueHooks } from './async-queue.js';
-import { CompactedError, errorFromStatus } from './errors.js';
+import { CompactedError, errorFromStatus, toRpcError } from './errors.js';
 import { type BytesInput, bytesOf } from './request-fields.js';
+import { type RangeRead, SeenHistory } from './seen-history.js';
 
 /** The stream is paused when this many updates are queued for a reader. */
 const UPDATE_BOUND = 1024;
@@ -28,6 +29,11 @@ export interface WatchOptions
    * `fragment` too. By default, fragments are joined.
    */
   readonly separateFragments?: boolean;
+  /**
+   * The response to a read of the range's current keys and values that this watch continues. The
+   * watch starts after its revision, and also notices a rollback between the read and its start.
+   */
+  readonly after?: RangeRead | undefined;
 }
 
 /** How the caller can end a watch from outside. */
@@ -69,13 +75,31 @@ export interface WatcherHooks {
   onFull(): void;
   onDrained(): void;
   onAbandoned(watcher: Watcher): void;
+  /** See {@link SeenHistory.check}. Rejects if the watch must not continue. */
+  checkHistory(check: HistoryCheck): Promise<void>;
+}
+
+/** A request to check that the member that has created a watch continues its history. */
+export interface HistoryCheck {
+  readonly seen: SeenHistory;
+  readonly header: ResponseHeader | undefined;
+  readonly isReconnect: boolean;
+  /** Aborted when the result is no longer needed. */
+  readonly signal: AbortSignal;
+}
+
+/** The responses that wait for the result of a {@link HistoryCheck}. */
+interface Held {
+  readonly responses: WatchResponse[];
+  readonly abort: AbortController;
 }
 
 /**
  * A watch. Iterate over it to get its updates. The iteration ends after an update with `canceled`,
  * or when the watch is cancelled by the caller. Stopping the iteration earlier cancels the watch.
  * After a reconnect the watch continues without losing or repeating events, except that with
- * `separateFragments` the fragments of an incomplete response are delivered again.
+ * `separateFragments` the fragments of an incomplete response are delivered again. If the cluster
+ * was restored or replaced in the meantime, the watch ends with a RollbackError.
  */
 export class Watcher implements AsyncIterable<WatchUpdate> {
   /** Resolves when the server has created the watch, or when the watch has ended. */
@@ -85,6 +109,9 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
   readonly #hooks: WatcherHooks;
   readonly #separatesFragments: boolean;
   readonly #signal: AbortSignal | undefined;
+  readonly #seen: SeenHistory;
+  readonly #maxQueued: number;
+  #held: Held | undefined;
   #fragments: Event[] = [];
   #establish: () => void = () => undefined;
   #over = false;
@@ -94,17 +121,20 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
   #nextRevision: number;
 
   constructor(options: WatchOptions, hooks: WatcherHooks, { signal }: WatchBounds = {}) {
-    const { requireLeader: _ofTheStream, maxQueued, separateFragments, ...fields } = options;
+    const { requireLeader: _ofTheStream, maxQueued, separateFragments, after, ...fields } = options;
     // Invalid input must fail here, because an error on the shared stream would stop the other
     // watches.
     this.#request = WatchCreateRequestCodec.create({
       ...fields,
       key: bytesOf(options.key),
       rangeEnd: bytesOf(options.rangeEnd ?? ''),
-      startRevision: options.startRevision ?? 0,
+      startRevision: options.startRevision ?? (after?.header ? after.header.revision + 1 : 0),
       filters: options.filters ?? [],
     });
     this.#nextRevision = this.#request.startRevision;
+    const { key, rangeEnd } = this.#request;
+    this.#seen = new SeenHistory({ key, rangeEnd }, after);
+    this.#maxQueued = maxQueued ?? UPDATE_BOUND;
     this.#hooks = hooks;
     this.#separatesFragments = separateFragments === true;
     this.established = new Promise((resolve) => {
@@ -115,7 +145,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
       onDrained: () => hooks.onDrained(),
       onAbandoned: () => this.cancel(),
     };
-    this.#queue = new AsyncQueue(maxQueued ?? UPDATE_BOUND, queueHooks);
+    this.#queue = new AsyncQueue(this.#maxQueued, queueHooks);
     this.#signal = signal;
     if (signal === undefined) return;
     // Many watches may share a signal, so disable Node's leak warning for more than ten listeners.
@@ -169,17 +199,55 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
    * the next revision.
    */
   accept(response: WatchResponse): void {
+    const isReconnect = this.#id !== undefined;
+    this.interrupt();
     this.#fragments = [];
     this.#id = response.watchId;
     this.#header = response.header;
+    // etcd's gRPC proxy confirms a watch with its start revision, which may not exist yet.
+    const isEcho =
+      response.header?.clusterId === 0n && response.header.revision === this.#nextRevision;
     if (this.#nextRevision === 0) {
       this.#nextRevision = response.header?.revision ?? 0;
     }
+    if (!this.#seen.isEmpty) void this.#check(response.header, isReconnect);
+    else if (!isEcho) this.#seen.add(response.header, []);
     this.#establish();
+  }
+
+  /** Handles the loss of the stream. Held responses are dropped: a new stream sends them again. */
+  interrupt(): void {
+    const held = this.#held;
+    if (held === undefined) return;
+    this.#held = undefined;
+    held.abort.abort();
+    if (held.responses.length >= this.#maxQueued) this.#hooks.onDrained();
+  }
+
+  /** Holds back all responses until it is known that they continue the earlier ones. */
+  async #check(header: ResponseHeader | undefined, isReconnect: boolean): Promise<void> {
+    const held: Held = { responses: [], abort: new AbortController() };
+    this.#held = held;
+    const { signal } = held.abort;
+    try {
+      await this.#hooks.checkHistory({ seen: this.#seen, header, isReconnect, signal });
+    } catch (error) {
+      if (signal.aborted) return;
+      this.fail(toRpcError(error));
+      this.#hooks.onAbandoned(this);
+    }
+    if (signal.aborted) return;
+    this.#held = undefined;
+    for (const response of held.responses) this.take(response);
+    if (held.responses.length >= this.#maxQueued) this.#hooks.onDrained();
   }
 
   /** Handles any other response. */
   take(response: WatchResponse): void {
+    if (this.#held !== undefined && !response.canceled) {
+      if (this.#held.responses.push(response) === this.#maxQueued) this.#hooks.onFull();
+      return;
+    }
     if (response.fragment && this.#separatesFragments) {
       // Do not advance the position, so that a new stream begins with the first fragment again.
       this.#queue.push({ ...toUpdate(response, response.events), isFragment: true });
@@ -193,6 +261,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
       this.#fragments.length === 0 ? response.events : [...this.#fragments, ...response.events];
     this.#fragments = [];
     this.#advance(events, response);
+    if (!response.canceled) this.#seen.add(response.header, events);
     this.#queue.push(toUpdate(response, events));
     if (response.canceled) {
       this.finish();
@@ -214,6 +283,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
 
   finish(): void {
     this.#over = true;
+    this.interrupt();
     this.#signal?.removeEventListener('abort', this.#onAbort);
     this.#queue.end();
     this.#establish();

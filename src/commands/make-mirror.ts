@@ -8,6 +8,7 @@ import { ConnectionNotices } from '../cli/connection-notices.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { Mirror } from '../cli/mirror.js';
 import type { TlsOptions } from '../cli/tls-options.js';
+import { RollbackError } from '../client/errors.js';
 import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
@@ -95,6 +96,12 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       try {
         const start = flags.rev > 1 ? flags.rev : (await mirror.copyKeys()) + 1;
         await mirror.copyChanges(start);
+      } catch (error) {
+        if (!(error instanceof RollbackError)) throw error;
+        throw new CommandFailure(ExitCode.Error, `cannot follow the source: ${error.message}`, {
+          cause: error,
+          hint: 'the destination may have changes that the source has lost; to mirror the source as it is now, delete the mirrored keys and start again without --rev',
+        });
       } finally {
         counts.cancel();
         notices.end();

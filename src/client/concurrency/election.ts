@@ -39,12 +39,19 @@ export function currentLeader(
 
 /**
  * Yields the current leader, then each later leader and each value that a leader proclaims. Ends
- * when a watch fails or `options.signal` is aborted.
+ * when a watch fails or `options.signal` is aborted. If the cluster is restored or replaced, it
+ * starts again with the leader there.
  */
-export function observeLeaders(
+export async function* observeLeaders(
   client: ConcurrencyClient,
   name: BytesInput,
   options?: RecipeOptions,
 ): AsyncGenerator<leader.ObservedLeader> {
-  return leader.observeLeaders(recipeStore(client), bytesOf(name), options);
+  for (let isRolledBack = true; isRolledBack; ) {
+    isRolledBack = false;
+    const store = recipeStore(client, () => {
+      isRolledBack = true;
+    });
+    yield* leader.observeLeaders(store, bytesOf(name), options);
+  }
 }

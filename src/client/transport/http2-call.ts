@@ -96,6 +96,7 @@ export class Http2Call implements TransportCall {
 
   #onData(chunk: Buffer): void {
     if (this.#finished) return;
+    this.#listener.onData?.();
     try {
       this.#decoder.push(chunk, (message) => {
         if (!this.#finished) {

@@ -14,6 +14,8 @@ export interface CallStart {
 /** Receives the responses of a call. No method is called after `onClose`. */
 export interface CallListener {
   onMessage(message: Buffer): void;
+  /** Called for each part of a message, which shows that a slow link is not stalled. */
+  readonly onData?: (() => void) | undefined;
   /** Called when the call has ended; `error` is undefined for status OK. */
   onClose(error: RpcError | undefined): void;
 }

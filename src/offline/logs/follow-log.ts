@@ -15,6 +15,8 @@ import { WalError } from '../../storage/wal/wal-error.js';
 const POLL_MILLIS = 100;
 /** A write in progress can look like damage, so damage is reported only if it lasts this long. */
 const DAMAGE_MILLIS = 2_000;
+/** Number of bytes before the known end by which the log is recognized. */
+const TAIL_BYTES = 4096;
 
 export interface FollowOptions {
   /** Index of the first entry to read. If undefined, only entries written from now on are read. */
@@ -39,7 +41,7 @@ export interface FollowOptions {
  * Reads a log while a member is writing it, and continues into new segments until the signal is
  * aborted. Entries that are never committed are passed on too, followed later by the entries that
  * replace them.
- * @throws WalError if the log is damaged or was removed; ErrnoException
+ * @throws WalError if the log is damaged, or was removed or replaced; ErrnoException
  */
 export async function followLog(fs: Fs, directory: string, options: FollowOptions): Promise<void> {
   const { from, clock, signal, take, onPause } = options;
@@ -62,13 +64,20 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
     if (entry.index >= (from ?? 0)) return take(entry);
   };
   let end: Pick<WalEnd, 'segment' | 'offset' | 'crc'> = { segment: start, offset: 0, crc: 0 };
+  let tail: Buffer | undefined;
   let damagedSince: number | undefined;
   while (!signal.aborted) {
     const segments = await segmentsFrom(fs, directory, end.segment);
+    // A restored member starts a new log whose first file has the same name.
+    if (tail !== undefined && !tail.equals(await tailOf(fs, directory, end))) {
+      const message = `wal: ${end.segment.name} was replaced by another log, as after a restore`;
+      throw new WalError('file-not-found', message);
+    }
     if (segments.length > 1 || (await hasMore(fs, directory, end))) {
       try {
         const next = await readRecords(fs, directory, segments, visit, end);
         end = next;
+        tail = await tailOf(fs, directory, end);
         // Only the last segment may end within a record.
         if (next.torn !== undefined && next.segment !== segments.at(-1)) throw next.torn;
         damagedSince = undefined;
@@ -95,6 +104,21 @@ async function segmentsFrom(
   const rest = segments.filter((segment) => segment.sequence >= sequence);
   if (rest[0]?.name === name) return rest;
   throw new WalError('file-not-found', `wal: ${name} was removed before it was read completely`);
+}
+
+/** Returns the last bytes before the known end. */
+async function tailOf(
+  fs: Fs,
+  directory: string,
+  { segment, offset }: Pick<WalEnd, 'segment' | 'offset'>,
+): Promise<Buffer> {
+  const file = await fs.open(join(directory, segment.name), { read: true });
+  try {
+    const length = Math.min(offset, TAIL_BYTES);
+    return Buffer.from(await file.read(offset - length, length));
+  } finally {
+    await file.close();
+  }
 }
 
 /** Whether a record was written after the known end. Does not read the remaining unused space. */

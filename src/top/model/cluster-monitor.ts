@@ -62,7 +62,10 @@ export class ClusterMonitor {
     await Promise.all(this.#members.map((member) => this.#ownProbeOf(member)?.ask()));
     const revision = Math.max(...this.#states().map(({ figures }) => figures.revision ?? 0));
     const millis = this.#options.clock.monotonicMillis();
-    const recent = this.#revisions.filter((known) => millis - known.millis <= RATE_MILLIS);
+    // The revision falls if the cluster was restored. No rate can be computed across that.
+    const recent = this.#revisions.filter(
+      (known) => millis - known.millis <= RATE_MILLIS && known.revision <= revision,
+    );
     this.#revisions = [...recent, { millis, revision }];
   }
 

@@ -1,3 +1,4 @@
+import { RollbackError } from '../../client/errors.js';
 import { isEtcdError } from '../../proto/errors.js';
 import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
 import type { KeyChange } from '../../sources/key-history.js';
@@ -12,7 +13,7 @@ export type VersionsEnd = 'created' | 'compacted';
  * of the key are not found.
  */
 export async function* keyVersions(
-  source: Pick<KeySource, 'page'>,
+  source: Pick<KeySource, 'page' | 'kind'>,
   newest: KeyValue,
 ): AsyncGenerator<KeyChange, VersionsEnd> {
   let keyValue = newest;
@@ -24,13 +25,20 @@ export async function* keyVersions(
   }
 }
 
-/** Returns the previous version of a key, or undefined if that version has been compacted. */
+/**
+ * Returns the previous version of a key, or undefined if that version has been compacted.
+ * @throws RollbackError if the source no longer has the history that led to this version
+ */
 async function versionBefore(
-  source: Pick<KeySource, 'page'>,
-  { key, modRevision }: KeyValue,
+  source: Pick<KeySource, 'page' | 'kind'>,
+  { key, modRevision, createRevision, version }: KeyValue,
 ): Promise<KeyValue | undefined> {
   try {
-    return await keyAt(source, key, modRevision - 1);
+    const previous = await keyAt(source, key, modRevision - 1);
+    const isOther = previous?.createRevision !== createRevision || previous.version !== version - 1;
+    // A database file may lack versions because it is damaged. It reports that itself.
+    if (isOther && source.kind === 'cluster') throw RollbackError.otherHistory(modRevision);
+    return previous;
   } catch (error) {
     if (isEtcdError(error, 'Compacted')) return undefined;
     throw error;

@@ -56,6 +56,20 @@ const indexes = (from: number, to: number, term = 1) =>
   entries(from, to).map(({ index }) => `${term}/${index}`);
 
 describe('following a log', () => {
+  it('fails if a shorter log takes its place, as after a restore', async () => {
+    const fs = new MemoryFs({ tracked: false });
+    const write = async (last: number): Promise<void> => {
+      await fs.removeTree(WAL);
+      const writer = await createWriter(fs);
+      await writer.save(state(1, 0), entries(1, last));
+      await writer.close();
+    };
+    await write(9);
+    await expect(follow(fs, undefined, [() => write(2)])).rejects.toThrow(
+      'replaced by another log',
+    );
+  });
+
   it('reports newly written entries, including entries in new segments and entries that replace earlier ones', async () => {
     const fs = new MemoryFs({ tracked: false });
     const writer = await createWriter(fs, { segmentBytes: 400 });

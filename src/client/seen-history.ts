@@ -1,0 +1,180 @@
+import { crc32c } from '../base/crc32c.js';
+import { FROM_KEY_END } from '../base/key-range.js';
+import { isEtcdError } from '../proto/errors.js';
+import type { RangeRequest, RangeResponse, ResponseHeader } from '../proto/gen/etcdserverpb/rpc.js';
+import { type Event, Event_EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
+import { RollbackError } from './errors.js';
+
+/** A read of all keys of a range. `kvs` may be partial, but must include the key changed last. */
+export type RangeRead = Pick<RangeResponse, 'header' | 'count'> & {
+  readonly kvs: readonly KeyValue[];
+};
+
+/** Reads from the cluster. */
+export type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
+
+/** A change, without references to the large response that it came in. */
+interface Change {
+  readonly key: Buffer;
+  readonly revision: number;
+  /** Undefined for a deletion. */
+  readonly checksum: number | undefined;
+}
+
+/**
+ * What a watch has seen of a cluster's history. After a reconnect, it tells whether the cluster
+ * still has that history. etcd does not: a watch on a restored cluster just waits until the old
+ * revision is reached again.
+ */
+export class SeenHistory {
+  readonly #range: Pick<RangeRequest, 'key' | 'rangeEnd'>;
+  #clusterId = 0n;
+  #revision = 0;
+  /** The member that answered last, and its term. */
+  #memberId = 0n;
+  #term = 0;
+  #lastChange: Change | undefined;
+  /** The read that the watch continues, until the first event arrives. */
+  #read: { readonly revision: number; readonly count: number } | undefined;
+
+  constructor(range: Pick<RangeRequest, 'key' | 'rangeEnd'>, read: RangeRead | undefined) {
+    this.#range = { ...range, key: range.key.length === 0 ? FROM_KEY_END : range.key };
+    if (read?.header === undefined) return;
+    this.add(read.header, []);
+    this.#read = { revision: read.header.revision, count: read.count };
+    const newest = newestOf(read.kvs);
+    if (newest !== undefined) this.#lastChange = changeOf(newest, false);
+  }
+
+  get isEmpty(): boolean {
+    return this.#revision === 0;
+  }
+
+  add(header: ResponseHeader | undefined, events: readonly Event[]): void {
+    const last = events.at(-1);
+    if (last?.kv !== undefined) {
+      this.#lastChange = changeOf(last.kv, last.type === Event_EventType.DELETE);
+      this.#read = undefined;
+    }
+    if (header === undefined) return;
+    this.#clusterId ||= header.clusterId;
+    this.#revision = Math.max(this.#revision, header.revision);
+    this.#memberId = header.memberId;
+    this.#term = Number(header.raftTerm);
+  }
+
+  /** Whether a member with this header lags behind or belongs to another history. */
+  isDoubtful(header: ResponseHeader | undefined): boolean {
+    if (header === undefined) return false;
+    return header.revision < this.#revision || this.#isOther(header) || this.#isEarlier(header);
+  }
+
+  /**
+   * Checks that the cluster continues what was seen.
+   * @param header from the member that has just created the watch
+   * @param isReconnect whether the watch was created before
+   * @throws RollbackError if it does not; the errors of `read`
+   */
+  async check(
+    header: ResponseHeader | undefined,
+    isReconnect: boolean,
+    read: ReadRange,
+  ): Promise<void> {
+    if (header !== undefined && this.#isOther(header)) throw this.#replaced(header);
+    // The read that the watch continues was made a moment ago, so the whole range is not read again.
+    const count = isReconnect ? this.#read : undefined;
+    if (!this.isDoubtful(header)) {
+      try {
+        // Local reads also work without a leader, as the watch does.
+        return await this.#compare((request) => read({ ...request, serializable: true }), count);
+      } catch (error) {
+        if (!isEtcdError(error, 'FutureRev')) throw error;
+      }
+    }
+    // Even a lagging member answers a linearizable read with the revision of the cluster.
+    const { header: current } = await read({ key: this.#range.key, countOnly: true });
+    if (current !== undefined) {
+      if (this.#isOther(current)) throw this.#replaced(current);
+      if (current.revision < this.#revision) {
+        throw RollbackError.lowerRevision(this.#revision, current.revision);
+      }
+      if (this.#isEarlier(current)) throw RollbackError.otherHistory(this.#revision);
+    }
+    await this.#compare(read, count);
+  }
+
+  /** Detects a restored cluster that has already passed the revision that was seen. */
+  async #compare(
+    read: ReadRange,
+    before: { readonly revision: number; readonly count: number } | undefined,
+  ): Promise<void> {
+    const change = this.#lastChange;
+    if (change !== undefined && !(await hasChange(read, change))) {
+      throw RollbackError.otherHistory(change.revision);
+    }
+    if (before === undefined) return;
+    const { revision, count } = before;
+    const minModRevision = (change?.revision ?? 0) + 1;
+    const request = { ...this.#range, revision, minModRevision, limit: 1, keysOnly: true };
+    const found = await unlessCompacted(read(request));
+    if (found !== undefined && (found.count !== count || found.kvs.length > 0)) {
+      throw RollbackError.otherHistory(revision);
+    }
+  }
+
+  /** Proxies may leave the cluster id out. */
+  #isOther({ clusterId }: ResponseHeader): boolean {
+    return clusterId !== 0n && this.#clusterId !== 0n && clusterId !== this.#clusterId;
+  }
+
+  /** A restore resets the term. The terms of different members may differ at any time. */
+  #isEarlier({ memberId, raftTerm }: ResponseHeader): boolean {
+    const term = Number(raftTerm);
+    return memberId !== 0n && memberId === this.#memberId && term > 0 && term < this.#term;
+  }
+
+  #replaced({ clusterId }: ResponseHeader): RollbackError {
+    return RollbackError.otherCluster(this.#clusterId, clusterId);
+  }
+}
+
+/** Returns the key that was changed last. */
+export function newestOf(kvs: readonly KeyValue[]): KeyValue | undefined {
+  let newest: KeyValue | undefined;
+  for (const kv of kvs) if (kv.modRevision > (newest?.modRevision ?? 0)) newest = kv;
+  return newest;
+}
+
+function changeOf(kv: KeyValue, isDelete: boolean): Change {
+  const checksum = isDelete ? undefined : checksumOf(kv);
+  return { key: Buffer.from(kv.key), revision: kv.modRevision, checksum };
+}
+
+function checksumOf({ value, version }: KeyValue): number {
+  return crc32c(value, version >>> 0);
+}
+
+/** Returns false if the cluster certainly has not made this change. */
+async function hasChange(read: ReadRange, { key, revision, checksum }: Change): Promise<boolean> {
+  const then = await unlessCompacted(read({ key, revision }));
+  if (then === undefined) {
+    // After a compaction, only a key that has not changed since can contradict the change.
+    const { header, kvs } = await read({ key });
+    const [kv] = kvs;
+    const isLagging = (header?.revision ?? 0) < revision;
+    if (isLagging || kv === undefined || kv.modRevision > revision) return true;
+    return kv.modRevision === revision && checksumOf(kv) === checksum;
+  }
+  const [kv] = then.kvs;
+  if (checksum === undefined) return kv === undefined;
+  return kv?.modRevision === revision && checksumOf(kv) === checksum;
+}
+
+async function unlessCompacted(read: Promise<RangeResponse>): Promise<RangeResponse | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (isEtcdError(error, 'Compacted')) return undefined;
+    throw error;
+  }
+}
