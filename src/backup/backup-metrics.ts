@@ -12,6 +12,9 @@ export interface GaugeRegistry {
   labelledGauge(name: string, help: string): { with(): Gauge };
 }
 
+/** `follow` is an attempt of `backup follow` to store the latest changes. */
+export type OutcomeKind = 'backup' | 'drill' | 'follow';
+
 /** The outcome of a backup, or of a drill. */
 export interface Outcome {
   /** When the backup or drill ended, in milliseconds since the Unix epoch. */
@@ -26,10 +29,11 @@ export interface Outcome {
 export class OutcomeGauges {
   readonly #gauges: Readonly<Record<keyof typeof HELP, { with(): Gauge }>>;
 
-  constructor(registry: GaugeRegistry, what: 'backup' | 'drill') {
-    const prefix = METRIC_PREFIX + (what === 'drill' ? 'drill_' : '');
+  constructor(registry: GaugeRegistry, what: OutcomeKind) {
+    const prefix = METRIC_PREFIX + (what === 'backup' ? '' : `${what}_`);
+    const noun = what === 'follow' ? 'attempt to store changes' : what;
     const gauge = (name: keyof typeof HELP) =>
-      registry.labelledGauge(prefix + name, HELP[name].replace('%', what));
+      registry.labelledGauge(prefix + name, HELP[name].replace('%', noun));
     this.#gauges = {
       last_timestamp_seconds: gauge('last_timestamp_seconds'),
       last_success_timestamp_seconds: gauge('last_success_timestamp_seconds'),

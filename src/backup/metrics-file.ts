@@ -4,7 +4,12 @@ import { metricsText } from '../metrics/text-format.js';
 import { isErrno } from '../platform/errno.js';
 import type { Fs } from '../platform/fs.js';
 import type { Random } from '../platform/random.js';
-import { type GaugeRegistry, type Outcome, OutcomeGauges } from './backup-metrics.js';
+import {
+  type GaugeRegistry,
+  type Outcome,
+  OutcomeGauges,
+  type OutcomeKind,
+} from './backup-metrics.js';
 
 /** The file is world-readable, because node_exporter may run as another user. */
 const FILE_MODE = 0o644;
@@ -55,13 +60,14 @@ export interface MetricsFileOptions {
  */
 export async function updateMetricsFile(
   { fs, random, path }: MetricsFileOptions,
-  what: 'backup' | 'drill',
+  what: OutcomeKind,
   outcome: Outcome,
 ): Promise<void> {
   const metrics = new FileMetrics();
   const gauges = {
     backup: new OutcomeGauges(metrics, 'backup'),
     drill: new OutcomeGauges(metrics, 'drill'),
+    follow: new OutcomeGauges(metrics, 'follow'),
   };
   metrics.restore(await readSmallFile(fs, path));
   gauges[what].record(outcome);

@@ -1,6 +1,7 @@
-import { keyBytes } from '../base/bytes.js';
+import { EMPTY_BYTES, keyBytes } from '../base/bytes.js';
 import type { CallOptions } from '../client/caller.js';
 import type { Client } from '../client/client.js';
+import { CompactedError } from '../client/errors.js';
 import { hashOf } from '../offline/key-row.js';
 import type { LiveEntry } from '../offline/live-entries.js';
 import type { Clock } from '../platform/clock.js';
@@ -8,6 +9,8 @@ import { nodeClock } from '../platform/node-clock.js';
 import { etcdError, isEtcdError } from '../proto/errors.js';
 import { Event_EventType as EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { summaryOf } from './entry-summary.js';
+import { PastEvents } from './past-events.js';
+import { PastWatch, type PastWatchOptions } from './past-watch.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -22,10 +25,16 @@ import {
   type SourceRange,
   type SourceRevisions,
 } from './source.js';
-import { reportsProgressInOrder, WatchEnd } from './watch-end.js';
 
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 16;
+/**
+ * A watch that owes events may be silent for this many time limits of a call, because the server
+ * reads its whole history before it sends the first event.
+ */
+const SILENT_CALLS = 3;
+/** The limit of that silence if calls have no time limit. */
+const DEFAULT_SILENCE_MILLIS = 15_000;
 
 export interface ClusterSourceOptions {
   readonly client: Client;
@@ -40,7 +49,7 @@ export interface ClusterSourceOptions {
    * work without a leader. Default: false.
    */
   readonly serializable?: boolean | undefined;
-  readonly clock?: Pick<Clock, 'monotonicMillis' | 'setPeriodic'> | undefined;
+  readonly clock?: Pick<Clock, 'monotonicMillis' | 'setTimer'> | undefined;
 }
 
 /** The keys of a running cluster. */
@@ -52,7 +61,7 @@ export class ClusterSource implements KeySource {
   readonly #callOptions: () => CallOptions;
   readonly #scope: SourceRange;
   readonly #serializable: boolean;
-  readonly #clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic'>;
+  readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
 
   constructor(options: ClusterSourceOptions) {
     const { client, name, callOptions, scope, clock, serializable } = options;
@@ -117,31 +126,28 @@ export class ClusterSource implements KeySource {
     const startRevision = Math.max(from, compacted + 1);
     const revision = Math.min(to ?? current, current);
     if (startRevision > revision) return;
-    const { watch: watches, maintenance } = this.#client;
-    const { version } = await maintenance.status(this.#callOptions());
-    const watcher = watches.watch({ ...range, startRevision });
-    const end = new WatchEnd({
-      watches,
-      clock: this.#clock,
+    for await (const events of new PastEvents(
+      this.#watchOptions(),
+      range,
+      startRevision,
       revision,
-      isOrdered: reportsProgressInOrder(version),
-      onSilent: () => watcher.cancel(),
-    });
-    try {
-      for await (const update of watcher) {
-        if (update.error !== undefined) throw update.error;
-        const changes = update.events.flatMap(({ type, kv }) =>
-          kv === undefined || kv.modRevision > revision
-            ? []
-            : [{ isDelete: type === EventType.DELETE, keyValue: kv }],
-        );
-        if (changes.length > 0) yield changes;
-        if (end.isReached(update)) return;
-      }
-    } finally {
-      end.close();
-      watcher.cancel();
+    )) {
+      yield events.flatMap(({ type, kv }) =>
+        kv === undefined ? [] : [{ isDelete: type === EventType.DELETE, keyValue: kv }],
+      );
     }
+  }
+
+  #watchOptions(): PastWatchOptions {
+    const { timeoutMillis, deadlineMillis = 0 } = this.#callOptions();
+    const callMillis = timeoutMillis ?? deadlineMillis - this.#clock.monotonicMillis();
+    const silenceMillis = callMillis > 0 ? SILENT_CALLS * callMillis : DEFAULT_SILENCE_MILLIS;
+    return {
+      client: this.#client,
+      clock: this.#clock,
+      callOptions: () => ({ timeoutMillis: silenceMillis, ...this.#callOptions() }),
+      silenceMillis,
+    };
   }
 
   /**
@@ -157,16 +163,18 @@ export class ClusterSource implements KeySource {
     } catch (error) {
       if (!isEtcdError(error, 'Compacted')) throw error;
     }
-    const watcher = this.#client.watch.watch({ key, startRevision: 1 });
+    const watch = new PastWatch(this.#watchOptions(), { key, rangeEnd: EMPTY_BYTES }, 1);
     try {
-      for await (const { compactRevision, error } of watcher) {
-        if (compactRevision > 0) return compactRevision;
-        if (error !== undefined) throw error;
+      for (;;) {
+        await watch.poll();
+        watch.requireActivity();
       }
+    } catch (error) {
+      if (error instanceof CompactedError) return error.compactRevision;
+      throw error;
     } finally {
-      watcher.cancel();
+      watch.close();
     }
-    throw etcdError('Compacted');
   }
 
   /** Does nothing: the client belongs to the caller. */

@@ -1,20 +1,7 @@
-import type { WatchClient } from '../client/watch-client.js';
 import type { WatchUpdate } from '../client/watcher.js';
-import type { Clock, Timer } from '../platform/clock.js';
 
-/**
- * Interval at which progress is requested. A server does not answer such a request as long as it
- * has old events to send.
- */
-const PROGRESS_MILLIS = 100;
-/**
- * Some servers report progress before they have sent all old events. With such a server, the watch
- * counts as caught up once no event has arrived for this long. These servers look for old events
- * every 100 ms.
- */
-const QUIET_MILLIS = 500;
-/** `onSilent` is called after this long without any update. Some proxies report no progress. */
-const SILENT_MILLIS = 5_000;
+/** etcd sends the events of at most this many old revisions in one response. */
+const BATCH_REVISIONS = 1000;
 
 /**
  * For each minor version of etcd 3, the first patch release that does not report progress too
@@ -35,55 +22,27 @@ export function reportsProgressInOrder(version: string): boolean {
   return minor > 5 || patch >= (FIXED_IN.get(minor) ?? Number.POSITIVE_INFINITY);
 }
 
-export interface WatchEndOptions {
-  readonly watches: Pick<WatchClient, 'requestProgress'>;
-  readonly clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic'>;
-  /** The last revision wanted. */
-  readonly revision: number;
-  /** See {@link reportsProgressInOrder}. */
-  readonly isOrdered: boolean;
-  /** Called when the server has sent nothing for a while, although events may still be missing. */
-  readonly onSilent: () => void;
+/**
+ * How a member shows that it has sent all old events: by its answer to a progress request, by a
+ * response that is not full, or in no way that is known.
+ */
+export type EndSignal = 'progress' | 'short-batch' | 'none';
+
+export function endSignalOf(version: string): EndSignal {
+  if (reportsProgressInOrder(version)) return 'progress';
+  return /^3\.[2-5]\.\d/.test(version) ? 'short-batch' : 'none';
 }
 
-/** Detects when a watch that started in the past has delivered all events up to a revision. */
-export class WatchEnd {
-  readonly #options: WatchEndOptions;
-  readonly #timer: Timer;
-  #lastUpdate: number;
-  #lastEvent: number;
-
-  constructor(options: WatchEndOptions) {
-    const { clock } = options;
-    this.#options = options;
-    this.#lastUpdate = clock.monotonicMillis();
-    this.#lastEvent = this.#lastUpdate;
-    this.#timer = clock.setPeriodic(PROGRESS_MILLIS, () => this.#ask());
-    options.watches.requestProgress();
-  }
-
-  /** Returns whether all events up to the revision have arrived, counting this update. */
-  isReached({ events, header }: Pick<WatchUpdate, 'events' | 'header'>): boolean {
-    const { clock, revision, isOrdered } = this.#options;
-    const now = clock.monotonicMillis();
-    this.#lastUpdate = now;
-    const last = events.at(-1)?.kv;
-    if (last !== undefined) {
-      this.#lastEvent = now;
-      // All events of a revision arrive in one update.
-      return last.modRevision >= revision;
-    }
-    const isCurrent = (header?.revision ?? 0) >= revision;
-    return isCurrent && (isOrdered || now - this.#lastEvent >= QUIET_MILLIS);
-  }
-
-  close(): void {
-    this.#timer.cancel();
-  }
-
-  #ask(): void {
-    const { clock, watches, onSilent } = this.#options;
-    if (clock.monotonicMillis() - this.#lastUpdate >= SILENT_MILLIS) onSilent();
-    else watches.requestProgress();
-  }
+/** Returns the revision up to which an update proves that all events have arrived, or 0. */
+export function provenRevision(
+  { events, header }: Pick<WatchUpdate, 'events' | 'header'>,
+  signal: EndSignal,
+): number {
+  const current = header?.revision ?? 0;
+  // All events of a revision arrive in one update.
+  const last = events.at(-1)?.kv?.modRevision;
+  if (last === undefined) return signal === 'progress' ? current : 0;
+  if (signal !== 'short-batch') return last;
+  const revisions = new Set(events.map(({ kv }) => kv?.modRevision));
+  return revisions.size < BATCH_REVISIONS ? Math.max(last, current) : last;
 }

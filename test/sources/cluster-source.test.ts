@@ -1,9 +1,11 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
+import { nodeClock } from '../../src/platform/node-clock.js';
 import { ClusterSource } from '../../src/sources/cluster-source.js';
+import { PastEvents } from '../../src/sources/past-events.js';
 import { keyPages, prefixRange } from '../../src/sources/source.js';
 import { reportsProgressInOrder } from '../../src/sources/watch-end.js';
-import { startEtcd } from '../../src/testing.js';
+import { startCluster, startEtcd } from '../../src/testing.js';
 
 it('reads pages, revisions and all changes that remain after a compaction', async () => {
   const etcd = await startEtcd();
@@ -45,6 +47,28 @@ it('reads pages, revisions and all changes that remain after a compaction', asyn
     client.close();
     await etcd.stop();
   }
+});
+
+it('fails if the watch is served by a member that stays behind', async () => {
+  const cluster = await startCluster();
+  const lagging = cluster.members.find((member) => member !== cluster.leader);
+  const client = new Client({ endpoints: [cluster.leader?.endpoint ?? ''] });
+  const behind = new Client({ endpoints: [lagging?.endpoint ?? ''] });
+  onTestFinished(async () => {
+    for (const each of [client, behind]) each.close();
+    await cluster.stop();
+  });
+  await client.put('p/a', '1');
+  await behind.get('p/a');
+  cluster.isolate(lagging?.name ?? '');
+  await client.put('p/a', '2');
+  const options = { client: behind, clock: nodeClock, callOptions: () => ({}), silenceMillis: 400 };
+  const read = async () => {
+    for await (const events of new PastEvents(options, prefixRange(Buffer.from('p/')), 1, 3)) {
+      expect(events).toHaveLength(1);
+    }
+  };
+  await expect(read()).rejects.toThrow(/after revision \d may be incomplete: .* nothing new/);
 });
 
 it('recognizes the releases that report watch progress too early', () => {

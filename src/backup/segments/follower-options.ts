@@ -25,7 +25,11 @@ export interface FollowerOptions {
   readonly callOptions: () => CallOptions;
   /** How long changes are collected before they are published. */
   readonly intervalMillis: number;
+  /** How long the follower retries if it cannot store anything. 0 or absent: for ever. */
+  readonly giveUpMillis?: number | undefined;
   readonly onEvent: (event: FollowerEvent) => void;
+  /** Called after each failure, and whenever the store is known to be up to date. */
+  readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;
   /** Stops the follower gracefully: changes that were already received are still published. */
   readonly signal: AbortSignal;
 }

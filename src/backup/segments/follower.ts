@@ -1,10 +1,12 @@
-import { errorMessage, isError } from '../../base/errors.js';
+import { isError } from '../../base/errors.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { SnapshotSaveError } from '../../offline/snapshot-save.js';
 import { isSystemError } from '../../platform/errno.js';
 import { pause } from '../../platform/pause.js';
-import { RpcError } from '../../proto/errors.js';
+import { Pending } from '../../platform/pending.js';
+import { GrpcCode, RpcError } from '../../proto/errors.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
+import type { Manifest } from '../manifest.js';
 import { StoreError } from '../store.js';
 import { BackupChoice, type FollowedBackup } from './backup-choice.js';
 import type { FollowerOptions } from './follower-options.js';
@@ -16,11 +18,11 @@ import {
 } from './history-watch.js';
 import { LeaseTimes } from './lease-times.js';
 import { OpenSegment } from './open-segment.js';
+import { Outage } from './outage.js';
 import { ReceiptTimes } from './receipt-times.js';
 import type { Position } from './segment.js';
 import { segmentEncryption } from './segment-keys.js';
 import { publishSegment } from './segment-store.js';
-import { Pending } from './waiting.js';
 
 /** Size at which a segment is published without waiting for the end of the interval. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
@@ -31,6 +33,10 @@ const IDLE_MILLIS = 60_000;
  * when they are received.
  */
 const LATE_MILLIS = 1000;
+/** Minimum interval at which an idle cluster is asked for its revision. */
+const CHECK_MILLIS = 1000;
+/** How long the watch may send nothing although the cluster has newer changes. */
+const STALLED_MILLIS = 60_000;
 const FIRST_PAUSE_MILLIS = 500;
 const MAX_PAUSE_MILLIS = 30_000;
 
@@ -52,6 +58,10 @@ export class Follower {
   readonly #options: FollowerOptions;
   readonly #backups: BackupChoice;
   readonly #leases: LeaseTimes;
+  readonly #outage: Outage;
+  #checkedMillis = 0;
+  /** Since when the watch is known to owe a change. */
+  #owedMillis: number | undefined;
   #times = new ReceiptTimes();
   /** When the follower last received a change or confirmed that there were no new changes. */
   #liveMillis = 0;
@@ -61,7 +71,14 @@ export class Follower {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
-    this.#backups = new BackupChoice(options);
+    this.#outage = new Outage(options);
+    this.#backups = new BackupChoice({
+      ...options,
+      onEvent: (event) => {
+        if (event.kind === 'backup') this.#outage.stored();
+        options.onEvent(event);
+      },
+    });
     this.#leases = new LeaseTimes(options.client, options.callOptions);
   }
 
@@ -70,7 +87,7 @@ export class Follower {
    * retried.
    * @throws a cluster error if the cluster has never been followed successfully; a store error if
    *   nothing has been stored yet; any permanent error; StoreError if the last changes cannot be
-   *   stored
+   *   stored; GaveUpError if nothing could be stored for `giveUpMillis`
    */
   async run(): Promise<void> {
     const { signal, onEvent } = this.#options;
@@ -81,13 +98,18 @@ export class Follower {
           await this.#followNext();
           failures = 0;
         } catch (error) {
-          if (this.#isFinal(error)) throw error;
+          // A new watch or a new backup follows. If that fails, it counts as a failure.
+          const isRestart = error instanceof HistoryLostError || error instanceof ReconnectedError;
+          if (!isRestart && this.#isFinal(error)) throw error;
           if (signal.aborted) break;
-          onEvent({ kind: 'problem', problem: errorMessage(error) });
+          if (isRestart) onEvent({ kind: 'problem', problem: error.message });
+          else this.#outage.failed(error);
           failures = before === this.#liveMillis ? failures + 1 : 0;
-          if (failures > 0) await pause(pauseMillis(failures), this.#options);
+          if (failures > 0)
+            await pause(Math.min(pauseMillis(failures), this.#outage.leftMillis), this.#options);
         }
       }
+      this.#outage.requireStored();
     } finally {
       await this.#backups.close();
     }
@@ -95,7 +117,6 @@ export class Follower {
 
   #isFinal(error: unknown): boolean {
     const { signal } = this.#options;
-    if (error instanceof HistoryLostError || error instanceof ReconnectedError) return false;
     // A store error during shutdown is final: the last changes could not be stored.
     if (error instanceof StoreError) return signal.aborted || !this.#hasStored;
     return !signal.aborted && !(this.#hasFollowed && isTemporary(error));
@@ -126,18 +147,21 @@ export class Follower {
     const { client, clock, signal, intervalMillis, onEvent } = this.#options;
     const { manifest, end, untilMillis } = followed;
     const keys = await segmentEncryption(this.#options.store, manifest.name, this.#options.keys);
-    const head = await this.#revision(end);
+    const head = await this.#revision(manifest, end);
     const sinceMillis = Math.max(untilMillis, this.#liveMillis);
     const isShort = clock.wallMillis() - sinceMillis < LATE_MILLIS;
     const missed = { revision: head, sinceMillis: isShort ? undefined : sinceMillis };
     const watch = watchHistory(client, end);
     this.#hasFollowed = true;
+    this.#owedMillis = undefined;
     onEvent({ kind: 'following', backup: manifest.name, revision: end.revision });
     let open = new OpenSegment(end, untilMillis);
     let due = clock.monotonicMillis() + intervalMillis;
     const publish = async (): Promise<void> => {
       const startHash = open.start.hash ?? watch.startHash();
       open = await this.#publish({ followed, open, startHash, keys });
+      // End the watch if the store fails, so that the failure is not hidden for a whole interval.
+      this.#publishing.catch(() => watch.cancel());
       due = clock.monotonicMillis() + intervalMillis;
     };
     try {
@@ -146,15 +170,19 @@ export class Follower {
         const left = Math.max(0, due - clock.monotonicMillis());
         const received = await next.within(left, this.#options);
         if (received === undefined) {
-          if (open.isEmpty) await this.#confirm(open);
+          if (open.isEmpty) await this.#confirm(manifest, open);
           // The rest of a large revision is still to come.
           if (!open.isComplete) due = clock.monotonicMillis() + intervalMillis;
           else if (!signal.aborted) await publish();
           continue;
         }
         const { done, value } = received.value;
-        if (done === true) throw new ReconnectedError('the watch has ended');
+        if (done === true) {
+          await this.#publishing;
+          throw new ReconnectedError('the watch has ended');
+        }
         next = new Pending(watch.changes.next());
+        this.#owedMillis = undefined;
         const isNext = value.revision > open.end.revision;
         const isDue = open.buffer.bytes >= SEGMENT_BYTES || clock.monotonicMillis() >= due;
         if (isNext && isDue) {
@@ -203,7 +231,7 @@ export class Follower {
   async #publish(finished: FinishedSegment): Promise<OpenSegment> {
     await this.#publishing;
     this.#publishing = this.#store(finished);
-    // The error is reported later, when the promise is awaited for the next segment or on exit.
+    // The error is reported later, when the promise is awaited.
     this.#publishing.catch(() => {});
     return new OpenSegment(finished.open.end, finished.open.untilMillis);
   }
@@ -228,27 +256,46 @@ export class Follower {
       keys,
     );
     this.#hasStored = true;
+    this.#outage.stored();
     await this.#backups.add(followed, segment);
     onEvent({ kind: 'segment', segment });
   }
 
-  /** Asks the cluster whether it is really idle, and if so, records that in the segment. */
-  async #confirm(open: OpenSegment): Promise<void> {
-    const now = this.#options.clock.wallMillis();
+  /**
+   * Asks the cluster whether it is really idle, and if so, records that in the segment. A watch is
+   * just as silent if the cluster is unreachable, or was restored behind a proxy.
+   */
+  async #confirm(manifest: Manifest, open: OpenSegment): Promise<void> {
+    const { clock, signal } = this.#options;
+    if (signal.aborted || clock.monotonicMillis() - this.#checkedMillis < CHECK_MILLIS) return;
+    this.#checkedMillis = clock.monotonicMillis();
+    const now = clock.wallMillis();
+    if ((await this.#revision(manifest, open.end)) > open.end.revision) {
+      this.#owedMillis ??= this.#checkedMillis;
+      if (this.#checkedMillis - this.#owedMillis < STALLED_MILLIS) return;
+      const problem = `the cluster does not send its changes after revision ${open.end.revision}`;
+      throw new RpcError(GrpcCode.Unavailable, problem);
+    }
+    await this.#publishing;
+    this.#outage.idle();
     if (now - open.untilMillis < IDLE_MILLIS) return;
-    if ((await this.#revision(open.end)) > open.end.revision) return;
     open.confirm(now);
     this.#liveMillis = now;
   }
 
   /**
    * Returns the current revision of the cluster.
-   * @throws RpcError; HistoryLostError if the cluster's revision is lower than `end.revision`
+   * @throws RpcError; HistoryLostError if the cluster's revision is lower than `end.revision`, or
+   *   if it is another cluster
    */
-  async #revision(end: Position): Promise<number> {
+  async #revision({ clusterId }: Manifest, end: Position): Promise<number> {
     const request = { key: FROM_KEY_END, keysOnly: true };
     const { header } = await this.#options.client.kv.range(request, this.#options.callOptions());
     const revision = header?.revision ?? 0;
+    const id = (header?.clusterId ?? 0n).toString(16);
+    if (id !== clusterId) {
+      throw new HistoryLostError(`the cluster has another history: its id is now ${id}`);
+    }
     if (revision >= end.revision) return revision;
     throw new HistoryLostError(`the cluster has gone back to revision ${revision}`);
   }

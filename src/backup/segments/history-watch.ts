@@ -1,5 +1,6 @@
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { Client } from '../../client/client.js';
+import { RollbackError } from '../../client/errors.js';
 import type { Watcher } from '../../client/watcher.js';
 import { isEtcdError } from '../../proto/errors.js';
 import { type Event, Event_EventType } from '../../proto/gen/mvccpb/kv.js';
@@ -81,6 +82,7 @@ async function* changesOf(
   const { header } = watcher;
   for await (const { events, error, isFragment } of watcher) {
     if (error !== undefined) {
+      if (error instanceof RollbackError) throw new HistoryLostError(error.message);
       if (!isEtcdError(error, 'Compacted')) throw error;
       throw new HistoryLostError('the cluster has compacted changes that are not stored yet');
     }
@@ -126,14 +128,20 @@ class RevisionReader {
       if (kv.lease !== 0n) leases.add(kv.lease);
     }
     if (rows.length > 0) yield { revision: this.#revision, rows, leases, isComplete: !continues };
+    // Do not wait for the next revision: an idle cluster may be at the same revision by chance.
+    else if (!continues && events.length > 0) this.#requireSameStart();
   }
 
-  #begin(revision: number): void {
+  #requireSameStart(): void {
     const { hash } = this.#start;
     const isFirst = this.#revision === this.#start.revision;
     if (isFirst && hash !== undefined && this.startHash !== hash) {
       throw new HistoryLostError('the cluster has another history than the backups');
     }
+  }
+
+  #begin(revision: number): void {
+    this.#requireSameStart();
     if (revision !== this.#revision + 1) {
       throw new HistoryLostError(`the cluster did not send revision ${this.#revision + 1}`);
     }

@@ -1,4 +1,4 @@
-import type { Outcome } from '../../backup/backup-metrics.js';
+import type { Outcome, OutcomeKind } from '../../backup/backup-metrics.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { nodeRandom } from '../../platform/node-random.js';
@@ -21,7 +21,7 @@ export const METRICS_FLAG = {
  */
 export async function recordOutcome(
   path: string,
-  what: 'backup' | 'drill',
+  what: OutcomeKind,
   outcome: Outcome | undefined,
 ): Promise<void> {
   if (path === '') return;

@@ -1,3 +1,4 @@
+import type { Outcome } from '../../backup/backup-metrics.js';
 import type { EncryptionKeys } from '../../backup/encryption-keys.js';
 import type { Manifest } from '../../backup/manifest.js';
 import type { KeepRule } from '../../backup/retention.js';
@@ -9,7 +10,8 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { valueFlag } from '../../cli/args/flags.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf, machineSecretOf } from '../../cli/backup/key-flags.js';
-import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
+import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
+import { OutcomeRecorder } from '../../cli/backup/outcome-recorder.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { abortedBySignals } from '../../cli/interruption.js';
@@ -26,6 +28,11 @@ const FLAGS = {
     '10s',
     'how long to collect changes before they are stored; this much can be lost with the cluster',
   ),
+  'give-up-after': valueFlag(
+    'duration',
+    '15m',
+    'exit with an error if no changes could be stored for this long (0 to keep trying)',
+  ),
   ...KEEP_FLAG,
   ...METRICS_FLAG,
   ...ENCRYPTION_FLAGS,
@@ -37,7 +44,7 @@ interface Plan {
   readonly store: BackupStore;
   readonly keys: EncryptionKeys | undefined;
   readonly rules: readonly KeepRule[] | undefined;
-  readonly metricsFile: string;
+  readonly metrics: OutcomeRecorder;
 }
 
 /**
@@ -46,11 +53,12 @@ interface Plan {
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
-    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --to-time and --to-revision then restore any state. Makes a full backup if there is none, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store.';
+    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --to-time and --to-revision then restore any state. Makes a full backup if there is none, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
   static override usage = 'backup follow --to <directory or s3://bucket/prefix>';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
+  #hasWarned = false;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
@@ -62,20 +70,27 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     if (flags.interval <= 0) {
       throw new CommandFailure(ExitCode.BadArguments, '--interval must be above 0');
     }
+    if (flags['give-up-after'] < 0) {
+      throw new CommandFailure(ExitCode.BadArguments, '--give-up-after must not be negative');
+    }
     this.requireFormat('simple', 'json');
     const rules = await keepRules(flags.keep);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../cli/backup/backup-location.js');
     const { Follower } = await import('../../backup/segments/follower.js');
     const { callFailure } = await import('../../cli/session.js');
+    const { GaveUpError } = await import('../../backup/segments/outage.js');
+    const { encryptionWarning } = await import('../../backup/run-backup.js');
+    const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
         const keys = await encryptionKeysOf(flags, this.terminal);
         const store = await openStore(flags.to);
         const client = await session.client();
-        const plan = { session, store, keys, rules, metricsFile: flags['metrics-file'] };
+        const plan = { session, store, keys, rules, metrics };
         await client.maintenance.status(session.deadline());
         await store.prepare();
+        this.#warn(await encryptionWarning(store, keys));
         await new Follower({
           client,
           store,
@@ -84,20 +99,31 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
           backUp: (signal) => this.#backUp(plan, signal),
           callOptions: () => session.deadline(),
           intervalMillis: flags.interval,
+          giveUpMillis: flags['give-up-after'],
           onEvent: (event) => this.#tell(event, store),
+          onOutcome: (isSuccess) => metrics.record('follow', isSuccess ? success() : undefined),
           signal: abortedBySignals(),
         }).run();
       } catch (error) {
-        // An RpcError gets here only if the cluster did not answer when the command started.
-        if (error instanceof RpcError) throw callFailure(error, ExitCode.BadConnection);
-        throw backupFailure(error);
+        metrics.record('follow', undefined);
+        const cause = error instanceof GaveUpError ? error.cause : error;
+        const failure =
+          cause instanceof RpcError
+            ? callFailure(cause, ExitCode.BadConnection)
+            : backupFailure(cause);
+        if (!(error instanceof GaveUpError)) throw failure;
+        const exitCode = failure instanceof CommandFailure ? failure.exitCode : ExitCode.Error;
+        const hint = '--give-up-after sets how long backup follow keeps trying';
+        throw new CommandFailure(exitCode, error.message, { cause, hint });
+      } finally {
+        await metrics.flush();
       }
     });
   }
 
   /** Makes a full backup, and removes the backups that no retention rule keeps. */
   async #backUp(
-    { session, store, keys, rules, metricsFile }: Plan,
+    { session, store, keys, rules, metrics }: Plan,
     signal: AbortSignal,
   ): Promise<Manifest> {
     const { backupOutcome } = await import('../../backup/backup-metrics.js');
@@ -114,34 +140,40 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         keys,
         secret: keys && (await machineSecretOf(this.terminal)),
         temporaryPath: await snapshotPath(store, keys !== undefined),
+        onWarning: (warning) => this.#warn(warning),
         signal,
       });
-      // Only report the errors of the next steps. The backup itself is complete, and failing here
+      // Only report a failure to remove backups. The backup itself is complete, and failing here
       // would cause another backup to be made.
-      const report = (error: unknown): void =>
-        this.#tell({ kind: 'problem', problem: errorMessage(error) }, store);
+      const report = (error: unknown): void => this.#log(errorMessage(error));
       if (rules !== undefined) {
         const { removeExpired } = await import('../../backup/retention.js');
         await removeExpired(store, rules, manifest).catch(report);
       }
-      await recordOutcome(metricsFile, 'backup', backupOutcome(manifest)).catch(report);
+      metrics.record('backup', backupOutcome(manifest));
       return manifest;
     } catch (error) {
-      if (!signal.aborted) {
-        await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
-          this.#tell({ kind: 'problem', problem: errorMessage(refusal) }, store);
-        });
-      }
+      if (!signal.aborted) metrics.record('backup', undefined);
       throw error;
     } finally {
       own.close();
     }
   }
 
+  #warn(warning: string | undefined): void {
+    if (warning === undefined || this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#log(`Warning: ${warning}`);
+  }
+
+  #log(line: string): void {
+    this.terminal.error(`${line}\n`);
+  }
+
   #tell(event: FollowerEvent, store: BackupStore): void {
     if (event.kind === 'problem') {
-      this.terminal.error(`${event.problem}\n`);
-    } else if (this.parsedArguments.flags['write-out'] === 'json') {
+      this.#log(event.problem);
+    } else if (this.requireFormat('simple', 'json') === 'json') {
       this.terminal.out(`${JSON.stringify(event)}\n`);
     } else if (event.kind === 'backup') {
       const { file, revision, keys } = event.manifest;
@@ -151,4 +183,9 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
     }
   }
+}
+
+function success(): Outcome {
+  const endedAt = nodeClock.wallMillis();
+  return { endedAt, isSuccess: true, durationMillis: undefined, bytes: undefined };
 }

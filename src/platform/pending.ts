@@ -1,4 +1,4 @@
-import { type PauseOptions, pause } from '../../platform/pause.js';
+import { type PauseOptions, pause } from './pause.js';
 
 type Result<T> = { readonly value: T } | { readonly error: unknown };
 

@@ -1,0 +1,44 @@
+import type { Outcome, OutcomeKind } from '../../backup/backup-metrics.js';
+import { errorMessage } from '../../base/errors.js';
+import { recordOutcome } from './metrics-flag.js';
+
+/**
+ * Writes outcomes to the metrics file in the background. It writes one at a time, because each write
+ * reads the file first. Of the waiting outcomes of a kind, only the latest is written.
+ */
+export class OutcomeRecorder {
+  readonly #path: string;
+  readonly #onProblem: (problem: string) => void;
+  readonly #waiting = new Map<OutcomeKind, Outcome | undefined>();
+  #writing: Promise<void> = Promise.resolve();
+  #isFailing = false;
+
+  /** @param onProblem called once for each series of failed writes */
+  constructor(path: string, onProblem: (problem: string) => void) {
+    this.#path = path;
+    this.#onProblem = onProblem;
+  }
+
+  /** @param outcome undefined for a failure */
+  record(kind: OutcomeKind, outcome: Outcome | undefined): void {
+    if (!this.#waiting.has(kind)) this.#writing = this.#writing.then(() => this.#write(kind));
+    this.#waiting.set(kind, outcome);
+  }
+
+  /** Waits until all outcomes are written. */
+  flush(): Promise<void> {
+    return this.#writing;
+  }
+
+  async #write(kind: OutcomeKind): Promise<void> {
+    const outcome = this.#waiting.get(kind);
+    this.#waiting.delete(kind);
+    try {
+      await recordOutcome(this.#path, kind, outcome);
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) this.#onProblem(`the metrics are not written: ${errorMessage(error)}`);
+      this.#isFailing = true;
+    }
+  }
+}
