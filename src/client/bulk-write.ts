@@ -116,9 +116,10 @@ class BulkWriter {
     const success = sent.flatMap((write) =>
       write === undefined ? [] : [operationOf(write, isDryRun)],
     );
+    const failure = isDryRun ? [] : quotaProbe(sent);
     let response: TxnResponse;
     try {
-      response = await kv.txn({ success }, callOptions?.());
+      response = await kv.txn({ success, failure }, callOptions?.());
     } catch (error) {
       if (isEtcdError(error, 'LeaseNotFound') && (await this.#askForLeases(batch, true))) {
         yield* this.write(batch);
@@ -183,6 +184,16 @@ class BulkWriter {
     );
     return found.includes(false);
   }
+}
+
+/**
+ * Returns a put for the failure branch, which never runs because the transaction has no condition.
+ * etcd 3.4 checks its quota and the alarm NOSPACE only for puts that are not nested.
+ */
+function quotaProbe(writes: readonly (GuardedWrite | undefined)[]): RequestOp[] {
+  const key = writes.find((write) => write?.content !== undefined)?.key;
+  if (key === undefined) return [];
+  return [{ request: { $case: 'requestPut', value: PutRequest.create({ key }) } }];
 }
 
 function sizeOf({ key, content }: GuardedWrite): number {

@@ -126,3 +126,17 @@ it('writes large values one at a time, and finds them unchanged on a second run'
   expect(await outcomesOf(world, writes)).toEqual(['unchanged', 'unchanged']);
   await world.close();
 });
+
+it('shows a put to a server that checks its quota only for puts that are not nested', async () => {
+  const world = await World.play([]);
+  const txn = async (request: Partial<TxnRequest>) => {
+    const operations = [...(request.success ?? []), ...(request.failure ?? [])];
+    if (operations.some((each) => each.request?.$case === 'requestPut')) throw etcdError('NoSpace');
+    return world.kv.txn(request);
+  };
+  const deletion = { key: latin1('a'), content: undefined, notAfter: undefined };
+  const put = { ...deletion, content: { value: latin1('x'), lease: 0n } };
+  await expect(outcomesOf(world, [put], { kv: { txn } })).rejects.toThrow('space exceeded');
+  expect(await outcomesOf(world, [deletion], { kv: { txn } })).toEqual(['unchanged']);
+  await world.close();
+});
