@@ -3,7 +3,7 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag, type Flags, valueFlag } from '../cli/args/flags.js';
 import { BaseCommand, type BatchContext } from '../cli/base-command.js';
 import { BatchTerminal, KeptOutput, outputFields } from '../cli/batch/batch-terminal.js';
-import { readLines } from '../cli/batch/read-lines.js';
+import { checkedLines } from '../cli/batch/checked-lines.js';
 import { LineError, splitLine } from '../cli/batch/split-line.js';
 import { unsuitability } from '../cli/batch/unsuitable-commands.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
@@ -35,7 +35,7 @@ interface Outcome {
 export default class Batch extends BaseCommand<typeof FLAGS> {
   static override summary = 'Runs many commands, one a line, over one connection';
   static override description =
-    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell, but nothing is expanded; "#" starts a comment. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
+    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
   static override usage = 'batch [options] [file]';
   static override section: Section = 'Utility commands';
   static override flags = FLAGS;
@@ -66,7 +66,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     let last = Promise.resolve();
     try {
       let line = 0;
-      for await (const text of readLines(path, this.terminal)) {
+      for await (const text of checkedLines(path, this.terminal, flags.results)) {
         if (isOver()) break;
         const outcome = run(text, ++line);
         if (outcome === undefined) continue;
@@ -77,9 +77,9 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
         if (waiting.length >= jobs) await waiting.shift();
         if (isOver()) break;
       }
-      await last;
     } finally {
-      clients.close();
+      // Commands that have started are completed, even if a later line is refused.
+      await last.finally(() => clients.close());
     }
     const [first] = failed;
     if (first === undefined) return;

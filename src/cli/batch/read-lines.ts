@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import type { Readable } from 'node:stream';
+import { TextError, utf8Stream } from '../../base/decode-text.js';
 import { isSystemError } from '../../platform/errno.js';
 import { argumentText } from '../args/argument-bytes.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -10,29 +11,31 @@ import type { Terminal } from '../terminal.js';
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
 
 /**
- * Reads a file, or standard input if the path is `-`, line by line. Bytes that are not UTF-8 are
- * preserved.
+ * Reads a file, or standard input if the path is `-`, and yields the lines that have arrived
+ * together. UTF-16 is converted; other bytes that are not UTF-8 are preserved, as by a shell.
  * @throws CommandFailure if the file cannot be read or a line is too long
  */
-export async function* readLines(path: string, terminal: Terminal): AsyncGenerator<string> {
+export async function* readLines(path: string, terminal: Terminal): AsyncGenerator<string[]> {
   try {
     yield* linesOf(path === '-' ? terminal.stdin : createReadStream(path));
   } catch (error) {
+    if (error instanceof TextError) throw new CommandFailure(ExitCode.InvalidInput, error.message);
     throw isSystemError(error) ? fileFailure(error.syscall ?? 'open', path, error) : error;
   }
 }
 
-async function* linesOf(stream: Readable): AsyncGenerator<string> {
+async function* linesOf(stream: Readable): AsyncGenerator<string[]> {
   let parts: Buffer[] = [];
   let length = 0;
-  for await (const chunk of stream) {
-    let rest = Buffer.from(chunk);
+  for await (let rest of utf8Stream(stream)) {
+    const lines: string[] = [];
     for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n')) {
-      yield argumentText(Buffer.concat([...parts, rest.subarray(0, end)]));
+      lines.push(argumentText(Buffer.concat([...parts, rest.subarray(0, end)])));
       parts = [];
       length = 0;
       rest = rest.subarray(end + 1);
     }
+    yield lines;
     parts.push(rest);
     length += rest.length;
     if (length > MAX_LINE_BYTES) {
@@ -40,5 +43,5 @@ async function* linesOf(stream: Readable): AsyncGenerator<string> {
       throw new CommandFailure(ExitCode.InvalidInput, message);
     }
   }
-  if (length > 0) yield argumentText(Buffer.concat(parts));
+  if (length > 0) yield [argumentText(Buffer.concat(parts))];
 }

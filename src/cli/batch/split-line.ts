@@ -1,41 +1,73 @@
 import { argumentBytes, argumentText } from '../args/argument-bytes.js';
+import { QUOTED, syntaxAtStart, syntaxInDoubleQuotes, syntaxInWord } from './shell-syntax.js';
 
-/** A batch line has an unclosed quote or ends with a backslash. */
+/** A batch line is unfinished, or has shell syntax that `batch` does not implement. */
 export class LineError extends Error {
   override readonly name = 'LineError';
 }
 
 /** The only characters that a backslash escapes within double quotes. */
 const ESCAPED_IN_DOUBLE_QUOTES = /["\\$`]/;
-/** The escapes of `$'...'` other than `\xHH`. */
+/** The escapes of `$'...'` that have no digits. */
 const ESCAPES: Readonly<Record<string, string>> = {
   a: '\x07',
   b: '\b',
   e: '\x1b',
+  E: '\x1b',
   f: '\f',
   n: '\n',
   r: '\r',
   t: '\t',
   v: '\v',
+  '\\': '\\',
+  "'": "'",
+  '"': '"',
+  '?': '?',
 };
+
+/** An escape of `$'...'`. */
+const ANSI_ESCAPE = /(\\(?:x[\da-fA-F]{1,2}|[0-7]{1,3}|u[\da-fA-F]{1,4}|U[\da-fA-F]{1,8}|.))/s;
+/** A run of characters that neither end a word nor begin a quotation. */
+const PLAIN = /[^ \t\r\n\\'"$]+|\$/y;
 
 /**
  * Splits a line into words as a POSIX shell does, with `'...'`, `"..."`, `$'...'`, backslashes and
- * comments. Nothing is expanded: `$HOME`, `*` and `;` are taken literally.
+ * comments. A line to which a shell would do more than this is refused.
  * @throws LineError
  */
-export function splitLine(line: string): string[] {
+export function splitLine(text: string): string[] {
+  const line = text.replace(/\r$/, '');
   const words: string[] = [];
-  let word: string | undefined;
-  for (let at = 0; at < line.length; at++) {
+  const bareWords: string[] = [];
+  for (let at = 0; at < line.length; ) {
     const character = line.charAt(at);
-    if (' \t\r\n'.includes(character)) {
-      if (word !== undefined) words.push(word);
-      word = undefined;
+    if (character === '#' || character === '\r') {
+      // A file with such line ends would be read as one command, or as one comment.
+      if (/\r[^\r]/.test(line.slice(at)))
+        throw new LineError('lines must end with LF or CRLF, not CR');
+      break;
+    }
+    if (' \t\n'.includes(character)) {
+      at++;
       continue;
     }
-    if (character === '#' && word === undefined) return words;
-    word ??= '';
+    const { word, bare, end } = readWord(line, at);
+    words.push(word);
+    bareWords.push(bare);
+    at = end;
+  }
+  refuse(syntaxAtStart(bareWords));
+  for (const bare of bareWords) refuse(syntaxInWord(bare));
+  return words;
+}
+
+/** Reads a word. `bare` is its unquoted text, with a placeholder for each quoted part. */
+function readWord(line: string, start: number): { word: string; bare: string; end: number } {
+  let word = '';
+  let bare = '';
+  let at = start;
+  for (; at < line.length && !' \t\r\n'.includes(line.charAt(at)); at++) {
+    const character = line.charAt(at);
     if (character === '\\') {
       if (++at === line.length) throw new LineError('a line cannot end with a backslash');
       word += line.charAt(at);
@@ -44,15 +76,27 @@ export function splitLine(line: string): string[] {
       const content = line.slice(at + 1, end);
       word += character === "'" ? content : unescapeDouble(content);
       at = end;
-    } else if (character === '$' && line.charAt(at + 1) === "'") {
+    } else if (line.startsWith("$'", at)) {
       const end = closingQuote(line, at + 1, true);
       word += unescapeAnsi(line.slice(at + 2, end));
       at = end;
+    } else if (line.startsWith('$"', at)) {
+      throw new LineError('$"..." is shell syntax for a translation, which batch does not have');
     } else {
-      word += character;
+      PLAIN.lastIndex = at;
+      const plain = PLAIN.exec(line)?.[0] ?? character;
+      word += plain;
+      bare += plain;
+      at += plain.length - 1;
+      continue;
     }
+    bare += QUOTED;
   }
-  return word === undefined ? words : [...words, word];
+  return { word, bare, end: at };
+}
+
+function refuse(reason: string | undefined): void {
+  if (reason !== undefined) throw new LineError(reason);
 }
 
 /** Returns the position of the closing quote of the quoted text at `start`. */
@@ -66,6 +110,7 @@ function closingQuote(line: string, start: number, hasEscapes: boolean): number 
 }
 
 function unescapeDouble(text: string): string {
+  refuse(syntaxInDoubleQuotes(text.replace(/\\./gs, QUOTED)));
   return text.replace(/\\(.)/gs, (whole, character: string) =>
     ESCAPED_IN_DOUBLE_QUOTES.test(character) ? character : whole,
   );
@@ -76,11 +121,21 @@ function unescapeDouble(text: string): string {
  * character.
  */
 function unescapeAnsi(text: string): string {
-  const parts = text.split(/(\\x[0-9a-fA-F]{1,2}|\\.)/s).map((part) => {
-    if (!part.startsWith('\\')) return argumentBytes(part);
-    const letter = part.charAt(1);
-    if (part.length > 2) return Buffer.of(Number.parseInt(part.slice(2), 16));
-    return argumentBytes(ESCAPES[letter] ?? letter);
-  });
+  const parts = text
+    .split(ANSI_ESCAPE)
+    .map((part, index) => (index % 2 === 0 ? argumentBytes(part) : escapedBytes(part)));
   return argumentText(Buffer.concat(parts));
+}
+
+function escapedBytes(sequence: string): Buffer {
+  const letter = sequence.charAt(1);
+  if (/[0-7]/.test(letter)) return Buffer.of(Number.parseInt(sequence.slice(1), 8));
+  if (letter === 'c') throw new LineError('the escape \\c is not supported; use \\xHH');
+  if (sequence.length === 2) return argumentBytes(ESCAPES[letter] ?? sequence);
+  const code = Number.parseInt(sequence.slice(2), 16);
+  if (letter === 'x') return Buffer.of(code);
+  if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) {
+    throw new LineError(`${sequence} is not a character`);
+  }
+  return Buffer.from(String.fromCodePoint(code));
 }

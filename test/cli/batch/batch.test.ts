@@ -119,6 +119,51 @@ describe('batch', () => {
     expect((await batch(conversation, '--jobs', '4')).stdout).toBe('OK\ntalk\n1\n');
   });
 
+  it.each([[[]], [['--keep-going']], [['--results', '--jobs=4']]])(
+    'runs nothing from a file or a pipe that has shell syntax, with %j',
+    async (flags) => {
+      const lines = ['put never 1', ...Array(20_000).fill('# far'), 'del a >/dev/null'];
+      const file = join(directory, 'script');
+      writeFileSync(file, lines.join('\n'));
+      async function* chunks() {
+        yield `${lines.slice(0, -1).join('\n')}\n`;
+        yield* lines.slice(-1);
+      }
+      for (const result of [await batch([], file, ...flags), await batch(chunks, ...flags)]) {
+        expect(result).toMatchObject({ stdout: '', exitCode: 128 });
+        expect(result.stderr).toMatch(/line 20002: ">" is shell syntax.*\n.*no command was run/);
+      }
+      expect((await batch(['get never'])).stdout).toBe('');
+    },
+  );
+
+  it('ends at shell syntax that arrives after a pause, even with --keep-going', async () => {
+    async function* slowly(printed: () => string) {
+      yield 'put slow 1\n';
+      await vi.waitUntil(() => printed() === 'OK\n', 20_000);
+      yield 'if false\ndel slow\n';
+    }
+    const { stdout, stderr, exitCode } = await batch(slowly, '--keep-going');
+    expect([stdout, exitCode]).toEqual(['OK\n', 128]);
+    expect(stderr).toContain('no command after line 1 was run');
+  });
+
+  it('answers a refused line like any other to a program that waits for results', async () => {
+    async function* conversation(printed: () => string) {
+      yield 'del a >x\n';
+      await vi.waitUntil(() => printed() !== '', 20_000);
+      yield 'put answered 1\n';
+    }
+    const { stdout } = await batch(conversation, '--results', '--keep-going');
+    expect(stdout.match(/"exitCode":\d+/g)).toEqual(['"exitCode":128', '"exitCode":0']);
+  });
+
+  it.each(['utf8', 'utf16le'] as const)('reads a file that Windows saved as %s', async (form) => {
+    const file = join(directory, form);
+    writeFileSync(file, '\ufeffput city Zürich\r\nget city\r\n', form);
+    expect((await batch([], file)).stdout).toBe('OK\ncity\nZürich\n');
+  });
+
   it('asks once for the password if the commands come from a file', async () => {
     const file = join(directory, 'as-root');
     writeFileSync(file, 'put i 1\nget i');

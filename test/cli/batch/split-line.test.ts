@@ -23,10 +23,49 @@ describe('splitLine', () => {
     expect(splitLine(line)).toEqual(expected);
   });
 
-  it('expands nothing', () => {
-    expect(splitLine('put $HOME *; `id` && $(id) ~ {a,b}')).toEqual(
-      'put $HOME *; `id` && $(id) ~ {a,b}'.split(' '),
-    );
+  it.each([
+    ['del a >/dev/null', 'a redirection'],
+    ['del a 2>&1', 'a redirection'],
+    ['put a <file', 'a redirection'],
+    ['txn <<EOF', 'a here-document'],
+    ['del a|cat', 'a pipe'],
+    ['del a ;', 'a list of commands'],
+    ['del a && del b', 'a list of commands'],
+    ['del a ||true', 'a list of commands'],
+    ['del a &', 'in the background'],
+    ['(del a)', 'a subshell'],
+    ['del a $END', 'a variable'],
+    ['del a $@', 'a variable'],
+    ['del "$1" --prefix', 'also in double quotes'],
+    ['put a "\\\\$(id)"', 'also in double quotes'],
+    ['put a "`id`"', 'also in double quotes'],
+    ['del a $(id)', 'the output of a command'],
+    ['del a `id`', 'the output of a command'],
+    ['put a $"b"', 'a translation'],
+    ['del /app/*', 'a pattern'],
+    ['del a?', 'a pattern'],
+    ['del a[12]', 'a pattern'],
+    ['del a/{b,"c"}', 'a list of words'],
+    ['del a{1..3}', 'a list of words'],
+    ['snapshot save ~/a.db', 'a home directory'],
+    ['if false', 'belongs to the shell'],
+    ['cd /tmp', 'belongs to the shell'],
+    ['ETCDCTL_ENDPOINTS="other" etcdctl del a', 'does not set variables'],
+    ['export A=1 B=2', 'does not set variables'],
+    ['del a\rget', 'not CR'],
+    ['# comment\rput a 1', 'not CR'],
+  ])('refuses %j', (line, reason) => {
+    expect(() => splitLine(line)).toThrow(reason);
+  });
+
+  it.each([
+    String.raw`put '$HOME *; > ~' "a;b|c*{d,e}" \>\$x "\$x 5$" 5$`,
+    'put a~b {} {a} a=b if ! [ ] } # > $x',
+    'member add a --peer-urls=http://[::1]:2380 [::1]:2379 http://host/?a=1',
+    String.raw`put $'\101\x41\q\'\\\E\?' {a\,b}`,
+  ])('takes as text what bash takes as text: %s', (line) => {
+    const printed = execFileSync('bash', ['-c', `printf '%s\\0' ${line}`], { encoding: 'utf8' });
+    expect(splitLine(`${line}\r`)).toEqual(printed.split('\0').slice(0, -1));
   });
 
   it('reads the shell words that the program itself prints', () => {

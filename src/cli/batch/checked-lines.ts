@@ -1,0 +1,112 @@
+import { ReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { nodeClock } from '../../platform/node-clock.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../offline-command.js';
+import type { Terminal } from '../terminal.js';
+import { readLines } from './read-lines.js';
+import { LineError, splitLine } from './split-line.js';
+
+/**
+ * A pipe is read ahead until it ends. But its writer may be waiting for an answer, or may never
+ * stop, so the first command also starts after a pause, a time or a number of characters.
+ */
+const PAUSE_MILLIS = 250;
+const MAX_AHEAD_MILLIS = 5_000;
+const MAX_AHEAD_LENGTH = 64 * 1024 * 1024;
+
+type Groups = AsyncGenerator<string[]>;
+
+/**
+ * Yields the lines of a batch, after it has checked the syntax of as many as can be known: all of a
+ * file, and those that a pipe has delivered. Where each line gets an answer before the next one is
+ * written, the lines are not checked here, so that a wrong one fails like any other command.
+ * @param hasResults whether a program can read the outcome of each line
+ * @throws CommandFailure if a line is refused, or the input cannot be read
+ */
+export async function* checkedLines(
+  path: string,
+  terminal: Terminal,
+  hasResults: boolean,
+): AsyncGenerator<string> {
+  const groups = readLines(path, terminal);
+  const isTyped = path === '-' && 'isTTY' in terminal.stdin && terminal.stdin.isTTY === true;
+  if (path !== '-' && (await isFile(path))) {
+    let count = 0;
+    for await (const lines of readLines(path, terminal)) count = check(lines, count, 0);
+  } else if (!isTyped) {
+    // Node gives standard input this class if it is a file, which has no pauses to wait for.
+    yield* pipedLines(groups, path === '-' && terminal.stdin instanceof ReadStream, hasResults);
+    return;
+  }
+  for await (const lines of groups) yield* lines;
+}
+
+async function* pipedLines(
+  groups: Groups,
+  endsSurely: boolean,
+  hasResults: boolean,
+): AsyncGenerator<string> {
+  const ahead: string[][] = [];
+  let length = 0;
+  let next = groups.next();
+  let arrived: Awaited<typeof next> | undefined = await next;
+  const deadline = nodeClock.monotonicMillis() + MAX_AHEAD_MILLIS;
+  while (arrived !== undefined && arrived.done !== true) {
+    ahead.push(arrived.value);
+    for (const line of arrived.value) length += line.length + 1;
+    next = groups.next();
+    // The promise is awaited below, unless the batch ends before it needs further lines.
+    next.catch(() => {});
+    if (length > MAX_AHEAD_LENGTH || (!endsSurely && nodeClock.monotonicMillis() > deadline)) break;
+    arrived = endsSurely ? await next : await unlessPaused(next);
+  }
+  const isDialogue = hasResults && arrived === undefined;
+  let count = 0;
+  const checked = (lines: string[]): string[] => {
+    if (!isDialogue) count = check(lines, count, count);
+    return lines;
+  };
+  yield* checked(ahead.splice(0).flat());
+  const following = await next;
+  if (following.done === true) return;
+  yield* checked(following.value);
+  for await (const lines of groups) yield* checked(lines);
+}
+
+/** Returns the result, or undefined if it takes longer than a pause. */
+function unlessPaused<Result>(result: Promise<Result>): Promise<Result | undefined> {
+  return new Promise((resolve, reject) => {
+    // If this process was held up, input that has arrived meanwhile is read before setImmediate.
+    const timer = nodeClock.setTimer(PAUSE_MILLIS, () => setImmediate(() => resolve(undefined)));
+    result.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}
+
+/**
+ * @param before the number of earlier lines
+ * @param started the number of lines that have been run
+ * @returns the number of the last line
+ */
+function check(lines: readonly string[], before: number, started: number): number {
+  for (const [index, line] of lines.entries()) {
+    try {
+      splitLine(line);
+    } catch (error) {
+      if (!(error instanceof LineError)) throw error;
+      const message = `line ${before + index + 1}: ${error.message}`;
+      const hint =
+        started === 0 ? 'no command was run' : `no command after line ${started} was run`;
+      throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+    }
+  }
+  return before + lines.length;
+}
+
+async function isFile(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).isFile();
+  } catch (error) {
+    throw fileFailure('open', path, error);
+  }
+}
