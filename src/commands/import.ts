@@ -1,20 +1,43 @@
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
-import { isRepeatable, readRecordFile } from '../cli/keys/record-file.js';
+import { CommandFailure, ExitCode } from '../cli/exit.js';
+import {
+  refuseContradictions,
+  withoutGuards,
+  withStrictGuards,
+} from '../cli/import/import-guards.js';
+import type { RecordOptions, RecordWrite } from '../cli/import/record-decoder.js';
+import { withRepeatableInput } from '../cli/import/repeatable-input.js';
+import { readRecordFile } from '../cli/keys/record-file.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
 import type { ProgramName, Section } from '../cli/programs.js';
-import type { GuardedWrite } from '../client/bulk-write.js';
 
-const FLAGS = WRITE_FLAGS;
+const ENCODINGS = ['text', 'base64'] as const;
+
+const FLAGS = {
+  ...WRITE_FLAGS,
+  overwrite: boolFlag('also replace keys that exist with another value'),
+  'same-cluster': boolFlag(
+    'the file comes from this cluster: replace keys that were not changed after the revision in the file',
+  ),
+  encoding: valueFlag(
+    'string',
+    '',
+    'text or base64: how keys and values are written, if the file does not show it',
+    { values: ENCODINGS },
+  ),
+  'empty-values': boolFlag('keys without a value in the file have an empty value'),
+};
 
 type Input = ParsedArguments<typeof FLAGS>;
 
-/** `import`, which only etcdkit has: writes keys from a file of JSON lines. */
+/** `import`, which only etcdkit has: writes keys from a file. */
 export default class Import extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Writes keys from a file of JSON lines';
+  static override summary = 'Writes keys from a file of JSON, YAML or CSV';
   static override description =
-    'Writes the keys of a file with one JSON object per line, as "del --save-to", "get -w jsonl" and "diff -w jsonl" write it. A key is written only if it has not been changed since the revision in the file, unless --overwrite is set. It can be repeated after an interruption. "-" reads from stdin.';
+    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
   static override usage = 'import [options] <file>';
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -23,20 +46,44 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   protected override async execute({ flags, positionals }: Input): Promise<void> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
     const asJson = this.requireFormat('simple', 'json') === 'json';
-    const read = () => readRecordFile(path, this.terminal);
-    // Read the whole file first, to find errors before anything is written.
-    if (await isRepeatable(path)) for await (const _writes of read());
-    await this.withSession(async (session) => {
-      const writes = flags.overwrite ? withoutGuards(read()) : read();
+    const options = recordOptions(flags);
+    await withRepeatableInput(path, this.terminal, async (open) => {
+      // Read the whole file first, to find errors before anything is written.
+      const warn = (message: string): void => this.terminal.error(`Warning: ${message}\n`);
+      const checked = readRecordFile(path, this.terminal, { ...options, warn }, open());
+      if (flags.overwrite || flags['same-cluster']) for await (const _writes of checked);
+      else await refuseContradictions(checked);
+      await this.#write(() => readRecordFile(path, this.terminal, options, open()), flags, asJson);
+    });
+  }
+
+  #write(
+    read: () => AsyncIterable<RecordWrite[]>,
+    flags: Input['flags'],
+    asJson: boolean,
+  ): Promise<void> {
+    return this.withSession(async (session) => {
+      const { kv } = await session.client();
+      const current = async (key: Buffer) => (await kv.range({ key }, session.deadline())).kvs[0];
+      const isStrict = !flags.overwrite && !flags['same-cluster'];
+      const records = flags.overwrite ? withoutGuards(read()) : read();
+      const writes = isStrict ? withStrictGuards(records, current) : records;
       const counts = await writeKeys(writes, session, this.terminal, flags);
       const done = flags['dry-run'] ? 'would be written' : 'written';
       await this.write(asJson ? countsJson(counts) : countsText(counts, done));
+      if (isStrict && counts.newer > 0 && !asJson) this.terminal.error(KEPT_NOTE);
     });
   }
 }
 
-async function* withoutGuards(batches: AsyncIterable<GuardedWrite[]>) {
-  for await (const writes of batches) {
-    yield writes.map((write) => ({ ...write, notAfter: undefined }));
+const KEPT_NOTE =
+  'Keys that exist with another value count as changed, because the file may come from another cluster. If it comes from this one, set --same-cluster.\n';
+
+function recordOptions(flags: Input['flags']): RecordOptions {
+  const encoding = ENCODINGS.find((each) => each === flags.encoding);
+  if (encoding === undefined && flags.encoding !== '') {
+    const message = `unknown --encoding ${flags.encoding}: must be ${ENCODINGS.join(' or ')}`;
+    throw new CommandFailure(ExitCode.BadArguments, message);
   }
+  return { encoding, hasEmptyValues: flags['empty-values'] };
 }

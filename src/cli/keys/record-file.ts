@@ -1,42 +1,35 @@
 import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import type { GuardedWrite } from '../../client/bulk-write.js';
+import { TextError } from '../../base/decode-text.js';
 import { isSystemError } from '../../platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { RecordError } from '../import/field-values.js';
+import { readRecords } from '../import/read-records.js';
+import type { RecordOptions, RecordWrite } from '../import/record-decoder.js';
 import { fileFailure } from '../offline-command.js';
 import type { Terminal } from '../terminal.js';
-import { RecordError, readRecords } from './key-records.js';
 
 /** Stands for stdin. */
 const STDIN = '-';
 
 /**
- * Returns whether a file can be read several times, unlike stdin and pipes.
- * @throws CommandFailure if the file does not exist or cannot be accessed
- */
-export async function isRepeatable(path: string): Promise<boolean> {
-  if (path === STDIN) return false;
-  try {
-    return (await stat(path)).isFile();
-  } catch (error) {
-    throw fileFailure('open', path, error);
-  }
-}
-
-/**
  * Reads the records of a file, or of stdin if the path is `-`.
+ * @param content the content, if it is not to be read from `path`
  * @throws CommandFailure
  */
 export async function* readRecordFile(
   path: string,
   terminal: Terminal,
-): AsyncGenerator<GuardedWrite[]> {
+  options: RecordOptions = {},
+  content?: AsyncIterable<Buffer>,
+): AsyncGenerator<RecordWrite[]> {
   try {
-    yield* readRecords(path === STDIN ? terminal.stdin : createReadStream(path));
+    const chunks = content ?? (path === STDIN ? terminal.stdin : createReadStream(path));
+    yield* readRecords(chunks, options);
   } catch (error) {
-    if (error instanceof RecordError) {
+    if (error instanceof RecordError || error instanceof TextError) {
       const name = path === STDIN ? 'stdin' : path;
-      throw new CommandFailure(ExitCode.InvalidInput, `${name}, ${error.message}`);
+      const separator = error.message.startsWith('line ') ? ',' : ':';
+      throw new CommandFailure(ExitCode.InvalidInput, `${name}${separator} ${error.message}`);
     }
     if (!isSystemError(error)) throw error;
     throw fileFailure(error.syscall ?? 'open', path, error);

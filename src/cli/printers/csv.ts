@@ -35,9 +35,17 @@ function cell(value: PlainValue | undefined): string {
   return typeof value === 'object' ? quoted(plainJson(value)) : String(value);
 }
 
+/** Removes the apostrophe that {@link csvLine} has put before the text of a cell. */
+export function unprotectedText(cell: string): string {
+  return cell.startsWith("'") && needsProtection(cell.slice(1)) ? cell.slice(1) : cell;
+}
+
+function needsProtection(text: string): boolean {
+  return FORMULA.test(text) || (CONVERTED.test(text) && !KEPT_NUMBER.test(text));
+}
+
 function protectedText(text: string): string {
-  const isProtected = FORMULA.test(text) || (CONVERTED.test(text) && !KEPT_NUMBER.test(text));
-  return (isProtected ? `'${text}` : text).replace(CONTROL, '\ufffd');
+  return (needsProtection(text) ? `'${text}` : text).replace(CONTROL, '\ufffd');
 }
 
 function quoted(text: string): string {

@@ -1,0 +1,93 @@
+import { isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
+import { type PlainValue, plainObject } from '../../base/plain-value.js';
+import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import type { RecordDecoder, RecordWrite } from './record-decoder.js';
+
+const DOCUMENT_START = /^---(?:\s|$)/;
+/** Lines that may precede the start of the first document. */
+const PREAMBLE = /^(?:[#%].*|\s*)$/;
+
+/**
+ * Reads YAML documents, each with a record or a list of records. Only one document is in memory at
+ * a time.
+ * @throws RecordError
+ */
+export async function* yamlRecords(
+  pieces: AsyncIterable<string>,
+  decoder: RecordDecoder,
+): AsyncGenerator<RecordWrite[]> {
+  let document = '';
+  let firstLine = 1;
+  let lineNumber = 0;
+  let isPreamble = true;
+  let hasCopies = false;
+  let rest = '';
+  for await (const piece of pieces) {
+    const lines = piece.split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop() ?? '';
+    const writes: RecordWrite[][] = [];
+    for (const line of lines.map((each) => (each.endsWith('\r') ? each.slice(0, -1) : each))) {
+      lineNumber++;
+      if (DOCUMENT_START.test(line) && !isPreamble) {
+        const decoded = decodeDocument(document, firstLine, decoder);
+        hasCopies ||= decoded.some(({ isCopy }) => isCopy);
+        writes.push(decoded);
+        document = '';
+        firstLine = lineNumber;
+      }
+      isPreamble &&= PREAMBLE.test(line);
+      document += `${line}\n`;
+    }
+    if (document.length + rest.length > MAX_RECORD_LENGTH) {
+      throw new RecordError(`line ${firstLine}: it is longer than ${MAX_RECORD_LENGTH} characters`);
+    }
+    yield writes.flat();
+  }
+  document += rest;
+  inLine(firstLine, () => refuseCutOff(document, rest, hasCopies));
+  yield decodeDocument(document, firstLine, decoder);
+}
+
+/**
+ * YAML that is cut off is still YAML. But `get` writes the version after the value, and ends each
+ * line.
+ * @param rest the text after the last newline
+ * @param hasCopies whether `get` has written earlier documents
+ */
+function refuseCutOff(document: string, rest: string, hasCopies: boolean): void {
+  const has = (name: string): boolean => new RegExp(`^${name}: \\S`, 'm').test(document);
+  if (has('key') && !has('version') && (hasCopies || has('create_revision'))) {
+    throw new RecordError('the last key has no "version", so the file seems to be cut off');
+  }
+  if (rest.trim() !== '' && !/^(?:version: \d+|lease: "?-?[\da-f]{16}"?)\s*$/.test(rest)) {
+    throw new RecordError('the file seems to be cut off; if it is not, end it with a line break');
+  }
+}
+
+function decodeDocument(text: string, firstLine: number, decoder: RecordDecoder): RecordWrite[] {
+  const lineCounter = new LineCounter();
+  const lineAt = (offset = 0): number => firstLine + lineCounter.linePos(offset).line - 1;
+  // With this schema, every scalar is the text that was written: 007 and 1.10 stay as they are.
+  const options = { schema: 'failsafe', lineCounter, prettyErrors: false, resolveKnownTags: false };
+  const { contents, errors, warnings } = parseDocument(text, options);
+  const [fault] = [...errors, ...warnings];
+  if (fault !== undefined) {
+    throw new RecordError(`line ${lineAt(fault.pos[0])}: it is not valid YAML: ${fault.message}`);
+  }
+  if (contents === null || (isScalar(contents) && contents.source === '')) return [];
+  return (isSeq(contents) ? contents.items : [contents]).flatMap((node) =>
+    inLine(lineAt(isMap(node) ? node.range?.[0] : 0), () => decoder.decode(plainValue(node))),
+  );
+}
+
+function plainValue(node: unknown): PlainValue {
+  if (isSeq(node)) return node.items.map(plainValue);
+  if (isMap(node)) {
+    return plainObject(node.items.map(({ key, value }) => [String(key), plainValue(value)]));
+  }
+  if (node === null) return null;
+  if (!isScalar(node)) throw new RecordError('aliases are not supported');
+  const text = String(node.value ?? '');
+  return node.type === 'PLAIN' && /^(?:|~|null|Null|NULL)$/.test(text) ? null : text;
+}
