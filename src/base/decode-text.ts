@@ -31,9 +31,16 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
  * @throws TextError
  */
 export function decodeText(bytes: Uint8Array): string {
-  const transcoder = new Transcoder();
-  const utf8 = Buffer.concat([transcoder.push(bytes), transcoder.end()]);
-  return validText(utf8, 1).replaceAll('\r\n', '\n');
+  return validText(toUtf8(bytes), 1).replaceAll('\r\n', '\n');
+}
+
+/**
+ * Converts a file in UTF-16 to UTF-8, and removes a byte order mark. Any other file is returned
+ * unchanged and unchecked: this is for files that may also be binary, such as certificates.
+ * @throws TextError
+ */
+export function toUtf8(bytes: Uint8Array): Buffer {
+  return new Transcoder().push(bytes, true);
 }
 
 /**

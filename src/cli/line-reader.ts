@@ -1,4 +1,3 @@
-import type { Readable } from 'node:stream';
 import { argumentText } from './args/argument-bytes.js';
 
 const NEWLINE = 0x0a;
@@ -11,7 +10,7 @@ export class LineReader {
   readonly #chunks: AsyncIterator<Buffer | string>;
   #buffered: Buffer = Buffer.alloc(0);
 
-  constructor(stream: Readable) {
+  constructor(stream: AsyncIterable<Buffer | string>) {
     this.#chunks = stream[Symbol.asyncIterator]();
   }
 

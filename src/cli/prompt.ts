@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import { ReadStream } from 'node:tty';
+import { toUtf8 } from '../base/decode-text.js';
 import type { Terminal } from './terminal.js';
 
 /** Maximum length of a line of input. */
@@ -55,7 +56,8 @@ async function readUntil(
   for (;;) {
     const chunk = await nextChunk(stdin);
     if (chunk === undefined) return bytes.toString();
-    bytes = Buffer.concat([bytes, chunk]);
+    // A file with passwords is small enough to arrive in one chunk.
+    bytes = bytes.length === 0 ? toUtf8(chunk) : Buffer.concat([bytes, chunk]);
     const found = cut(bytes);
     if (found === undefined) {
       if (bytes.length > MAX_LINE_BYTES) throw new Error('line too long');

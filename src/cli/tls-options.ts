@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { toUtf8 } from '../base/decode-text.js';
 import { errorMessage } from '../base/errors.js';
 import type { ClientOptions } from '../client/client.js';
 import { fileErrorText } from '../platform/file-error-text.js';
@@ -75,7 +76,7 @@ function checkTls<Checked>(check: () => Checked): Checked {
 
 function readPem(path: string): Buffer {
   try {
-    return readFileSync(path);
+    return toUtf8(readFileSync(path));
   } catch (error) {
     throw badTls(fileErrorText('open', path, error));
   }

@@ -1,3 +1,4 @@
+import { utf8Stream } from '../base/decode-text.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
@@ -48,7 +49,7 @@ Refer to https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#txn-options
       throw new CommandFailure(ExitCode.BadArguments, 'txn command does not accept argument');
     }
     await this.withClient('none', async ({ client, printer }) => {
-      const reader = new LineReader(this.terminal.stdin);
+      const reader = new LineReader(utf8Stream(this.terminal.stdin));
       const request = await readTxn(reader, this.terminal, input.flags.interactive);
       this.terminal.out(printer.txn(await client.kv.txn(request)));
     });

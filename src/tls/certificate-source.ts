@@ -1,3 +1,4 @@
+import { toUtf8 } from '../base/decode-text.js';
 import { fileErrorText } from '../platform/file-error-text.js';
 import { loadKeyPair, type UsableKeyPair } from '../platform/key-pair.js';
 
@@ -67,12 +68,12 @@ export class CertificateSource {
 }
 
 /**
- * Reads a file.
+ * Reads a file with certificates or keys. PEM may be in UTF-16 or have a byte order mark.
  * @throws Error with Go's text, for example `open PATH: no such file or directory`
  */
 export async function readNamed(readFile: ReadFile, path: string): Promise<Buffer> {
   try {
-    return await readFile(path);
+    return toUtf8(await readFile(path));
   } catch (error) {
     throw new Error(fileErrorText('open', path, error), { cause: error });
   }

@@ -30,6 +30,13 @@ describe('a prompt', () => {
     expect(said()).toBe('First: \nSecond: \nThird: \nFourth: \n');
   });
 
+  it('reads passwords from a file that PowerShell has written', async () => {
+    const file = Buffer.from('\ufeffgrün\r\ntwo\r\n', 'utf16le');
+    const { terminal } = terminalWith(Readable.from([file], { objectMode: false }));
+    expect(await askSecret(terminal, '')).toBe('grün');
+    expect(await askSecret(terminal, '')).toBe('two');
+  });
+
   it('waits for a line that arrives in parts', async () => {
     const stdin = new PassThrough();
     const line = readLine(stdin);

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { toUtf8 } from '../../base/decode-text.js';
 import { isError } from '../../base/errors.js';
 import { serverCertificates } from '../../client/server-certificates.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
@@ -42,7 +43,7 @@ export async function inspect(
 /** Reads a file. Returns undefined if it does not exist and the path looks like an address. */
 function readIfThere(path: string): Buffer | undefined {
   try {
-    return readFileSync(path);
+    return toUtf8(readFileSync(path));
   } catch (error) {
     const isAbsent = isError(error) && 'code' in error && error.code === 'ENOENT';
     if (isAbsent && ADDRESS.test(path)) return undefined;

@@ -1,3 +1,4 @@
+import { utf8Stream } from '../../base/decode-text.js';
 import type { Client } from '../../client/client.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
 import { splitWords } from '../args/tokens.js';
@@ -25,7 +26,7 @@ export async function watchInteractively(
   printer: Printer,
   environment: WatchEnvironment,
 ): Promise<never> {
-  const reader = new LineReader(terminal.stdin);
+  const reader = new LineReader(utf8Stream(terminal.stdin));
   // Node 20 has no Promise.withResolvers.
   let fail: (error: unknown) => void = () => undefined;
   const failed = new Promise<never>((_resolve, reject) => {
