@@ -7,10 +7,10 @@ import {
   refuseContradictions,
   withoutGuards,
   withStrictGuards,
-} from '../cli/import/import-guards.js';
-import type { RecordOptions, RecordWrite } from '../cli/import/record-decoder.js';
-import { withRepeatableInput } from '../cli/import/repeatable-input.js';
+} from '../cli/keys/import-guards.js';
+import type { RecordOptions, RecordWrite } from '../cli/keys/record-decoder.js';
 import { readRecordFile } from '../cli/keys/record-file.js';
+import { withRepeatableInput } from '../cli/keys/repeatable-input.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 

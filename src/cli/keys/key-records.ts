@@ -7,10 +7,10 @@ import {
 } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
 import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
-import { RecordError } from '../import/field-values.js';
-import { RecordDecoder, type RecordWrite } from '../import/record-decoder.js';
 import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { type FieldOptions, keyValueFields, type Members } from '../printers/record-fields.js';
+import { RecordError } from './field-values.js';
+import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
 /**
  * Record formats. `json` and `jsonl` write one JSON object per line; `json` writes all bytes in

@@ -2,11 +2,11 @@ import { createReadStream } from 'node:fs';
 import { TextError } from '../../base/decode-text.js';
 import { isSystemError } from '../../platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { RecordError } from '../import/field-values.js';
-import { readRecords } from '../import/read-records.js';
-import type { RecordOptions, RecordWrite } from '../import/record-decoder.js';
 import { fileFailure } from '../offline-command.js';
 import type { Terminal } from '../terminal.js';
+import { RecordError } from './field-values.js';
+import { readRecords } from './read-records.js';
+import type { RecordOptions, RecordWrite } from './record-decoder.js';
 
 /** Stands for stdin. */
 const STDIN = '-';

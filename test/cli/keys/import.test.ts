@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { readRecords } from '../../../src/cli/import/read-records.js';
-import { withRepeatableInput } from '../../../src/cli/import/repeatable-input.js';
+import { readRecords } from '../../../src/cli/keys/read-records.js';
+import { withRepeatableInput } from '../../../src/cli/keys/repeatable-input.js';
 import { processTerminal } from '../../../src/cli/terminal.js';
 import { Client } from '../../../src/client/client.js';
 import Get from '../../../src/commands/get.js';

@@ -1,5 +1,5 @@
-import { decodeRecord } from '../keys/key-records.js';
 import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import { decodeRecord } from './key-records.js';
 import type { RecordDecoder, RecordWrite } from './record-decoder.js';
 
 /**
