@@ -1,12 +1,16 @@
+import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /** Signals that end a process without an `exit` event if there is no listener. */
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 
-/** A directory that is removed when the process ends. */
+/** A write that is under way can create a file while its directory is being removed. */
+const RETRIES = 3;
+
+/** A private directory that is removed when the process ends, in whatever way. */
 export interface TemporaryDirectory {
   readonly path: string;
   remove(): Promise<void>;
@@ -19,14 +23,33 @@ export async function temporaryDirectory(prefix: string): Promise<TemporaryDirec
   const path = await mkdtemp(join(tmpdir(), prefix));
   if (directories.size === 0) listen();
   directories.add(path);
+  const dismissGuard = guard(path);
   return {
     path,
     async remove() {
       await rm(path, { recursive: true, force: true });
+      dismissGuard();
       directories.delete(path);
       if (directories.size === 0) stopListening();
     },
   };
+}
+
+/**
+ * Starts a shell that removes the directory when this process has ended, because the directory may
+ * hold decrypted data and no handler runs after SIGKILL. The shell notices the end by its closed
+ * standard input. Returns a function that stops the shell.
+ */
+function guard(path: string): () => void {
+  const shell = spawn('/bin/sh', ['-c', 'read _; exec rm -rf -- "$0"', path], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    // In a session of its own, so that signals to this process group do not reach it.
+    detached: true,
+  });
+  // On a system without a shell, only the handlers below remove the directory.
+  shell.on('error', () => {});
+  shell.unref();
+  return () => shell.kill();
 }
 
 function listen(): void {
@@ -40,7 +63,8 @@ function stopListening(): void {
 }
 
 function removeAll(): void {
-  for (const path of directories) rmSync(path, { recursive: true, force: true });
+  for (const path of directories)
+    rmSync(path, { recursive: true, force: true, maxRetries: RETRIES });
 }
 
 /**
