@@ -1,3 +1,6 @@
+import type { Identity, Recipient } from 'age-encryption';
+import { decodeText, TextError } from '../base/decode-text.js';
+import { errorMessage } from '../base/errors.js';
 import { isSystemError } from '../platform/errno.js';
 import { fileErrorText } from '../platform/file-error-text.js';
 import type { Fs } from '../platform/fs.js';
@@ -6,6 +9,8 @@ import { StoreError } from './store.js';
 /** Size limit of a key file. Real key files are much smaller. */
 const MAX_KEY_FILE_BYTES = 1024 * 1024;
 const NATIVE_IDENTITY = /^AGE-SECRET-KEY-/;
+const SSH_IDENTITY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----/;
+const SSH_RECIPIENT = /^(ssh|ecdsa|sk)-\S+ /;
 
 /** Who can read a new backup: owners of these age recipients, or anyone with the passphrase. */
 export type EncryptionKeys =
@@ -18,9 +23,14 @@ export type EncryptionKeys =
 
 /** The secrets for decrypting a backup. Each of them is tried. */
 export interface DecryptionKeys {
-  /** age identities: `AGE-SECRET-KEY-1…`. */
+  /** age identities (`AGE-SECRET-KEY-1…`), and private SSH keys without a passphrase. */
   readonly identities: readonly string[];
   readonly passphrase: string | undefined;
+  /**
+   * The passphrase file read as plain UTF-8, if that differs from its text, as with a byte order
+   * mark. Backups of release 0.1.0 are encrypted with this form.
+   */
+  readonly rawPassphrase?: string | undefined;
 }
 
 /** A key is missing, wrong or invalid. This says nothing about the state of the backup. */
@@ -28,7 +38,7 @@ export class BackupKeyError extends Error {
   override readonly name = 'BackupKeyError';
 }
 
-/** The settings from which {@link encryptionKeys} takes the keys. Empty values are ignored. */
+/** The settings from which {@link encryptionKeys} takes the keys. An empty path is not set. */
 export interface EncryptionSettings {
   readonly recipients: readonly string[];
   readonly recipientsFile: string;
@@ -48,7 +58,9 @@ export async function encryptionKeys(
 ): Promise<EncryptionKeys | undefined> {
   const { recipientsFile, passphraseFile, passphrase } = settings;
   const recipients = [...settings.recipients];
-  if (recipientsFile !== '') recipients.push(...(await readKeys(fs, recipientsFile)));
+  if (recipientsFile !== '') {
+    recipients.push(...keysIn(await readText(fs, recipientsFile), recipientsFile));
+  }
   if (recipients.length > 0) {
     if (passphraseFile !== '') {
       throw new BackupKeyError(
@@ -58,8 +70,25 @@ export async function encryptionKeys(
     await checkRecipients(recipients);
     return { recipients };
   }
-  if (passphraseFile !== '') return { passphrase: await readPassphrase(fs, passphraseFile) };
-  return passphrase === undefined || passphrase === '' ? undefined : { passphrase };
+  if (passphraseFile !== '') {
+    return { passphrase: (await readPassphrase(fs, passphraseFile)).passphrase };
+  }
+  if (passphrase === '') {
+    throw new BackupKeyError(
+      'ETCDKIT_BACKUP_PASSPHRASE is empty: set it, or unset it for a backup that is not encrypted',
+    );
+  }
+  return passphrase === undefined ? undefined : { passphrase };
+}
+
+/** Returns a recipient in the form that the age library takes. */
+export async function ageRecipient(text: string): Promise<string | Recipient> {
+  return SSH_RECIPIENT.test(text) ? (await import('./ssh-key.js')).sshRecipient(text) : text;
+}
+
+/** Returns an identity in the form that the age library takes. */
+export async function ageIdentity(text: string): Promise<string | Identity> {
+  return SSH_IDENTITY.test(text) ? (await import('./ssh-key.js')).sshIdentity(text) : text;
 }
 
 /** The settings from which {@link decryptionKeys} takes the keys. Empty values are ignored. */
@@ -79,17 +108,36 @@ export async function decryptionKeys(
   fs: Fs,
   { identityFile, passphraseFile, passphrase }: DecryptionSettings,
 ): Promise<DecryptionKeys> {
-  return {
-    identities: identityFile === '' ? [] : await readIdentities(fs, identityFile),
-    passphrase:
-      passphraseFile === '' ? passphrase || undefined : await readPassphrase(fs, passphraseFile),
-  };
+  const phrases =
+    passphraseFile === ''
+      ? { passphrase: passphrase || undefined }
+      : await readPassphrase(fs, passphraseFile);
+  const identities =
+    identityFile === '' ? [] : await readIdentities(fs, identityFile, phrases.passphrase);
+  return { identities, ...phrases };
 }
 
-async function readIdentities(fs: Fs, path: string): Promise<readonly string[]> {
+/** @param passphrase unlocks an SSH key */
+async function readIdentities(
+  fs: Fs,
+  path: string,
+  passphrase: string | undefined,
+): Promise<readonly string[]> {
+  const text = await readText(fs, path);
+  if (SSH_IDENTITY.test(text.trim())) {
+    const { unlockedSshKey } = await import('./ssh-key.js');
+    try {
+      return [unlockedSshKey(text, passphrase)];
+    } catch (error) {
+      throw new BackupKeyError(`${path}: ${errorMessage(error)}`, { cause: error });
+    }
+  }
   const { Decrypter } = await import('age-encryption');
-  const identities = await readKeys(fs, path);
+  const identities = keysIn(text, path);
   for (const identity of identities) {
+    if (SSH_RECIPIENT.test(identity) || identity.startsWith('age1')) {
+      throw new BackupKeyError(`${path} has a public key; the private key is needed to decrypt`);
+    }
     // The text may be a secret, so the message does not contain it.
     if (!NATIVE_IDENTITY.test(identity)) {
       throw new BackupKeyError(
@@ -109,8 +157,13 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
   const { Encrypter } = await import('age-encryption');
   for (const recipient of recipients) {
     try {
-      new Encrypter().addRecipient(recipient);
+      new Encrypter().addRecipient(await ageRecipient(recipient));
     } catch (error) {
+      const [sshKind] = SSH_RECIPIENT.exec(recipient) ?? [];
+      if (sshKind !== undefined) {
+        const message = `invalid recipient ${sshKind}...: ${errorMessage(error)}`;
+        throw new BackupKeyError(message, { cause: error });
+      }
       // Show the text only if it looks like a recipient: it could be a secret identity passed by
       // mistake.
       const shown = recipient.startsWith('age1') ? `invalid recipient ${recipient}: ` : '';
@@ -121,26 +174,47 @@ async function checkRecipients(recipients: readonly string[]): Promise<void> {
 }
 
 /** Returns the keys in an age key file, which has one key per line. `#` starts a comment line. */
-async function readKeys(fs: Fs, path: string): Promise<readonly string[]> {
-  const lines = (await readText(fs, path)).split('\n').map((line) => line.trim());
+function keysIn(text: string, path: string): readonly string[] {
+  const lines = text.split('\n').map((line) => line.trim());
   const keys = lines.filter((line) => line !== '' && !line.startsWith('#'));
   if (keys.length === 0) throw new BackupKeyError(`there are no keys in ${path}`);
   return keys;
 }
 
 /** Returns the content of a file without the line break at its end. */
-async function readPassphrase(fs: Fs, path: string): Promise<string> {
-  const passphrase = (await readText(fs, path)).replace(/\r?\n$/, '');
+async function readPassphrase(
+  fs: Fs,
+  path: string,
+): Promise<{ readonly passphrase: string; readonly rawPassphrase?: string }> {
+  const content = await readBytes(fs, path);
+  const rawPassphrase = content.toString().replace(/\r?\n$/, '');
+  let passphrase = rawPassphrase;
+  try {
+    passphrase = decodeText(content).replace(/\r?\n$/, '');
+  } catch (error) {
+    // A file of random bytes is no text. It is used in its raw form.
+    if (!(error instanceof TextError)) throw error;
+  }
   if (passphrase === '') throw new BackupKeyError(`there is no passphrase in ${path}`);
-  return passphrase;
+  return passphrase === rawPassphrase ? { passphrase } : { passphrase, rawPassphrase };
 }
 
 async function readText(fs: Fs, path: string): Promise<string> {
+  const content = await readBytes(fs, path);
+  try {
+    return decodeText(content);
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    throw new BackupKeyError(`${path}: ${error.message}`, { cause: error });
+  }
+}
+
+async function readBytes(fs: Fs, path: string): Promise<Buffer> {
   try {
     const file = await fs.open(path, { read: true });
     try {
       const content = await file.read(0, MAX_KEY_FILE_BYTES + 1);
-      if (content.length <= MAX_KEY_FILE_BYTES) return content.toString();
+      if (content.length <= MAX_KEY_FILE_BYTES) return content;
     } finally {
       await file.close();
     }

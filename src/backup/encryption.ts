@@ -2,10 +2,14 @@ import type { Decrypter } from 'age-encryption';
 import { errorMessage } from '../base/errors.js';
 import { startingWith } from './chunks.js';
 import { BackupDamage } from './damage.js';
-import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from './encryption-keys.js';
+import {
+  ageIdentity,
+  ageRecipient,
+  BackupKeyError,
+  type DecryptionKeys,
+  type EncryptionKeys,
+} from './encryption-keys.js';
 
-/** First bytes of a file in the format of age (https://age-encryption.org/v1). */
-export const AGE_MAGIC = Buffer.from('age-encryption.org/v1\n');
 /** The last line of the header. It has a hash of the lines before it. */
 const HEADER_END = /\n---[^\n]*\n/;
 /** The line that precedes the file's key if a passphrase protects it. */
@@ -30,7 +34,7 @@ export async function* encrypted(
     const { PassphraseRecipient } = await import('./passphrase-key.js');
     encrypter.addRecipient(new PassphraseRecipient(keys.passphrase, keys.workFactor));
   } else {
-    for (const recipient of keys.recipients) encrypter.addRecipient(recipient);
+    for (const recipient of keys.recipients) encrypter.addRecipient(await ageRecipient(recipient));
   }
   yield* await encrypter.encrypt(streamOf(chunks));
 }
@@ -65,7 +69,7 @@ export async function* decrypted(
 
 /** @throws BackupKeyError if there is no key of the right kind */
 async function decrypterFor(
-  { identities, passphrase }: DecryptionKeys,
+  { identities, passphrase, rawPassphrase }: DecryptionKeys,
   hasPassphrase: boolean,
 ): Promise<Decrypter> {
   const library = await import('age-encryption');
@@ -74,9 +78,10 @@ async function decrypterFor(
     if (passphrase === undefined) throw new BackupKeyError(MISSING_PASSPHRASE);
     const { PassphraseIdentity } = await import('./passphrase-key.js');
     decrypter.addIdentity(new PassphraseIdentity(passphrase));
+    if (rawPassphrase !== undefined) decrypter.addIdentity(new PassphraseIdentity(rawPassphrase));
   } else {
     if (identities.length === 0) throw new BackupKeyError(MISSING_IDENTITY);
-    for (const identity of identities) decrypter.addIdentity(identity);
+    for (const identity of identities) decrypter.addIdentity(await ageIdentity(identity));
   }
   return decrypter;
 }

@@ -1,6 +1,7 @@
-import { createCipheriv, createDecipheriv, randomBytes, scrypt } from 'node:crypto';
+import { randomBytes, scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Identity, Recipient, Stanza } from 'age-encryption';
+import { sealFileKey, TAG_BYTES, unpaddedBase64, unsealFileKey } from './file-key.js';
 
 /*
  * The passphrase part of the age format (https://age-encryption.org/v1). The library age-encryption
@@ -9,8 +10,6 @@ import type { Identity, Recipient, Stanza } from 'age-encryption';
  */
 
 const KIND = 'scrypt';
-const CIPHER = 'chacha20-poly1305';
-const TAG_BYTES = 16;
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 /** The scrypt cost for new backups, as a base-2 logarithm. It needs 64 MiB of memory. */
@@ -35,10 +34,8 @@ export class PassphraseRecipient implements Recipient {
   async wrapFileKey(fileKey: Uint8Array): Promise<Stanza[]> {
     const salt = randomBytes(SALT_BYTES);
     const key = await keyOf(this.#passphrase, salt, this.#workFactor);
-    const cipher = createCipheriv(CIPHER, key, NONCE, { authTagLength: TAG_BYTES });
-    const body = Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
-    const saltText = salt.toString('base64').replace(/=+$/, '');
-    return [{ args: [KIND, saltText, String(this.#workFactor)], body }];
+    const args = [KIND, unpaddedBase64(salt), String(this.#workFactor)];
+    return [{ args, body: sealFileKey(key, fileKey) }];
   }
 }
 
@@ -62,22 +59,10 @@ export class PassphraseIdentity implements Identity {
     const isValid = stanzas.length === 1 && salt.length === SALT_BYTES && /^[1-9]\d?$/.test(work);
     if (!isValid || stanza.body.length <= TAG_BYTES) throw new Error('invalid scrypt stanza');
     if (Number(work) > MAX_WORK_FACTOR) throw new Error(`the work factor ${work} is too high`);
-    const key = await keyOf(this.#passphrase, salt, Number(work));
-    const decipher = createDecipheriv(CIPHER, key, NONCE, { authTagLength: TAG_BYTES });
-    decipher.setAuthTag(stanza.body.subarray(-TAG_BYTES));
-    const fileKey = decipher.update(stanza.body.subarray(0, -TAG_BYTES));
-    try {
-      decipher.final();
-    } catch {
-      // The tag does not match, so the passphrase is wrong.
-      return null;
-    }
-    return fileKey;
+    return unsealFileKey(await keyOf(this.#passphrase, salt, Number(work)), stanza.body);
   }
 }
 
-/** Each key is used once, so the nonce may be constant. */
-const NONCE = Buffer.alloc(12);
 const LABEL = Buffer.from('age-encryption.org/v1/scrypt');
 const stretch = promisify<string, Buffer, number, object, Buffer>(scrypt);
 

@@ -1,25 +1,28 @@
 import { createHash, type Hash } from 'node:crypto';
 import { isError } from '../base/errors.js';
+import { PACKING_HEAD_BYTES, packingOf } from '../base/packing.js';
 import type { Fs } from '../platform/fs.js';
 import { peek } from './chunks.js';
 import { decompressed } from './compression.js';
 import { BackupDamage } from './damage.js';
-import { AGE_MAGIC, decrypted } from './encryption.js';
+import { decrypted } from './encryption.js';
 import { BackupKeyError, type DecryptionKeys } from './encryption-keys.js';
 import type { Manifest } from './manifest.js';
 import { type BackupStore, StoreError } from './store.js';
-
-const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
+import { withoutLayers } from './unpacking/layers.js';
+import { MAX_UNPACKED_BYTES } from './unpacking/refusal.js';
 
 export interface UnpackOptions {
   readonly fs: Fs;
   readonly store: BackupStore;
   /** Name of the file in the store. */
   readonly file: string;
-  /** Undefined if the file is a plain or compressed snapshot that has no manifest. */
+  /** Undefined if the file is a snapshot without a manifest, which may be packed in any way. */
   readonly manifest: Manifest | undefined;
   /** Only needed if the backup is encrypted. */
   readonly keys?: DecryptionKeys | undefined;
+  /** Size limit of a snapshot without a manifest. Default: {@link MAX_UNPACKED_BYTES}. */
+  readonly maxBytes?: number | undefined;
   /** Path of the new file. */
   readonly path: string;
   /**
@@ -33,7 +36,7 @@ export interface UnpackOptions {
 /**
  * Writes the snapshot of a backup to a new file, and compares the backup with the sizes and the
  * SHA-256 in its manifest. After an error the caller removes the new file.
- * @throws BackupDamage
+ * @throws BackupDamage, UnpackRefusal
  * @throws BackupKeyError if the backup is encrypted and no key matches
  * @throws StoreError, or an ErrnoException if the new file cannot be written
  */
@@ -44,7 +47,18 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
   const output = await fs.open(path, { write: true, exclusive: true });
   let written = 0;
   try {
-    for await (const chunk of unpacked(stored(options, read), keys)) {
+    const { maxBytes = MAX_UNPACKED_BYTES } = options;
+    const chunks =
+      manifest === undefined
+        ? withoutLayers(stored(options, read), {
+            fs,
+            keys,
+            maxBytes,
+            temporaryPrefix: path,
+            signal,
+          })
+        : unpacked(stored(options, read), keys);
+    for await (const chunk of chunks) {
       signal?.throwIfAborted();
       if (total !== undefined && written + chunk.length > total) throw wrongSize(total);
       await output.write([chunk], written);
@@ -106,18 +120,17 @@ async function* stored(
   }
 }
 
-/** Decrypts and decompresses the chunks if they are encrypted or compressed. */
+/** Decrypts and decompresses a file that etcdkit has stored: a backup or a segment. */
 export async function* unpacked(
   chunks: AsyncGenerator<Uint8Array>,
   keys: DecryptionKeys | undefined,
 ): AsyncGenerator<Uint8Array> {
-  const sealed = await peek(chunks, AGE_MAGIC.length);
-  const isEncrypted = AGE_MAGIC.equals(sealed.start.subarray(0, AGE_MAGIC.length));
+  const sealed = await peek(chunks, PACKING_HEAD_BYTES);
   const { start, all } = await peek(
-    isEncrypted ? decrypted(sealed.all, keys) : sealed.all,
-    GZIP_MAGIC.length,
+    packingOf(sealed.start) === 'age' ? decrypted(sealed.all, keys) : sealed.all,
+    PACKING_HEAD_BYTES,
   );
-  yield* GZIP_MAGIC.equals(start.subarray(0, GZIP_MAGIC.length)) ? decompressed(all) : all;
+  yield* packingOf(start) === 'gzip' ? decompressed(all) : all;
 }
 
 function wrongSize(expected: number): BackupDamage {

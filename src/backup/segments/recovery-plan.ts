@@ -105,7 +105,8 @@ function missingSegments({ end }: Chain, { firstRevision }: Segment): RecoveryEr
   );
 }
 
-function planWith(chain: Chain, revision: number): RecoveryPlan {
+/** Returns the plan for a revision that the chain has. */
+export function planWith(chain: Chain, revision: number): RecoveryPlan {
   const { manifest } = chain;
   if (revision <= manifest.revision) return { manifest, segments: [], revision };
   const last = chain.segments.findIndex(({ end }) => end.revision >= revision);

@@ -23,7 +23,10 @@ export async function segmentEncryption(
 ): Promise<EncryptionKeys | undefined> {
   if (keys === undefined || !('passphrase' in keys)) return keys;
   const { generateIdentity, identityToRecipient } = await import('age-encryption');
-  const [known] = await storedIdentities(store, backup, keys.passphrase);
+  const [known] = await storedIdentities(store, backup, {
+    identities: [],
+    passphrase: keys.passphrase,
+  });
   const identity = known ?? (await generateIdentity());
   const recipient = await identityToRecipient(identity);
   if (known !== undefined) return { recipients: [recipient] };
@@ -48,22 +51,22 @@ export async function segmentDecryption(
   keys: DecryptionKeys | undefined,
 ): Promise<DecryptionKeys | undefined> {
   if (keys?.passphrase === undefined) return keys;
-  const stored = await storedIdentities(store, backup, keys.passphrase);
+  const stored = await storedIdentities(store, backup, keys);
   return { ...keys, identities: [...keys.identities, ...stored] };
 }
 
-/** Returns the stored identities that this passphrase can decrypt. */
+/** Returns the stored identities that the passphrase can decrypt. */
 async function storedIdentities(
   store: BackupStore,
   backup: string,
-  passphrase: string,
+  keys: DecryptionKeys,
 ): Promise<readonly string[]> {
   const identities: string[] = [];
   for (const { name } of await store.list()) {
     if (!name.startsWith(`${backup}.`) || !name.endsWith(KEY_SUFFIX)) continue;
     try {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of decrypted(store.read(name), { identities: [], passphrase })) {
+      for await (const chunk of decrypted(store.read(name), keys)) {
         chunks.push(chunk);
       }
       identities.push(Buffer.concat(chunks).toString());

@@ -1,3 +1,4 @@
+import { PACKING_HEAD_BYTES, packingOf, packingText } from '../../base/packing.js';
 import type { FileHandle } from '../../platform/fs.js';
 import { FileWindows } from '../file-windows.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
@@ -212,7 +213,9 @@ async function readMeta(file: FileHandle): Promise<BboltMeta> {
     const second = await readMetaAt(file, offset);
     if (second !== undefined) return second;
   }
-  throw new BboltError({ file: file.path, offset: 0 }, first);
+  const packing = packingOf(await file.read(0, PACKING_HEAD_BYTES));
+  const reason = packing === undefined ? first : `${packingText(packing)}; unpack it first`;
+  throw new BboltError({ file: file.path, offset: 0 }, reason);
 }
 
 /**

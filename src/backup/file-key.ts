@@ -1,0 +1,33 @@
+import { createCipheriv, createDecipheriv } from 'node:crypto';
+
+/* How a stanza in the header of an age file holds the key of that file. */
+
+const CIPHER = 'chacha20-poly1305';
+export const TAG_BYTES = 16;
+/** Each wrapping key is used once, so the nonce may be constant. */
+const NONCE = Buffer.alloc(12);
+
+/** Returns the body of a stanza. */
+export function sealFileKey(wrappingKey: Uint8Array, fileKey: Uint8Array): Buffer {
+  const cipher = createCipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
+  return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
+}
+
+/** Returns null if the body was sealed with another key. */
+export function unsealFileKey(wrappingKey: Uint8Array, body: Uint8Array): Buffer | null {
+  const decipher = createDecipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
+  decipher.setAuthTag(body.subarray(-TAG_BYTES));
+  const fileKey = decipher.update(body.subarray(0, -TAG_BYTES));
+  try {
+    decipher.final();
+  } catch {
+    // The tag does not match.
+    return null;
+  }
+  return fileKey;
+}
+
+/** Encodes an argument of a stanza. */
+export function unpaddedBase64(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('base64').replace(/=+$/, '');
+}
