@@ -20,11 +20,16 @@ export async function withProgress<T>(
   const progress = new ProgressLine(terminal, nodeClock, label);
   const onProgress = (done: number, total: number) => progress.update(done, total);
   try {
-    return await work(format === 'json' ? undefined : onProgress);
+    return await work(isJson(format) ? undefined : onProgress);
   } catch (error) {
     if (!isSystemError(error)) throw error;
     throw fileFailure(error.syscall ?? 'open', error.path ?? '', error);
   } finally {
     progress.end();
   }
+}
+
+/** Whether the value of `--write-out` asks for JSON, with which no progress is shown. */
+export function isJson(format: unknown): boolean {
+  return format === 'json' || format === 'jsonl';
 }

@@ -12,6 +12,7 @@ import { undoneBySignals } from './interruption.js';
 import { fileFailure, OfflineCommand } from './offline-command.js';
 import type { ProgramName } from './programs.js';
 import { ProgressLine } from './progress-line.js';
+import { isJson } from './reading.js';
 import { consoleLine, ToolLogger } from './tool-log.js';
 
 /** Values of ETCD_VERIFY for which a restored directory is checked, as in etcd. */
@@ -90,7 +91,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
     const { restoreSnapshot, ...errors } = await import('../offline/snapshot-restore.js');
     const progress = new ProgressLine(this.terminal, nodeClock, 'restoring snapshot');
-    const showsProgress = this.parsedArguments.flags['write-out'] !== 'json';
+    const showsProgress = !isJson(this.parsedArguments.flags['write-out']);
     const run = (signal: AbortSignal) =>
       restoreSnapshot({
         signal,
@@ -117,6 +118,14 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     }
     const checks = (this.terminal.environment.ETCD_VERIFY ?? '').toLowerCase();
     if (DIRECTORY_CHECKS.includes(checks)) await this.#verify(dataDirectory, flags['wal-dir']);
+  }
+
+  /** Warns about the alarms in a snapshot that has been restored, and returns them. */
+  protected async tellAlarms(path: string): Promise<readonly string[]> {
+    const { alarmWarnings, storedAlarms } = await import('../offline/stored-alarms.js');
+    const alarms = await storedAlarms(nodeFs, path);
+    this.terminal.error(alarmWarnings(alarms));
+    return alarms;
   }
 
   /** Checks that the log and the database of the restored directory are consistent. */

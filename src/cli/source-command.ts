@@ -9,17 +9,21 @@ import { isEndpoint } from '../sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import type { Flags } from './args/flags.js';
+import { type NamedSource, withSourceName } from './backup/named-source.js';
 import { ClientCommand } from './client-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import { fileFailure } from './offline-command.js';
 import { ProgressLine } from './progress-line.js';
-import { type Progress, withProgress } from './reading.js';
+import { isJson, type Progress, withProgress } from './reading.js';
 import { callFailure, type Session } from './session.js';
 
 /**
- * Base of the commands that read databases from files, data directories or running servers.
+ * Base of the commands that read databases from files, backups, data directories or running servers.
  */
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
+  /** Maps the path of each unpacked snapshot to the name that the user typed. */
+  readonly #unpacked = new Map<string, string>();
+
   /** Runs `work` with a progress display, see {@link withProgress}. */
   protected reading<T>(
     label: string,
@@ -30,12 +34,12 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
 
   /**
    * Runs `work` with the sources that the user named.
-   * @param names endpoints, files or directories; undefined for the cluster of `--endpoints`
+   * @param named undefined stands for the cluster of `--endpoints`
    * @param scope the only keys that `work` reads
    * @param onProgress default: shows a progress line, except with `-w json`
    */
   protected async withSources(
-    names: readonly (string | undefined)[],
+    named: readonly (NamedSource | undefined)[],
     scope: SourceRange,
     work: (sources: readonly KeySource[], session: Session) => Promise<void>,
     onProgress?: Progress,
@@ -46,11 +50,11 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
       this.withSession(async (session) => {
         const sources: KeySource[] = [];
         const progress = new ProgressLine(this.terminal, nodeClock, 'reading');
-        const hasBar = this.parsedArguments.flags['write-out'] !== 'json';
+        const hasBar = !isJson(this.parsedArguments.flags['write-out']);
         const showLine = (done: number, total: number) => progress.update(done, total);
         const callOptions = () => session.deadline();
-        const open = async (name: string | undefined): Promise<KeySource> => {
-          if (name === undefined) {
+        const open = async (source: NamedSource | undefined): Promise<KeySource> => {
+          if (source === undefined) {
             const client = await session.client();
             return new ClusterSource({
               client,
@@ -61,7 +65,9 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
           }
           const directory = join(temporary, String(sources.length));
           await nodeFs.makeDirectory(directory, { mode: 0o700 });
-          return openSource(name, {
+          const path = await this.#localPath(source, join(directory, 'unpacked'));
+          return openSource(path, {
+            name: source.name,
             fs: nodeFs,
             temporary: directory,
             scope,
@@ -72,7 +78,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
           });
         };
         try {
-          for (const name of names) sources.push(await open(name));
+          for (const source of named) sources.push(await open(source));
           await work(sources, session);
         } catch (error) {
           if (!isSystemError(error)) throw error;
@@ -113,7 +119,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     if (damage.length === 0) return;
     for (const { file, offset, reason } of damage) {
       const place = offset === undefined ? '' : ` (offset ${offset})`;
-      this.terminal.error(`${file} is damaged: ${reason}${place}\n`);
+      this.terminal.error(`${this.#unpacked.get(file) ?? file} is damaged: ${reason}${place}\n`);
     }
     this.terminal.error('What is shown may be incomplete or wrong, or contain deleted keys.\n');
     throw new CommandFailure(ExitCode.Error);
@@ -124,9 +130,21 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     const temporary = await temporaryDirectory('etcdkit-');
     try {
       return await work(temporary.path);
+    } catch (error) {
+      throw [...this.#unpacked].reduce((told, names) => withSourceName(told, ...names), error);
     } finally {
       await temporary.remove();
     }
+  }
+
+  /** @param directory is created if the source must be unpacked */
+  async #localPath(source: NamedSource, directory: string): Promise<string> {
+    const path = await source.localPath(async () => {
+      await nodeFs.makeDirectory(directory, { mode: 0o700 });
+      return directory;
+    });
+    this.#unpacked.set(path, source.name);
+    return path;
   }
 
   /**
@@ -134,14 +152,15 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
    * temporary directory. The snapshot is a consistent view and does not block the server.
    */
   protected withDatabases<T>(
-    sources: readonly string[],
+    sources: readonly NamedSource[],
     work: (paths: readonly string[], temporary: string) => Promise<T>,
   ): Promise<T> {
     return this.withTemporary(async (temporary) => {
       const paths: string[] = [];
       for (const [index, source] of sources.entries()) {
-        const isServer = await isEndpoint(nodeFs, source);
-        paths.push(isServer ? await this.#fetch(source, join(temporary, `${index}.db`)) : source);
+        const path = await this.#localPath(source, join(temporary, `${index}.unpacked`));
+        const isServer = await isEndpoint(nodeFs, path);
+        paths.push(isServer ? await this.#fetch(path, join(temporary, `${index}.db`)) : path);
       }
       return work(paths, temporary);
     });

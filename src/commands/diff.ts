@@ -1,7 +1,15 @@
+import type { RecoveryTarget } from '../backup/segments/recovery-plan.js';
 import { type PlainObject, plainObject } from '../base/plain-value.js';
 import { argumentBytes } from '../cli/args/argument-bytes.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag, type FlagValues, valueFlag } from '../cli/args/flags.js';
+import { namedSource, needsUnpacking, requireNoBackups } from '../cli/backup/named-source.js';
+import {
+  chosenState,
+  ISO_TIME,
+  SOURCE_FLAGS,
+  type StateFlags,
+} from '../cli/backup/source-flags.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/diff-exit.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { contentDiff } from '../cli/keys/change-text.js';
@@ -16,6 +24,7 @@ import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { SourceCommand } from '../cli/source-command.js';
+import { nodeFs } from '../platform/node-fs.js';
 import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { prefixRange } from '../sources/source.js';
 import type { ContentDifference } from '../sources/source-diff.js';
@@ -25,17 +34,17 @@ const FLAGS = {
   summary: boolFlag('show only one line for each key, without values'),
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...SOURCE_FLAGS,
 };
 
 /** Matches a revision, which may follow the name of a source: `backup.db@17`. */
 const AT_REVISION = /^(?:(.*)@)?(\d+)$/s;
 
-/** A source that the user named, and a revision. */
+/** A source that the user named, and one of its states. */
 interface Side {
   /** Undefined for the cluster of `--endpoints`. */
   readonly name: string | undefined;
-  /** Undefined for the current revision. */
-  readonly revision: number | undefined;
+  readonly state: RecoveryTarget;
 }
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -44,7 +53,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. Each one is a revision of the cluster, or a snapshot, database file, data directory or endpoint, with @REVISION for an earlier state. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION for an earlier state; a directory or bucket of backups also takes @TIME. --to-revision and --to-time apply to the first one. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'diff [options] <before> [after]';
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -57,7 +66,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     }
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const sides = [sideOf(before), sideOf(after)] as const;
+    const sides = [await sideOf(before, flags), await sideOf(after, NO_STATE)] as const;
     const isDifferent = await this.#compare(sides, flags, recordFormat).catch((error: unknown) => {
       throw diffTrouble(error);
     });
@@ -71,14 +80,25 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   ): Promise<boolean> {
     const { sourceDifferences } = await import('../sources/source-diff.js');
     const range = prefixRange(argumentBytes(flags.prefix));
-    const names = left.name === right.name ? [left.name] : [left.name, right.name];
+    const options = { terminal: this.terminal, flags, format, readsRevisions: true };
+    const [older, newer] = [left, right].map(({ name, state }) => {
+      if (name !== undefined) return namedSource(name, { ...options, state });
+      requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+      return undefined;
+    });
+    // Two states in a directory of backups may come from two backups.
+    const isShared =
+      left.name === right.name &&
+      right.state.timeMillis === undefined &&
+      (left.name === undefined || !(await needsUnpacking(left.name)));
+    const names = isShared ? [older] : [older, newer];
     const counts = { added: 0, removed: 0, changed: 0 };
     await this.withSources(names, range, async ([first, second = first]) => {
       if (first === undefined || second === undefined) return;
-      const before = await this.stateOf(first, left.revision);
-      const after = await this.stateOf(second, right.revision);
-      const options = { comparesRevisions: flags.revisions };
-      for await (const batch of sourceDifferences(before, after, range, options)) {
+      const before = await this.stateOf(first, left.state.revision);
+      const after = await this.stateOf(second, right.state.revision);
+      const compared = { comparesRevisions: flags.revisions };
+      for await (const batch of sourceDifferences(before, after, range, compared)) {
         for (const difference of batch) counts[difference.kind]++;
         const lines = batch.map((each) =>
           format === undefined
@@ -99,10 +119,23 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   }
 }
 
-function sideOf(text: string | undefined): Side {
+const NO_STATE: StateFlags = { 'to-revision': 0, 'to-time': '' };
+
+/** @throws CommandFailure */
+async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
   const [, name, revision] = AT_REVISION.exec(text ?? '') ?? [];
-  if (revision === undefined) return { name: text, revision: undefined };
-  return { name, revision: Number(revision) };
+  if (revision !== undefined) {
+    return { name, state: { ...chosenState(flags, Number(revision)), revision: Number(revision) } };
+  }
+  const [, place, time = ''] = /^(.*)@([^@]*)$/s.exec(text ?? '') ?? [];
+  // The name of a file may contain a time, too.
+  if (!ISO_TIME.test(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
+    return { name: text, state: chosenState(flags) };
+  }
+  if (flags['to-time'] !== '') {
+    throw new CommandFailure(ExitCode.BadArguments, '@TIME and --to-time exclude each other');
+  }
+  return { name: place, state: chosenState({ ...flags, 'to-time': time }) };
 }
 
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const;

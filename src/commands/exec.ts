@@ -1,6 +1,13 @@
 import { constants } from 'node:os';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { valueFlag } from '../cli/args/flags.js';
+import {
+  namedSource,
+  needsUnpacking,
+  requireNoBackups,
+  withLocalPath,
+} from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { ignoringSignals } from '../cli/interruption.js';
 import { fileFailure, OfflineCommand } from '../cli/offline-command.js';
@@ -18,15 +25,18 @@ const FLAGS = {
   seed: valueFlag(
     'string',
     '',
-    'file with the data to start with: a snapshot, or JSON lines as "get -w jsonl" prints them',
+    'data to start with: a snapshot, a directory or bucket of backups, or a file that "import" reads',
   ),
+  ...SOURCE_FLAGS,
 };
 
 /** Exit codes as in a shell: 127 for a missing program, 128 + N if signal N killed it. */
 const EXIT_MISSING = 127;
 const EXIT_SIGNAL = 128;
 /** Number of bytes read from the start of a seed file to detect its format. */
-const SNIFFED_BYTES = 64;
+const SNIFFED_BYTES = 4;
+/** The lowest byte that text begins with. */
+const TAB = 9;
 
 /** `exec`, which only etcdkit has: runs a program with its own temporary etcd. */
 export default class Exec extends OfflineCommand<typeof FLAGS> {
@@ -64,28 +74,36 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     throw new CommandFailure(exitCodeOf(failure));
   }
 
-  async #startCluster({
-    members: count,
-    seed,
-    'server-flags': serverFlags,
-  }: ParsedArguments<typeof FLAGS>['flags']): Promise<TestCluster> {
-    const members = Number(count);
-    const { startCluster } = await import('../testing.js');
-    const isSnapshot = seed !== '' && !(await hasJsonLines(seed));
-    const options: StartClusterOptions = isSnapshot
-      ? { members, snapshot: seed, flags: ['--unsafe-no-fsync', ...serverFlags] }
-      : { members, flags: serverFlags };
-    const cluster = await startCluster(options).catch(async (error: unknown) => {
-      if (error instanceof RangeError) {
-        throw new CommandFailure(ExitCode.BadArguments, `invalid --members: ${error.message}`);
-      }
-      if (!isSnapshot) throw error;
+  async #startCluster(flags: ParsedArguments<typeof FLAGS>['flags']): Promise<TestCluster> {
+    const { seed, 'server-flags': serverFlags } = flags;
+    const members = Number(flags.members);
+    const state = chosenState(flags);
+    if (seed !== '' && ((await needsUnpacking(seed)) || !(await isText(seed)))) {
+      const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
+      return withLocalPath(source, (snapshot) =>
+        this.#restoreCluster(snapshot, { members, flags: ['--unsafe-no-fsync', ...serverFlags] }),
+      );
+    }
+    requireNoBackups('--seed', state);
+    const cluster = await start({ members, flags: serverFlags });
+    if (seed === '') return cluster;
+    try {
+      await this.#writeKeys(seed, cluster);
+      return cluster;
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
+  }
+
+  async #restoreCluster(snapshot: string, options: StartClusterOptions): Promise<TestCluster> {
+    const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
       const { restoreFailure } = await import('../cli/restore-command.js');
       throw restoreFailure(error, await import('../offline/snapshot-restore.js'));
     });
-    if (seed === '' || isSnapshot) return cluster;
     try {
-      await this.#writeKeys(seed, cluster);
+      const { alarmWarnings, storedAlarms } = await import('../offline/stored-alarms.js');
+      this.terminal.error(alarmWarnings(await storedAlarms(nodeFs, snapshot)));
       return cluster;
     } catch (error) {
       await cluster.stop();
@@ -110,17 +128,25 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   }
 }
 
+async function start(options: StartClusterOptions): Promise<TestCluster> {
+  const { startCluster } = await import('../testing.js');
+  return startCluster(options).catch((error: unknown) => {
+    if (!(error instanceof RangeError)) throw error;
+    throw new CommandFailure(ExitCode.BadArguments, `invalid --members: ${error.message}`);
+  });
+}
+
 /** Returns URLs for TLS, and otherwise `host:port`, because not all clients accept URLs. */
 function endpointsOf({ members }: TestCluster): readonly string[] {
   return members.map(({ url, endpoint }) => (url.startsWith('https:') ? url : endpoint));
 }
 
 /**
- * Whether a file is treated as JSON lines. This is the case if it starts like a JSON object, is
- * empty, or is a pipe or stdin. Snapshots and databases start with a binary page.
+ * Whether a file is treated as text. This is the case if it starts with text, is empty, or is a pipe
+ * or stdin. Snapshots and databases start with a page number of eight zero bytes.
  * @throws CommandFailure if the file cannot be read
  */
-async function hasJsonLines(path: string): Promise<boolean> {
+async function isText(path: string): Promise<boolean> {
   try {
     const found = await nodeFs.stat(path);
     // A pipe reports size 0. Do not read it to detect the format, because it can be read only once.
@@ -128,7 +154,9 @@ async function hasJsonLines(path: string): Promise<boolean> {
     if (found?.isDirectory) return false;
     const file = await nodeFs.open(path, { read: true });
     try {
-      return /^\s*(\{|$)/.test((await file.read(0, SNIFFED_BYTES)).toString('latin1'));
+      const head = await file.read(0, SNIFFED_BYTES);
+      // Text in UTF-16 has zero bytes too, but only between its characters.
+      return head.some((byte) => byte >= TAB);
     } finally {
       await file.close();
     }

@@ -1,5 +1,7 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { valueFlag } from '../cli/args/flags.js';
+import { namedSource, withLocalPath } from '../cli/backup/named-source.js';
+import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../cli/database-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ProgramName, Section } from '../cli/programs.js';
@@ -8,6 +10,7 @@ import { nodeFs } from '../platform/node-fs.js';
 
 const FLAGS = {
   rev: valueFlag('int', '0', 'maximum revision to hash (default: latest revision)'),
+  ...UNPACK_FLAGS,
 };
 
 /** `hashkv` of a file (etcd: etcdutl/etcdutl/hashkv_command.go). */
@@ -22,15 +25,25 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { positionals, flags } = input;
-    const [path] = positionals;
-    if (path === undefined || positionals.length !== 1) {
+    const [name] = positionals;
+    if (name === undefined || positionals.length !== 1) {
       const message = `accepts 1 arg(s), received ${positionals.length}`;
       throw new CommandFailure(ExitCode.Error, message);
     }
     await this.print(async (printer) => {
-      const { hash, revision, compactRevision } = await this.reading(
-        'hashing',
-        async (onProgress) => fileHashKv(nodeFs, path, flags.rev, { onProgress }),
+      const { format } = printer;
+      const state = flags.rev > 0 ? { revision: flags.rev } : {};
+      const source = namedSource(name, {
+        terminal: this.terminal,
+        flags,
+        format,
+        state,
+        readsRevisions: true,
+      });
+      const { hash, revision, compactRevision } = await withLocalPath(source, (path) =>
+        this.reading('hashing', (onProgress) =>
+          fileHashKv(nodeFs, path, flags.rev, { onProgress }),
+        ),
       );
       return printer.fileHashKv({ hash, hashRevision: revision, compactRevision });
     });

@@ -1,5 +1,15 @@
+import { readGoInteger } from '../base/go-numbers.js';
+import { plainObject } from '../base/plain-value.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag, type FlagValues, valueFlag } from '../cli/args/flags.js';
+import {
+  namedSource,
+  needsUnpacking,
+  requireNoBackups,
+  type SourceOptions,
+} from '../cli/backup/named-source.js';
+import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import type { SourcePart } from '../cli/backup/stored-history.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
@@ -19,21 +29,46 @@ import {
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
-  from: valueFlag('uint', '0', 'first revision to show'),
+  from: valueFlag(
+    'string',
+    '0',
+    'first revision to show; or, if it is no number, the source to read',
+  ),
   to: valueFlag('uint', '0', 'last revision to show (0 for the current one)'),
   limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
   summary: boolFlag('show only one line for each change, without values'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...SOURCE_FLAGS,
 };
 
 type Values = FlagValues<typeof FLAGS>;
+
+/** Revisions that a compaction removed between two backups. */
+interface Gap {
+  readonly from: number;
+  readonly to: number;
+  /** Whether the single key existed before these revisions, and not after them. */
+  readonly hasDeletion: boolean;
+}
+
+/** What has been read so far. */
+interface Reading {
+  count: number;
+  /** With `--limit`: the changes that are printed at the end. */
+  latest: readonly OriginalChange[];
+  /** Whether the single key exists after the sources that have been read. */
+  exists: boolean;
+  /** The compacted revision of the first source. */
+  compacted: number | undefined;
+  readonly gaps: Gap[];
+}
 
 /** `history`, which only etcdkit has: shows what changed a key. */
 export default class History extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
-    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint.';
-  static override usage = 'history [options] <key> [snapshot, data dir or endpoint]';
+    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted.';
+  static override usage = 'history [options] <key> [snapshot, backups, data dir or endpoint]';
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
@@ -42,7 +77,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [key, name] = positionals;
+    const [key, argument] = positionals;
     if (key === undefined || positionals.length > 2) {
       throw new CommandFailure(
         ExitCode.BadArguments,
@@ -52,44 +87,45 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const range = keyRange(key, undefined, { prefix: flags.prefix, 'from-key': false });
-    await this.withSources([name], range, async ([source]) => {
-      if (source === undefined) return;
-      const revisions = await source.revisions();
-      const found = this.#changes(source, revisions, range, flags);
-      // Log entries are matched to the changes of a single key, working backwards from the latest
-      // change. This works only if the list is not truncated by `--to`.
-      const isWhole = !flags.prefix && flags.to === 0n;
-      const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
-      const count = await this.#show(changes, flags, recordFormat);
-      const last = Math.min(Number(flags.to) || revisions.current, revisions.current);
-      await this.write(endText(count, { ...revisions, current: last }, recordFormat));
-      const isWholeHistory = flags.from === 0n && flags.to === 0n;
-      if (count === 0 && !flags.prefix && isWholeHistory && recordFormat === undefined) {
-        this.terminal.error('--prefix shows all keys that begin with this one\n');
-      }
-      await this.tellDamage(source);
-    });
-  }
-
-  /** Yields the value that a single key had at the last compaction, then the changes since. */
-  async *#changes(
-    source: KeySource,
-    revisions: SourceRevisions,
-    range: SourceRange,
-    flags: Values,
-  ): AsyncGenerator<readonly KeyChange[]> {
-    const { keyHistory } = await import('../sources/key-history.js');
-    const { compacted } = revisions;
-    const from = Number(flags.from);
-    const to = Number(flags.to) || undefined;
-    if (!flags.prefix && compacted > 0 && from <= compacted) {
-      const keyValue = await keyAt(source, range.key, compacted);
-      const { modRevision = 0 } = keyValue ?? {};
-      const isWanted = modRevision >= from && modRevision <= (to ?? compacted);
-      if (keyValue && isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
+    const first = readGoInteger(flags.from, false, 0);
+    if (first === undefined && argument !== undefined) {
+      const message = `--from must be a revision, because the source is already named: ${argument}`;
+      throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    const request = { range, from: Math.max(from, compacted + 1), to };
-    yield* keyHistory(source, request, revisions);
+    const name = first === undefined ? flags.from : argument;
+    const state = chosenState(flags, Number(flags.to));
+    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const parts = await partsOf(name, Number(first ?? 0), options);
+    const reading: Reading = {
+      count: 0,
+      latest: [],
+      exists: false,
+      compacted: undefined,
+      gaps: [],
+    };
+    const lineOf = lineWriter(flags, recordFormat);
+    for (const part of parts) {
+      await this.withSources([part.source], range, async ([source]) => {
+        if (source === undefined) return;
+        const revisions = await source.revisions();
+        const last = Math.min(part.to ?? revisions.current, revisions.current);
+        const found = changesOf(source, revisions, { ...part, range }, flags.prefix, reading);
+        // Log entries are matched to the changes of a single key, working backwards from the latest
+        // change. This works only if the list is not truncated by `--to`.
+        const isWhole = !flags.prefix && part.to === undefined;
+        const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
+        await this.#show(changes, Number(flags.limit), lineOf, reading);
+        if (part === parts.at(-1)) {
+          for (const change of reading.latest) await this.write(lineOf(change));
+          await this.write(endText(reading, last, recordFormat));
+          const isWholeHistory = !first && isLatest(state);
+          if (reading.count === 0 && !flags.prefix && isWholeHistory && format === 'simple') {
+            this.terminal.error('--prefix shows all keys that begin with this one\n');
+          }
+        }
+        await this.tellDamage(source);
+      });
+    }
   }
 
   /** Adds who made each change, and when, if the source has a log. */
@@ -110,43 +146,104 @@ export default class History extends SourceCommand<typeof FLAGS> {
     }
   }
 
-  /** Returns the number of changes. */
   async #show(
     batches: AsyncIterable<readonly OriginalChange[]>,
-    flags: Values,
-    format: RecordFormat | undefined,
-  ): Promise<number> {
-    const limit = Number(flags.limit);
-    const options = {
-      showsKey: flags.prefix,
-      showsValues: !flags.summary,
-      showSecrets: flags['show-secrets'],
-    };
-    const lineOf = (change: OriginalChange) =>
-      format === undefined
-        ? `${changeText(change, options)}\n`
-        : changeRecord(change, format, options.showSecrets);
-    let latest: OriginalChange[] = [];
-    let count = 0;
+    limit: number,
+    lineOf: (change: OriginalChange) => string,
+    reading: Reading,
+  ): Promise<void> {
     for await (const changes of batches) {
-      count += changes.length;
+      reading.count += changes.length;
+      reading.exists = changes.length === 0 ? reading.exists : changes.at(-1)?.isDelete === false;
       if (limit === 0) await this.write(changes.map(lineOf).join(''));
-      else latest = [...latest, ...changes].slice(-limit);
+      else reading.latest = [...reading.latest, ...changes].slice(-limit);
     }
-    for (const change of latest) await this.write(lineOf(change));
-    return count;
   }
 }
 
+/** Returns what to read: several backups of a directory or bucket, and otherwise one source. */
+async function partsOf(
+  name: string | undefined,
+  from: number,
+  options: SourceOptions,
+): Promise<readonly SourcePart[]> {
+  const { revision: to, timeMillis } = options.state ?? {};
+  if (name === undefined) {
+    requireNoBackups('the cluster', { timeMillis });
+    return [{ source: undefined, from, to }];
+  }
+  if (await needsUnpacking(name)) {
+    const { storedHistory } = await import('../cli/backup/stored-history.js');
+    const parts = await storedHistory(name, from, options);
+    if (parts !== undefined) return parts;
+  }
+  return [{ source: namedSource(name, options), from, to }];
+}
+
+/**
+ * Yields the value that a single key had at the last compaction, then the changes since. Records
+ * the revisions that the compaction has removed.
+ */
+async function* changesOf(
+  source: KeySource,
+  revisions: SourceRevisions,
+  { range, from, to }: SourcePart & { readonly range: SourceRange },
+  isPrefix: boolean,
+  reading: Reading,
+): AsyncGenerator<readonly KeyChange[]> {
+  const { keyHistory } = await import('../sources/key-history.js');
+  const { compacted } = revisions;
+  const followsAnother = reading.compacted !== undefined;
+  reading.compacted ??= compacted;
+  if (compacted > 0 && from <= compacted) {
+    const keyValue = isPrefix ? undefined : await keyAt(source, range.key, compacted);
+    const last = Math.min(compacted, to ?? compacted);
+    const hasDeletion = !isPrefix && reading.exists && keyValue === undefined && last === compacted;
+    if (followsAnother) reading.gaps.push({ from, to: last, hasDeletion });
+    reading.exists = keyValue !== undefined;
+    const { modRevision = 0 } = keyValue ?? {};
+    const isWanted = modRevision >= from && modRevision <= last;
+    if (keyValue && isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
+  }
+  yield* keyHistory(source, { range, from: Math.max(from, compacted + 1), to }, revisions);
+}
+
+function lineWriter(
+  flags: Values,
+  format: RecordFormat | undefined,
+): (change: OriginalChange) => string {
+  const showSecrets = flags['show-secrets'];
+  const options = { showsKey: flags.prefix, showsValues: !flags.summary, showSecrets };
+  return (change) =>
+    format === undefined
+      ? `${changeText(change, options)}\n`
+      : changeRecord(change, format, showSecrets);
+}
+
 function endText(
-  count: number,
-  { current, compacted }: SourceRevisions,
+  { count, compacted = 0, gaps }: Reading,
+  revision: number,
   format: RecordFormat | undefined,
 ): string {
   if (format !== undefined) {
-    return recordText({ summary: { changes: count, revision: current, compacted } }, format);
+    const missing = gaps.map(({ from, to, hasDeletion }) =>
+      plainObject([
+        ['from', from],
+        ['to', to],
+        ...(hasDeletion ? [['deleted', true] as const] : []),
+      ]),
+    );
+    const summary = { changes: count, revision, compacted };
+    return recordText(
+      { summary: gaps.length === 0 ? summary : { ...summary, gaps: missing } },
+      format,
+    );
   }
+  const gapLines = gaps.map(({ from, to, hasDeletion }) => {
+    const which = from === to ? `revision ${from} is` : `revisions ${from} to ${to} are`;
+    return `${which} in no backup${hasDeletion ? '; the key was deleted then' : ''}\n`;
+  });
   const changes = count === 0 ? 'no changes' : `${count} ${count === 1 ? 'change' : 'changes'}`;
   const gone = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
-  return `${changes} up to revision ${current}${gone}\n`;
+  return `${gapLines.join('')}${changes} up to revision ${revision}${gone}\n`;
 }

@@ -1,6 +1,8 @@
 import { ReadStream } from 'node:tty';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { type FlagValues, valueFlag } from '../cli/args/flags.js';
+import { type NamedSource, namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { undoneBySignals } from '../cli/interruption.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
@@ -29,6 +31,7 @@ const FLAGS = {
   prefix: valueFlag('string', '', 'start with the keys that have this prefix'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...SOURCE_FLAGS,
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -42,7 +45,7 @@ const PROGRESS_MILLIS = 250;
 export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
-    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the keys with their values and history. With a snapshot, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
+    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the keys with their values and history. With a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
   static override usage = 'top [options] [snapshot, data dir or endpoint]';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -79,15 +82,20 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       const text = `--interval must be at least ${MIN_INTERVAL_MILLIS}ms`;
       throw new CommandFailure(ExitCode.BadArguments, text);
     }
-    this.requireFormat('simple', 'json');
+    const format = this.requireFormat('simple', 'json');
+    const state = chosenState(flags);
     if (name !== undefined && !(await isEndpoint(nodeFs, name))) {
-      await this.#showFile(name, flags);
+      await this.#showFile(
+        namedSource(name, { terminal: this.terminal, flags, format, state }),
+        flags,
+      );
     } else {
+      requireNoBackups(name ?? 'the cluster', state);
       await this.#showCluster(name, flags, given.has('prefix'));
     }
   }
 
-  async #showFile(name: string, flags: Values): Promise<void> {
+  async #showFile(named: NamedSource, flags: Values): Promise<void> {
     const app = this.#newApp(flags);
     let progress: string | undefined;
     let drawnAt = 0;
@@ -109,7 +117,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       }
       await this.tellDamage(source);
     };
-    await this.withSources([name], ALL_KEYS, work, app && onProgress);
+    await this.withSources([named], ALL_KEYS, work, app && onProgress);
   }
 
   async #showCluster(name: string | undefined, flags: Values, startsWithKeys: boolean) {
@@ -158,7 +166,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   get #isJson(): boolean {
-    return this.parsedArguments.flags['write-out'] === 'json';
+    return this.requireFormat('simple', 'json') === 'json';
   }
 
   /** Returns undefined if a full-screen view is not possible. The state is then printed once. */

@@ -1,5 +1,7 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag, valueFlag } from '../cli/args/flags.js';
+import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
 import { keyRange } from '../cli/kv/key-range.js';
@@ -11,11 +13,12 @@ const FLAGS = {
   from: valueFlag(
     'string',
     '',
-    'snapshot, data directory or endpoint to read the keys from, if the cluster has them no longer',
+    'snapshot, directory or bucket of backups, data directory or endpoint to read the keys from, if the cluster has them no longer',
   ),
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
   ...WRITE_FLAGS,
+  ...SOURCE_FLAGS,
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -38,28 +41,36 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         'undelete needs a prefix and an optional range_end',
       );
     }
-    if (flags.at === 0n && flags.from === '') {
+    const state = chosenState(flags, Number(flags.at));
+    if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    if (state.revision === undefined && flags.from === '') {
       throw new CommandFailure(
         ExitCode.BadArguments,
         'undelete needs --at: the revision before the deletion',
       );
     }
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const format = this.requireFormat('simple', 'json');
     const range = keyRange(key, end, {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
       'from-key': flags['from-key'],
     });
     const { restoringWrites } = await import('../sources/restore-keys.js');
-    const names = flags.from === '' ? [undefined] : [undefined, flags.from];
+    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
     await this.withSources(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
       let kept = 0;
-      const past = await this.stateOf(other, Number(flags.at) || undefined);
-      if (flags.from !== '' && !flags['dry-run']) {
+      const past = await this.stateOf(other, state.revision);
+      if (flags.from !== '') {
         // Read all keys once to find damage, and warn before anything is written: a damaged file
         // may still show keys that were deleted long ago.
-        await other.count(range, past.revision);
-        await this.tellDamage(other);
+        const count = await other.count(range, past.revision);
+        if (!flags['dry-run']) await this.tellDamage(other);
+        if (count === 0) {
+          this.terminal.error(
+            `${other.name} has none of these keys at revision ${past.revision}; "etcdkit history" shows when they were deleted, and --at takes the revision before\n`,
+          );
+        }
       }
       const now = await this.stateOf(cluster, undefined);
       const writes = restoringWrites(past, now, range, {
@@ -71,7 +82,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       const counts = await writeKeys(writes, session, this.terminal, flags);
       counts.newer += kept;
       const done = flags['dry-run'] ? 'would be restored' : 'restored';
-      await this.write(asJson ? countsJson(counts) : countsText(counts, done));
+      await this.write(format === 'json' ? countsJson(counts) : countsText(counts, done));
       await this.tellDamage(other);
     });
   }

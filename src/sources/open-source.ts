@@ -20,12 +20,12 @@ export interface OpenSourceOptions
  * a WAL directory. The files may belong to a running server.
  * @throws the errors of `openDatabase` and `replayLog`
  */
-export async function openSource(name: string, options: OpenSourceOptions): Promise<KeySource> {
-  const { fs, connect } = options;
-  if (await isEndpoint(fs, name)) {
-    return new ClusterSource({ ...options, name, client: await connect(name) });
+export async function openSource(location: string, options: OpenSourceOptions): Promise<KeySource> {
+  const { fs, connect, name = location } = options;
+  if (await isEndpoint(fs, location)) {
+    return new ClusterSource({ ...options, name, client: await connect(location) });
   }
-  const path = (await databaseOfLog(fs, name)) ?? name;
+  const path = (await databaseOfLog(fs, location)) ?? location;
   return DatabaseSource.open({ ...options, name, path: await replayed(path, options) });
 }
 

@@ -7,7 +7,7 @@ import { SHARED_DIRECTORY } from './shared.js';
 
 const PRINTED = 'ETCDKIT_PREREQUISITES_PRINTED';
 /** Programs that a few tests run. */
-const OPTIONAL_PROGRAMS = ['faketime', 'fish', 'tmux', 'zsh'];
+const OPTIONAL_PROGRAMS = ['age', 'faketime', 'fish', 'ssh-keygen', 'tmux', 'zip', 'zsh', 'zstd'];
 
 /** Prints which tests are skipped on this machine and why, both before and after the test run. */
 export default function setup(): () => void {

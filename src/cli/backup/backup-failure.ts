@@ -1,5 +1,6 @@
 import { BackupKeyError } from '../../backup/encryption-keys.js';
 import { StoreError, StoreLocationError } from '../../backup/store.js';
+import { UnpackRefusal } from '../../backup/unpacking/refusal.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
@@ -26,6 +27,10 @@ export function backupFailure(error: unknown): unknown {
   if (error instanceof StoreError) return failure(ExitCode.Io, error.message, error);
   if (error instanceof StoreLocationError) {
     return failure(ExitCode.BadArguments, error.message, error);
+  }
+  if (error instanceof UnpackRefusal) {
+    const message = `the file is not unpacked: ${error.message}`;
+    return new CommandFailure(ExitCode.InvalidInput, message, { cause: error, hint: error.hint });
   }
   if (error instanceof BackupKeyError) return failure(ExitCode.InvalidInput, error.message, error);
   if (error instanceof SnapshotSaveError) {

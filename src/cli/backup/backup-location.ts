@@ -1,14 +1,19 @@
 import { basename, dirname } from 'node:path';
+import { unescape as percentDecoded } from 'node:querystring';
 import { readCatalog, readEntry } from '../../backup/catalog.js';
 import { backupOf, type Manifest, ManifestError } from '../../backup/manifest.js';
-
 import { isBucket, isUrl, openStore } from '../../backup/open-store.js';
-import type { BackupStore } from '../../backup/store.js';
+import { type BackupStore, StoreError } from '../../backup/store.js';
+import { quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/** In a bucket, a name with one of these extensions is a file. Any other name is a prefix. */
-const FILE_IN_BUCKET = /^([^?]*\/)([^/?]+\.(?:db|gz|age|json))(\?.*)?$/i;
+/** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
+const NAME_IN_BUCKET = /^(s3:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
+/** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
+const FILE_EXTENSION = /\.(?:db|gz|age|json)$/i;
+/** Number of files that the message about a place without backups names. */
+const SHOWN_FILES = 3;
 
 export { openStore };
 
@@ -33,14 +38,25 @@ export interface BackupTarget {
  * @throws CommandFailure if there are no backups; StoreError
  */
 export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {
-  const file = await fileAt(location);
+  const object = objectAt(location);
+  const file = isBucket(location) ? undefined : await fileAt(location);
   if (file !== undefined) return [await fileTarget(file)];
+  if (object !== undefined && FILE_EXTENSION.test(object.file)) return [await fileTarget(object)];
   const store = await openStore(location);
-  const catalog = await readCatalog(store);
-  if (catalog.length === 0) {
-    throw new CommandFailure(ExitCode.Error, `there are no backups in ${location}`);
+  const catalog = await readCatalog(store).catch(async (error: unknown) => {
+    // Credentials may allow reading one object, but no listing.
+    const mayBeObject = object !== undefined && error instanceof StoreError;
+    if (mayBeObject && (await isReadable(object).catch(() => false))) return undefined;
+    throw error;
+  });
+  if (catalog?.length) return catalog.map((entry) => ({ ...entry, store }));
+  if (object !== undefined && (catalog === undefined || (await isReadable(object)))) {
+    return [await fileTarget(object)];
   }
-  return catalog.map((entry) => ({ ...entry, store }));
+  const others = (await store.list()).slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
+  const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
+  const message = `there are no backups in ${location}`;
+  throw new CommandFailure(ExitCode.Error, message, others.length === 0 ? {} : { hint });
 }
 
 /** A file, and the location of its store. */
@@ -49,12 +65,25 @@ interface FileLocation {
   readonly file: string;
 }
 
+/** Returns the object that the URL of a bucket names, unless the URL ends with a slash. */
+function objectAt(location: string): FileLocation | undefined {
+  const [, parent = '', name, options = ''] = NAME_IN_BUCKET.exec(location) ?? [];
+  return name === undefined ? undefined : { parent: parent + options, file: percentDecoded(name) };
+}
+
+/** @throws StoreError, unless the object is just missing */
+async function isReadable({ parent, file }: FileLocation): Promise<boolean> {
+  try {
+    for await (const _chunk of (await openStore(parent)).read(file)) break;
+    return true;
+  } catch (error) {
+    if (error instanceof StoreError && error.isMissing) return false;
+    throw error;
+  }
+}
+
 /** Returns undefined if the location names a store rather than a file. */
 async function fileAt(location: string): Promise<FileLocation | undefined> {
-  if (isBucket(location)) {
-    const [, parent = '', file = '', options = ''] = FILE_IN_BUCKET.exec(location) ?? [];
-    return file === '' ? undefined : { parent: parent + options, file };
-  }
   const stat = isUrl(location) ? undefined : await nodeFs.stat(location);
   if (stat === undefined || stat.isDirectory) return undefined;
   return { parent: dirname(location), file: basename(location) };

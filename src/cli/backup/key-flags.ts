@@ -13,7 +13,7 @@ export const ENCRYPTION_FLAGS = {
   recipient: valueFlag(
     'strings',
     '',
-    'encrypt the backup for this age recipient (age1...); can be repeated',
+    'encrypt the backup for this age recipient (age1..., or a public SSH key); can be repeated',
   ),
   'recipients-file': valueFlag(
     'string',
@@ -29,7 +29,11 @@ export const ENCRYPTION_FLAGS = {
 
 /** Flags of the commands that read backups. */
 export const DECRYPTION_FLAGS = {
-  identity: valueFlag('string', '', 'file with the age identity for which the backup is encrypted'),
+  identity: valueFlag(
+    'string',
+    '',
+    'file with the age identity or private SSH key for which the backup is encrypted',
+  ),
   'passphrase-file': valueFlag(
     'string',
     '',

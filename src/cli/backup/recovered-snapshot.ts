@@ -11,13 +11,17 @@ import {
   type RecoveryTarget,
   readChains,
 } from '../../backup/segments/recovery-plan.js';
+import type { Segment } from '../../backup/segments/segment.js';
 import { listSegments, SegmentDamage } from '../../backup/segments/segment-store.js';
+import type { BackupStore } from '../../backup/store.js';
 import { unpackBackup } from '../../backup/unpack.js';
+import { isErrno } from '../../platform/errno.js';
+import { fileErrorText } from '../../platform/file-error-text.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Progress } from '../reading.js';
 import { type BackupTarget, backupTargets } from './backup-location.js';
-import type { StateFlags } from './restore-flags.js';
+import { isLatest } from './source-flags.js';
 
 /** A snapshot file, unpacked from a backup or rebuilt from several files. */
 export interface RecoveredSnapshot {
@@ -30,56 +34,107 @@ export interface RecoveredSnapshot {
   readonly knownRevision: number;
   /** When the cluster was at `knownRevision`; undefined without a manifest. */
   readonly knownMillis: number | undefined;
+  /** Whether the backup was chosen from a directory or bucket, and not named by the user. */
+  readonly isChosen: boolean;
 }
 
-export interface RecoverOptions {
-  readonly location: string;
-  readonly flags: StateFlags;
+export interface UnpackSettings {
   readonly keys: DecryptionKeys;
-  /** An empty directory for the snapshot. */
-  readonly directory: string;
+  /** Size limit of a snapshot without a manifest. */
+  readonly maxBytes: number;
   /** Shows the progress of a step. */
   readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
 }
 
+interface UnpackOptions extends UnpackSettings {
+  /** An empty directory for the snapshot. */
+  readonly directory: string;
+}
+
+export interface RecoverOptions extends UnpackOptions {
+  readonly location: string;
+  readonly state: RecoveryTarget;
+  /** Whether the caller reads an earlier revision of a snapshot without a manifest by itself. */
+  readonly readsRevisions?: boolean | undefined;
+}
+
 /**
- * Writes a state of the cluster to a snapshot file. The flags select the state. The default is the
+ * Writes a state of the cluster to a snapshot file. The default is the
  * latest state in the store or, if the location is a single backup, the state in that backup.
  * @throws CommandFailure, StoreError, and the errors of damaged databases
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
-  const { location, keys, flags } = options;
-  const state = stateOf(flags);
+  const { location, keys, state, readsRevisions } = options;
   const targets = await backupTargets(location);
   requireOneCluster(location, targets);
   const latest = targets.at(-1);
   if (latest === undefined) throw new Error('no backup was found');
   const { store, manifest: latestManifest } = latest;
-  const isLatest = state.revision === undefined && state.timeMillis === undefined;
-  if (latestManifest === undefined && !isLatest) {
-    const message = `${location} has no manifest, so only its latest state can be restored`;
-    throw new CommandFailure(ExitCode.BadArguments, message);
+  if (latestManifest === undefined) {
+    requireLatest(location, readsRevisions ? { timeMillis: state.timeMillis } : state);
   }
-  if (latestManifest === undefined || (isLatest && latestManifest instanceof Error)) {
-    const path = await unpack(latest, options);
-    return { ...NO_MANIFEST, path };
+  if (latestManifest === undefined || (isLatest(state) && latestManifest instanceof Error)) {
+    return { ...NO_MANIFEST, path: await unpack(latest, options) };
   }
-  const segments = latest.isNamed === true && isLatest ? [] : await listSegments(store);
-  const chains = targets.flatMap(({ manifest }) =>
-    manifest === undefined || manifest instanceof Error ? [] : [chainOf(manifest, segments)],
-  );
-  const plan = await planRecovery(store, chains, state, keys).catch((error: unknown) => {
-    throw planFailure(error);
-  });
+  const chains =
+    latest.isNamed === true && isLatest(state)
+      ? chainsOf(targets, [])
+      : await storedChains(location, targets);
+  const plan = await planState(store, chains, state, keys);
   const { manifest, revision } = plan;
-  const target = targets.find(({ name }) => name === manifest.name) ?? latest;
-  const snapshot = await unpack(target, options);
-  const path =
-    revision === manifest.revision ? snapshot : await rebuild(plan, target, snapshot, options);
+  const path = await unpackPlan(store, plan, options);
   // Consider all backups in the store, because clients have seen their revisions too. This includes
   // backups made after an earlier restore.
   const known = latest.isNamed === true ? await readChains(store) : chains;
-  return { path, manifest, revision, ...latestKnown(known) };
+  return { path, manifest, revision, ...latestKnown(known), isChosen: latest.isNamed !== true };
+}
+
+/** @throws CommandFailure if a state is chosen, which needs a manifest */
+export function requireLatest(location: string, state: RecoveryTarget): void {
+  if (isLatest(state)) return;
+  throw badArguments(`${location} has no manifest, so only its latest state can be restored`);
+}
+
+/**
+ * Returns the backups that have a manifest, each with its stored changes.
+ * @throws CommandFailure if they belong to several clusters; StoreError
+ */
+export async function storedChains(
+  location: string,
+  targets: readonly BackupTarget[],
+): Promise<readonly Chain[]> {
+  requireOneCluster(location, targets);
+  return targets[0] === undefined ? [] : chainsOf(targets, await listSegments(targets[0].store));
+}
+
+function chainsOf(targets: readonly BackupTarget[], segments: readonly Segment[]): Chain[] {
+  return targets.flatMap(({ manifest }) =>
+    manifest === undefined || manifest instanceof Error ? [] : [chainOf(manifest, segments)],
+  );
+}
+
+/** @throws CommandFailure if the backups do not have the state; BackupKeyError, StoreError */
+export function planState(
+  store: BackupStore,
+  chains: readonly Chain[],
+  state: RecoveryTarget,
+  keys: DecryptionKeys,
+): Promise<RecoveryPlan> {
+  return planRecovery(store, chains, state, keys).catch((error: unknown) => {
+    throw planFailure(error);
+  });
+}
+
+/** Writes the planned state to a snapshot file, and returns its path. */
+export async function unpackPlan(
+  store: BackupStore,
+  plan: RecoveryPlan,
+  options: UnpackOptions,
+): Promise<string> {
+  const { manifest, revision } = plan;
+  const target = { store, name: manifest.name, file: manifest.file.name, manifest };
+  const snapshot = await unpack(target, options);
+  return revision === manifest.revision ? snapshot : rebuild(plan, target, snapshot, options);
 }
 
 const NO_MANIFEST = {
@@ -87,32 +142,25 @@ const NO_MANIFEST = {
   revision: undefined,
   knownRevision: 0,
   knownMillis: undefined,
+  isChosen: false,
 };
-
-/** @throws CommandFailure */
-function stateOf(flags: StateFlags): RecoveryTarget {
-  const { 'to-revision': revision, 'to-time': time } = flags;
-  if (revision !== 0 && time !== '') {
-    throw badArguments('--to-revision and --to-time exclude each other');
-  }
-  if (revision < 0) throw badArguments('--to-revision must be above 0');
-  if (time === '') return revision === 0 ? {} : { revision };
-  const timeMillis = Date.parse(time);
-  // Require the ISO format, because Date.parse also accepts many ambiguous formats.
-  if (/^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(time) && !Number.isNaN(timeMillis))
-    return { timeMillis };
-  throw badArguments(`invalid --to-time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
-}
 
 async function unpack(
   { store, name, file, manifest }: BackupTarget,
-  { keys, directory, reading }: RecoverOptions,
+  { keys, maxBytes, directory, reading }: UnpackOptions,
 ): Promise<string> {
-  const path = join(directory, `${name}.db`);
+  const path = join(directory, 'snapshot.db');
   try {
     if (manifest instanceof Error) throw new BackupDamage(manifest.message);
     await reading('unpacking', (onProgress) =>
-      unpackBackup({ fs: nodeFs, store, file, manifest, keys, path, onProgress }),
+      unpackBackup({ fs: nodeFs, store, file, manifest, keys, maxBytes, path, onProgress }).catch(
+        (error: unknown) => {
+          if (!isErrno(error, 'ENOSPC')) throw error;
+          const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
+          const message = fileErrorText('write', path, error);
+          throw new CommandFailure(ExitCode.Io, message, { cause: error, hint });
+        },
+      ),
     );
     return path;
   } catch (error) {
@@ -135,7 +183,7 @@ async function rebuild(
   plan: RecoveryPlan,
   { store }: BackupTarget,
   snapshot: string,
-  { keys, directory, reading }: RecoverOptions,
+  { keys, directory, reading }: UnpackOptions,
 ): Promise<string> {
   const path = join(directory, 'rebuilt.db');
   try {

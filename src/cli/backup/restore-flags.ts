@@ -1,21 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { RESTORE_FLAGS } from '../restore-command.js';
-import { DECRYPTION_FLAGS } from './key-flags.js';
-
-/** Flags that choose the state to restore. */
-const STATE_FLAGS = {
-  'to-revision': valueFlag(
-    'int',
-    '0',
-    'restore the keys as they were at this revision (default: the latest state)',
-  ),
-  'to-time': valueFlag(
-    'string',
-    '',
-    'restore the keys as they were at this time: 2026-01-31T12:00:00Z, or without the Z in local time',
-  ),
-};
+import { SOURCE_FLAGS } from './source-flags.js';
 
 /** Flags of a restore into new data directories, in addition to those of `snapshot restore`. */
 const CLUSTER_FLAGS = {
@@ -46,14 +32,12 @@ const PARTIAL_FLAGS = {
 
 export const BACKUP_RESTORE_FLAGS = {
   ...RESTORE_FLAGS,
-  ...STATE_FLAGS,
   ...CLUSTER_FLAGS,
   ...PARTIAL_FLAGS,
-  ...DECRYPTION_FLAGS,
+  ...SOURCE_FLAGS,
 };
 
 export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
-export type StateFlags = FlagValues<typeof STATE_FLAGS>;
 
 /**
  * Checks that the flags can be used together.

@@ -9,6 +9,8 @@ export interface RestoreReport {
   readonly members: readonly { readonly name: string; readonly directory: string }[];
   /** Whether all members of the cluster were restored. */
   readonly isWholeCluster: boolean;
+  /** The alarms that the restored cluster starts with. */
+  readonly alarms: readonly string[];
 }
 
 const START_STEPS = [
@@ -29,8 +31,9 @@ export function reportText(report: RestoreReport): string {
 }
 
 export function reportJson(report: RestoreReport): string {
-  const { revision, bumpRevision, members } = report;
-  return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members })}\n`;
+  const { revision, bumpRevision, members, alarms } = report;
+  const active = alarms.length === 0 ? {} : { alarms };
+  return `${JSON.stringify({ revision, bumpRevision: Number(bumpRevision), members, ...active })}\n`;
 }
 
 function clusterSteps(): string[] {

@@ -3,6 +3,10 @@ import { silentLogger } from '../../base/logger.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
 import type { ServeEnd, ServeHost } from '../../server/serve.js';
+import { parseArguments } from '../args/flag-set.js';
+import type { FlagValues } from '../args/flags.js';
+import { namedSource, withLocalPath } from '../backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { ProgressLine } from '../progress-line.js';
 import type { Terminal } from '../terminal.js';
@@ -22,6 +26,7 @@ export interface ReadOnlyCommand {
   readonly source: string;
   readonly atRevision: number | undefined;
   readonly withoutAuth: boolean;
+  readonly sourceFlags: FlagValues<typeof SOURCE_FLAGS>;
   /** The remaining flags, which are passed to the server. */
   readonly flags: readonly string[];
 }
@@ -32,6 +37,7 @@ export interface ReadOnlyCommand {
  */
 export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
   const flags: string[] = [];
+  const ofSource: string[] = [];
   const values = new Map<string, string>();
   for (let at = 0; at < argv.length; at++) {
     const word = argv[at] ?? '';
@@ -39,6 +45,8 @@ export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
     if (REFUSED_FLAGS.includes(name)) values.set('refused', name);
     if (name === 'without-auth') values.set(name, value ?? 'true');
     else if (name === 'read-only' || name === 'at-rev') values.set(name, value ?? argv[++at] ?? '');
+    else if (Object.hasOwn(SOURCE_FLAGS, name))
+      ofSource.push(`--${name}=${value ?? argv[++at] ?? ''}`);
     else flags.push(word);
   }
   const source = values.get('read-only') ?? '';
@@ -49,10 +57,14 @@ export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
   if (revision !== undefined && !/^[1-9]\d{0,14}$/.test(revision)) {
     throw badArguments(`--at-rev ${revision} is not a revision`);
   }
+  const parsed = parseArguments(SOURCE_FLAGS, ofSource);
+  const [empty] = parsed.givenEmpty;
+  if (empty !== undefined) throw badArguments(`--${empty} must not be empty`);
   return {
     source,
     atRevision: revision === undefined ? undefined : Number(revision),
     withoutAuth: values.get('without-auth') === 'true',
+    sourceFlags: parsed.flags,
     flags,
   };
 }
@@ -76,10 +88,12 @@ function flagValue(flags: readonly string[], name: string): string | undefined {
  * @throws CommandFailure if the data cannot be read
  */
 export async function serveReadOnly(
-  { source, flags, ...options }: ReadOnlyCommand,
+  { source, flags, sourceFlags, atRevision, withoutAuth }: ReadOnlyCommand,
   host: ServeHost,
   terminal: Terminal,
 ): Promise<ServeEnd> {
+  const state = chosenState(sourceFlags, atRevision);
+  const options = { terminal, flags: sourceFlags, format: 'simple', state, readsRevisions: true };
   const { copyData } = await import('../../sources/read-only-copy.js');
   const { planCluster } = await import('../../member/bootstrap/new-member.js');
   const { runServe } = await import('../../server/serve.js');
@@ -94,11 +108,16 @@ export async function serveReadOnly(
       token: 'etcdkit-read-only',
     });
     const directory = temporary.path;
-    const request = { ...options, source, directory, cluster, logger: silentLogger };
-    const copied = await copyData({ ...request, onProgress }).catch((error: unknown) => {
-      throw new CommandFailure(ExitCode.Error, `${source}: ${errorMessage(error)}`, {
-        cause: error,
-      });
+    const request = { atRevision: state.revision, withoutAuth, directory, cluster, onProgress };
+    const copied = await withLocalPath(namedSource(source, options), async (path) => {
+      const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
+        (error: unknown) => {
+          const message = `${source}: ${errorMessage(error)}`;
+          throw new CommandFailure(ExitCode.Error, message, { cause: error });
+        },
+      );
+      const named = (file: string) => (file === path ? source : file);
+      return { ...made, damage: made.damage.map((each) => ({ ...each, file: named(each.file) })) };
     });
     progress.end();
     for (const { file, reason } of copied.damage) terminal.error(`${file}: ${reason}\n`);

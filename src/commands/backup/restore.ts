@@ -1,13 +1,17 @@
 import { join } from 'node:path';
+import { quoteGo } from '../../base/go-format.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
+import { withSourceName } from '../../cli/backup/named-source.js';
 import type { RecoveredSnapshot } from '../../cli/backup/recovered-snapshot.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
   BACKUP_RESTORE_FLAGS as FLAGS,
 } from '../../cli/backup/restore-flags.js';
+import { chosenState } from '../../cli/backup/source-flags.js';
+import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { withProgress } from '../../cli/reading.js';
 import { RestoreCommand } from '../../cli/restore-command.js';
@@ -33,6 +37,8 @@ export default class BackupRestore extends RestoreCommand {
     const location = singleArgument(positionals, 'backup restore requires exactly one argument');
     this.checkFlags(flags);
     checkRestoreFlags(flags, given);
+    const state = chosenState(flags);
+    const isJson = this.requireFormat('simple', 'json') === 'json';
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { recoverSnapshot } = await import('../../cli/backup/recovered-snapshot.js');
     const { temporaryDirectory } = await import('../../platform/temporary-directory.js');
@@ -40,13 +46,19 @@ export default class BackupRestore extends RestoreCommand {
     try {
       const snapshot = await recoverSnapshot({
         location,
-        flags,
+        state,
+        maxBytes: flags['max-unpacked-bytes'],
         keys: await decryptionKeysOf(flags, this.terminal),
         directory: temporary.path,
         reading: (label, work) => this.#reading(label, work),
       });
-      if (flags.into === '') await this.#restore(snapshot, input);
-      else await this.#putBack(snapshot, flags, temporary.path);
+      const restoring =
+        flags.into === ''
+          ? this.#restore(snapshot, input, isJson)
+          : this.#putBack(snapshot, flags, temporary.path, isJson);
+      await restoring.catch((error: unknown) => {
+        throw withSourceName(backupFailure(error), snapshot.path, location);
+      });
     } catch (error) {
       throw backupFailure(error);
     } finally {
@@ -58,6 +70,7 @@ export default class BackupRestore extends RestoreCommand {
   async #restore(
     snapshot: RecoveredSnapshot,
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
+    isJson: boolean,
   ): Promise<void> {
     const flags = await bumped(snapshot, given);
     const restored: { name: string; directory: string }[] = [];
@@ -68,6 +81,12 @@ export default class BackupRestore extends RestoreCommand {
       const members = names.has('initial-cluster')
         ? await membersOf(flags['initial-cluster'])
         : await membersIn(snapshot.path);
+      const unfit = members.find(({ name }) => /[/\\\0]/.test(name));
+      if (unfit !== undefined) {
+        const message = `the member name ${quoteGo(unfit.name)} cannot be the name of a directory`;
+        const hint = 'restore the members one by one, with --name and --data-dir';
+        throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+      }
       try {
         for (const member of members) {
           const directory = join(flags['data-dir'], `${member.name}.etcd`);
@@ -91,8 +110,8 @@ export default class BackupRestore extends RestoreCommand {
       isForKubernetes: flags.for !== '',
       members: restored,
       isWholeCluster: flags['all-members'],
+      alarms: await this.tellAlarms(snapshot.path),
     };
-    const isJson = this.parsedArguments.flags['write-out'] === 'json';
     await this.write(isJson ? reportJson(report) : reportText(report));
   }
 
@@ -100,6 +119,7 @@ export default class BackupRestore extends RestoreCommand {
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
     directory: string,
+    isJson: boolean,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
     const { callFailure, Session } = await import('../../cli/session.js');
@@ -119,7 +139,7 @@ export default class BackupRestore extends RestoreCommand {
         flags,
         session,
         directory,
-        isJson: this.requireFormat('simple', 'json') === 'json',
+        isJson,
         write: (text) => this.write(text),
         reading: (label, work) => this.#reading(label, work),
       });

@@ -1,16 +1,20 @@
 import type { BackupDamage } from '../../backup/damage.js';
 import type { DecryptionKeys } from '../../backup/encryption-keys.js';
+import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
 import type { CheckResult } from '../../backup/verify-backup.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import type { FlagValues } from '../../cli/args/flags.js';
 import { boolFlag } from '../../cli/args/flags.js';
 import type { BackupTarget } from '../../cli/backup/backup-location.js';
-import { DECRYPTION_FLAGS, decryptionKeysOf } from '../../cli/backup/key-flags.js';
+import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
+import { chosenState, isLatest, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../../cli/database-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { OutputFormat } from '../../cli/printers/output-format.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
+import type { Terminal } from '../../cli/terminal.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
@@ -18,7 +22,7 @@ const FLAGS = {
   all: boolFlag('check all backups of the directory, not only the latest one'),
   drill: boolFlag('also restore the backup, start a member on it, and use it'),
   ...METRICS_FLAG,
-  ...DECRYPTION_FLAGS,
+  ...SOURCE_FLAGS,
 };
 
 /** The result for one backup. */
@@ -32,7 +36,7 @@ type Outcome =
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Checks whether backups are sound, and whether they can be restored';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory, or a file: that of a backup, or any snapshot of etcd, compressed with gzip, encrypted with age, or neither. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --to-revision or --to-time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
   static override usage = 'backup verify <directory or file>';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -46,15 +50,19 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     if (metricsFile !== '' && !flags.drill) {
       throw new CommandFailure(ExitCode.BadArguments, '--metrics-file needs --drill');
     }
+    const state = chosenState(flags);
+    if (flags.all && !isLatest(state)) {
+      throw new CommandFailure(ExitCode.BadArguments, '--all excludes --to-revision and --to-time');
+    }
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { backupTargets } = await import('../../cli/backup/backup-location.js');
     const states = new Set<Outcome['state']>();
     try {
       const keys = await decryptionKeysOf(flags, this.terminal);
       const targets = await backupTargets(path);
-      for (const target of flags.all ? targets : targets.slice(-1)) {
+      for (const target of flags.all ? targets : await chosenTargets(path, targets, state, keys)) {
         const started = nodeClock.monotonicMillis();
-        const outcome = await this.#verify(target, keys, flags.drill);
+        const outcome = await this.#verify(target, keys, flags);
         const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
         if (outcome === undefined) {
           this.terminal.error(`${target.name} was removed before it was checked\n`);
@@ -79,6 +87,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     } catch (error) {
       throw backupFailure(error);
     }
+    if (states.size === 0) throw new CommandFailure(ExitCode.Error, 'no backup was checked');
     if (states.has('damaged')) throw new CommandFailure(ExitCode.Error);
     if (states.has('unreadable')) throw new CommandFailure(ExitCode.InvalidInput);
   }
@@ -87,7 +96,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   async #verify(
     target: BackupTarget,
     keys: DecryptionKeys,
-    withDrill: boolean,
+    { drill: withDrill, 'max-unpacked-bytes': maxBytes }: FlagValues<typeof FLAGS>,
   ): Promise<Outcome | undefined> {
     const { temporaryDirectory } = await import('../../platform/temporary-directory.js');
     const { BackupDamage } = await import('../../backup/damage.js');
@@ -106,9 +115,10 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
             file,
             manifest,
             keys,
+            maxBytes,
             temporaryDirectory: temporary.path,
             onProgress,
-            ...(withDrill ? { drill: await drillIn(temporary.path) } : {}),
+            ...(withDrill ? { drill: await drillIn(temporary.path, this.terminal) } : {}),
           }),
       );
       return { state: 'sound', revision, keys: count };
@@ -194,10 +204,34 @@ function textOf(outcome: Outcome, isDrilled: boolean): string {
   return `sound${isDrilled ? ', restored and used' : ''} (revision ${revision}, ${keys} keys)`;
 }
 
-async function drillIn(temporary: string) {
+async function drillIn(temporary: string, terminal: Terminal) {
   const { drillSnapshot } = await import('../../backup/drill.js');
   const { drillInProcess } = await import('../../cli/backup/drill-member.js');
+  const { alarmWarnings, storedAlarms } = await import('../../offline/stored-alarms.js');
   const options = await drillInProcess(temporary);
-  return (path: string, facts: Parameters<typeof drillSnapshot>[1]) =>
-    drillSnapshot(path, facts, options);
+  return async (path: string, facts: Parameters<typeof drillSnapshot>[1]) => {
+    // The drill disarms the alarms, which a real restore does not.
+    terminal.error(alarmWarnings(await storedAlarms(nodeFs, path)));
+    await drillSnapshot(path, facts, options);
+  };
+}
+
+/**
+ * Returns the backup from which a state would be restored.
+ * @throws CommandFailure if the backups do not have the state
+ */
+async function chosenTargets(
+  location: string,
+  targets: readonly BackupTarget[],
+  state: RecoveryTarget,
+  keys: DecryptionKeys,
+): Promise<readonly BackupTarget[]> {
+  const [first] = targets;
+  if (first === undefined || isLatest(state)) return targets.slice(-1);
+  const { planState, requireLatest, storedChains } = await import(
+    '../../cli/backup/recovered-snapshot.js'
+  );
+  if (first.manifest === undefined) requireLatest(location, state);
+  const plan = await planState(first.store, await storedChains(location, targets), state, keys);
+  return targets.filter(({ manifest }) => manifest === plan.manifest);
 }

@@ -2,6 +2,8 @@ import { humanizeBytes } from '../../base/go-format.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { valueFlag } from '../../cli/args/flags.js';
+import { namedSource } from '../../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
@@ -25,6 +27,7 @@ const FLAGS = {
     '0',
     'maximum number of prefixes to show, largest first (0 to show all)',
   ),
+  ...SOURCE_FLAGS,
 };
 
 /** `data du`, which only etcdkit has: shows the disk usage of keys by prefix. */
@@ -32,7 +35,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
-    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a data directory, or a snapshot fetched from a running server. With `--by kind` it shows which resources of Kubernetes fill the database.';
+    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` it shows which resources of Kubernetes fill the database.';
   static override usage = 'data du <filename, data dir or endpoint>';
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -40,7 +43,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given, positionals } = input;
-    const source = singleArgument(positionals, 'data du requires exactly one argument');
+    const name = singleArgument(positionals, 'data du requires exactly one argument');
     const format = this.requireFormat('simple', 'json', 'table');
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
@@ -49,10 +52,16 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     if (!byKind && flags.by !== 'prefix') {
       throw new CommandFailure(ExitCode.BadArguments, `--by must be ${GROUPINGS.join(' or ')}`);
     }
-    for (const name of ['depth', 'separator']) {
-      if (!byKind || !given.has(name)) continue;
-      throw new CommandFailure(ExitCode.BadArguments, `--${name} cannot be used with --by kind`);
+    for (const flag of ['depth', 'separator']) {
+      if (!byKind || !given.has(flag)) continue;
+      throw new CommandFailure(ExitCode.BadArguments, `--${flag} cannot be used with --by kind`);
     }
+    const source = namedSource(name, {
+      terminal: this.terminal,
+      flags,
+      format,
+      state: chosenState(flags),
+    });
     const { diskUsage } = await import('../../offline/disk-usage.js');
     const usage = await this.withDatabases([source], ([path = '']) =>
       this.reading('adding up', (onProgress) =>

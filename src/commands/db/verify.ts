@@ -1,5 +1,7 @@
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../../cli/database-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
@@ -8,25 +10,35 @@ import { databasePath } from '../../offline/database.js';
 import { verifyFile } from '../../offline/verify-file.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
-type NoFlags = Record<string, never>;
-
 /** `db verify`, which only etcdkit has: checks a database file. */
-export default class DbVerify extends DatabaseCommand<NoFlags> {
+export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
   static override summary =
     'Checks every page and row of a database file, and reports what is still readable';
   static override description =
-    'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1.';
+    'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1. The source may also be a backup: a packed or encrypted snapshot, or a directory or bucket of backups.';
   static override usage = 'db verify <filename or data dir>';
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = SOURCE_FLAGS;
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
-    const path = singleArgument(positionals, 'db verify requires exactly one argument');
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof SOURCE_FLAGS>): Promise<void> {
+    const name = singleArgument(positionals, 'db verify requires exactly one argument');
     const format = this.requireFormat('simple', 'json');
-    const [file, verdict] = await this.reading('verifying', async (onProgress) => {
-      const found = await databasePath(nodeFs, path);
-      return [found, await verifyFile(nodeFs, found, onProgress)] as const;
+    const source = namedSource(name, {
+      terminal: this.terminal,
+      flags,
+      format,
+      state: chosenState(flags),
     });
+    const [file, verdict] = await withLocalPath(source, (path) =>
+      this.reading('verifying', async (onProgress) => {
+        const found = await databasePath(nodeFs, path);
+        return [path === name ? found : name, await verifyFile(nodeFs, found, onProgress)] as const;
+      }),
+    );
     await this.write(format === 'json' ? verdictJson(file, verdict) : verdictText(file, verdict));
     if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
   }

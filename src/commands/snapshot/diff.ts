@@ -2,6 +2,8 @@ import { quoteGo } from '../../base/go-format.js';
 import { twoArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { boolFlag } from '../../cli/args/flags.js';
+import { type NamedSource, namedSource } from '../../cli/backup/named-source.js';
+import { UNPACK_FLAGS } from '../../cli/backup/source-flags.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../../cli/diff-exit.js';
 import { CommandFailure } from '../../cli/exit.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
@@ -13,6 +15,7 @@ import { nodeFs } from '../../platform/node-fs.js';
 
 const FLAGS = {
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
+  ...UNPACK_FLAGS,
 };
 
 /** Number of lines that are written together. */
@@ -23,7 +26,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows which keys differ between two snapshots, data directories or servers';
   static override description =
-    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'snapshot diff <before> <after>';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -31,8 +34,12 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
-    const sources = twoArguments(positionals, 'snapshot diff requires exactly two arguments');
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const names = twoArguments(positionals, 'snapshot diff requires exactly two arguments');
+    const format = this.requireFormat('simple', 'json');
+    const asJson = format === 'json';
+    const sources = names.map((name) =>
+      namedSource(name, { terminal: this.terminal, flags, format }),
+    );
     const counts = await this.#compare(sources, asJson, flags.revisions).catch((error) => {
       throw diffTrouble(error);
     });
@@ -41,7 +48,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     }
   }
 
-  async #compare(sources: readonly string[], asJson: boolean, comparesRevisions: boolean) {
+  async #compare(sources: readonly NamedSource[], asJson: boolean, comparesRevisions: boolean) {
     const { liveEntries } = await import('../../offline/live-entries.js');
     const { differences } = await import('../../offline/database-diff.js');
     const counts = { added: 0, removed: 0, changed: 0 };

@@ -1,7 +1,11 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { RESTORE_FLAGS, RestoreCommand } from '../../cli/restore-command.js';
+
+const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 
 /** `snapshot restore` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotRestore extends RestoreCommand {
@@ -10,20 +14,31 @@ export default class SnapshotRestore extends RestoreCommand {
   static override usage = 'snapshot restore <filename> --data-dir {output dir} [options]';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
-  static override flags = RESTORE_FLAGS;
+  static override flags = FLAGS;
 
   protected override async execute({
     flags,
     positionals,
-  }: ParsedArguments<typeof RESTORE_FLAGS>): Promise<void> {
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (this.invocation.program === 'etcdctl') {
       this.terminal.error('Deprecated: Use `etcdutl snapshot restore` instead.\n\n');
     }
-    const [path] = positionals;
-    if (path === undefined || positionals.length !== 1) {
+    const [name] = positionals;
+    if (name === undefined || positionals.length !== 1) {
       const message = 'snapshot restore requires exactly one argument';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    await this.restore(path, flags);
+    this.checkFlags(flags);
+    const format = this.parsedArguments.flags['write-out'];
+    const source = namedSource(name, {
+      terminal: this.terminal,
+      flags,
+      format,
+      state: chosenState(flags),
+    });
+    await withLocalPath(source, async (path) => {
+      await this.restore(path, flags);
+      await this.tellAlarms(path);
+    });
   }
 }

@@ -1,8 +1,11 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure, OfflineCommand } from '../../cli/offline-command.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { ProgressLine } from '../../cli/progress-line.js';
+import { isJson } from '../../cli/reading.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
@@ -21,10 +24,8 @@ import { isErrno, isSystemError } from '../../platform/errno.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
-type NoFlags = Record<string, never>;
-
 /** `snapshot status` (etcd: etcdutl/etcdutl/snapshot_command.go). */
-export default class SnapshotStatusCommand extends OfflineCommand<NoFlags> {
+export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_FLAGS> {
   static override summary = 'Gets backend snapshot status of a given file';
   static override description =
     `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
@@ -32,16 +33,28 @@ The items in the lists are hash, revision, total keys, total size, version.`;
   static override usage = 'snapshot status <filename>';
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
+  static override flags = SOURCE_FLAGS;
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
-    const [path] = positionals;
-    if (path === undefined || positionals.length !== 1) {
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof SOURCE_FLAGS>): Promise<void> {
+    const [name] = positionals;
+    if (name === undefined || positionals.length !== 1) {
       const message = 'snapshot status requires exactly one argument';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    await this.print(async (printer) =>
-      printer.snapshotStatus(await this.#status(path, printer.format !== 'json')),
-    );
+    await this.print(async (printer) => {
+      const { format } = printer;
+      const source = namedSource(name, {
+        terminal: this.terminal,
+        flags,
+        format,
+        state: chosenState(flags),
+      });
+      const status = await withLocalPath(source, (path) => this.#status(path, !isJson(format)));
+      return printer.snapshotStatus(status);
+    });
   }
 
   async #status(path: string, showsProgress: boolean): Promise<SnapshotSummary> {

@@ -16,6 +16,8 @@ export class RestoreError extends Error {
 }
 
 const STAGE_SUFFIX = '.restore.tmp';
+/** A new ext4 volume has this directory. */
+const LOST_AND_FOUND = 'lost+found';
 const DIRECTORY_MODE = 0o700;
 
 /** Locks a directory for one process; see acquireDirectoryLock. */
@@ -156,7 +158,7 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
   if (stat === undefined) return true;
   if (!stat.isDirectory) return false;
   const names = await fs.readDirectory(directory).catch(() => undefined);
-  return names?.every((name) => name.endsWith(STAGE_SUFFIX)) ?? false;
+  return names?.every((name) => name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX)) ?? false;
 }
 
 /**

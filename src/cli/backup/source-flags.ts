@@ -1,0 +1,72 @@
+import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
+import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
+import { type FlagValues, valueFlag } from '../args/flags.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { DECRYPTION_FLAGS } from './key-flags.js';
+
+/** Flags of the commands that read a packed snapshot. */
+export const UNPACK_FLAGS = {
+  ...DECRYPTION_FLAGS,
+  'max-unpacked-bytes': valueFlag(
+    'int',
+    String(MAX_UNPACKED_BYTES),
+    'size limit for unpacking a snapshot that has no manifest',
+  ),
+};
+
+/** Flags that choose one of the states in a directory or bucket of backups. */
+export const STATE_FLAGS = {
+  'to-revision': valueFlag(
+    'int',
+    '0',
+    'take the keys from backups as they were at this revision (default: the latest state)',
+  ),
+  'to-time': valueFlag(
+    'string',
+    '',
+    'take the keys from backups as they were at this time: 2026-01-31T12:00:00Z, or without the Z in local time',
+  ),
+};
+
+/** Flags of the commands that read snapshots and backups. */
+export const SOURCE_FLAGS = { ...STATE_FLAGS, ...UNPACK_FLAGS };
+
+export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;
+export type StateFlags = FlagValues<typeof STATE_FLAGS>;
+
+/** The start of an ISO time. `Date.parse` alone would also accept many ambiguous formats. */
+export const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
+
+/**
+ * Returns the state that the flags choose.
+ * @param revision the value of another flag of the command that means the same as `--to-revision`
+ * @throws CommandFailure
+ */
+export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
+  const { 'to-revision': toRevision, 'to-time': time } = flags;
+  if (revision !== 0 && toRevision !== 0 && revision !== toRevision) {
+    throw badArguments(`two revisions are given: ${revision} and ${toRevision}`);
+  }
+  const wanted = revision || toRevision;
+  if (wanted !== 0 && time !== '') {
+    const other = revision === 0 ? '--to-revision' : 'a revision';
+    throw badArguments(`${other} and --to-time exclude each other`);
+  }
+  if (wanted < 0) throw badArguments('--to-revision must be above 0');
+  if (time === '') return wanted === 0 ? {} : { revision: wanted };
+  const timeMillis = Date.parse(time);
+  const [, day] = ISO_TIME.exec(time) ?? [];
+  // Date.parse takes the 30th of February for a day in March.
+  const isReal = day !== undefined && new Date(day).toJSON()?.startsWith(day);
+  if (isReal && !Number.isNaN(timeMillis)) return { timeMillis };
+  throw badArguments(`invalid --to-time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
+}
+
+/** Whether a state is the default one. */
+export function isLatest({ revision, timeMillis }: RecoveryTarget): boolean {
+  return revision === undefined && timeMillis === undefined;
+}
+
+function badArguments(message: string): CommandFailure {
+  return new CommandFailure(ExitCode.BadArguments, message);
+}

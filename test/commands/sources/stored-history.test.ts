@@ -1,0 +1,132 @@
+import { readdir, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { writeManifest } from '../../../src/backup/catalog.js';
+import { openStore } from '../../../src/backup/open-store.js';
+import { readChains } from '../../../src/backup/segments/recovery-plan.js';
+import BackupRestore from '../../../src/commands/backup/restore.js';
+import Diff from '../../../src/commands/diff.js';
+import History from '../../../src/commands/history.js';
+import Undelete from '../../../src/commands/undelete.js';
+import { runCommand } from '../../support/run-command.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { startBackedUp } from './support.js';
+
+async function start(options?: Parameters<typeof startBackedUp>[0]) {
+  const cluster = await startBackedUp(options);
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+/** Three backups, with the revisions 1 to 3, 6 to 7, and 9. */
+async function compactedBackups() {
+  const cluster = await start();
+  const backups = await tempDir();
+  await cluster.put('/k', 'two');
+  await cluster.put('/k', 'three');
+  await cluster.backUp(backups);
+  await cluster.put('/k', 'four');
+  await cluster.put('/k', 'five');
+  await cluster.compact();
+  await cluster.put('/k', 'seven');
+  await cluster.backUp(backups);
+  await cluster.del('/k');
+  await cluster.compact();
+  await cluster.backUp(backups);
+  return { cluster, backups };
+}
+
+const history = (...argv: string[]) => runCommand(History, ['/k', '--summary', ...argv]);
+const revisions = ({ stdout }: { stdout: string }) =>
+  [...stdout.matchAll(/^revision (\d+):/gm)].map(([, revision]) => Number(revision));
+
+describe('the history in a directory of backups', () => {
+  it('comes from all backups, and names the revisions that none of them has', async () => {
+    const { backups } = await compactedBackups();
+    const all = await history('--from', backups);
+    expect(revisions(all)).toEqual([2, 3, 5, 7]);
+    expect(all.stdout).toContain(
+      'revisions 4 to 6 are in no backup\nrevisions 8 to 9 are in no backup; the key was deleted then\n4 changes up to revision 9\n',
+    );
+    const { stdout } = await history(backups, '-w=jsonl');
+    expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '').summary.gaps).toEqual([
+      { from: 4, to: 6 },
+      { from: 8, to: 9, deleted: true },
+    ]);
+    expect(revisions(await history(backups, '--limit=3'))).toEqual([3, 5, 7]);
+    expect(revisions(await history(backups, '--from=3', '--to=5'))).toEqual([3, 5]);
+    expect(revisions(await history(backups, '--to=99'))).toEqual([2, 3, 5, 7]);
+    expect((await history(backups, '--from=99')).stdout).toMatch(/^no changes up to revision 9/);
+  });
+
+  it('has no gap where changes were stored', async () => {
+    const cluster = await start();
+    const backups = await tempDir();
+    await cluster.put('/k', 'two');
+    await cluster.follow(backups, async (stored) => {
+      await cluster.put('/k', 'three');
+      await cluster.del('/k');
+      await stored(await cluster.put('/k', 'five'));
+      await cluster.compact();
+      await stored(6);
+    });
+    await cluster.put('/k', 'seven');
+    await cluster.backUp(backups);
+    const all = await history(backups);
+    expect(revisions(all)).toEqual([2, 3, 4, 5, 7]);
+    expect(all.stdout).not.toContain('no backup');
+  });
+
+  it('does not mix the changes before and after a restore', async () => {
+    const { backups } = await compactedBackups();
+    const directory = join(await tempDir(), 'data');
+    await runCommand(BackupRestore, [backups, '--to-revision=2', `--data-dir=${directory}`]);
+    const restored = await start({ storage: { directory } });
+    await restored.put('/k', 'another three');
+    const other = await tempDir();
+    await restored.backUp(other);
+    await moveBackup(other, backups);
+    const { stdout, stderr } = await runCommand(History, ['/k', backups]);
+    expect(stdout).toMatch(/\+another three\n2 changes up to revision 3\n$/);
+    expect(stderr).toContain('because the cluster was restored');
+  });
+
+  it('fails if a backup that it needs is damaged', async () => {
+    const { backups } = await compactedBackups();
+    const [, second = ''] = (await readdir(backups)).filter((name) => name.endsWith('.gz'));
+    await writeFile(join(backups, second), 'damaged');
+    const { stdout, stderr, exitCode } = await history(backups);
+    expect(stderr).toContain('is damaged');
+    expect(stdout).not.toContain('changes up to');
+    expect(exitCode).toBe(1);
+  });
+});
+
+it('diff compares the states in two backups', async () => {
+  const { backups } = await compactedBackups();
+  const { stdout, exitCode } = await runCommand(Diff, [`${backups}@3`, `${backups}@7`]);
+  expect(stdout).toMatch(/^-three\n\+seven$/m);
+  expect(exitCode).toBe(1);
+});
+
+it('undelete says if the latest backup is from after the deletion', async () => {
+  const { cluster, backups } = await compactedBackups();
+  const undelete = (...flags: string[]) =>
+    runCommand(Undelete, ['/k', `--from=${backups}`, cluster.endpoints, ...flags]);
+  expect((await undelete()).stderr).toContain('has none of these keys at revision 9');
+  expect(await undelete('--at=4')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('do not have revision 4'),
+  });
+  expect((await undelete('--at=7')).stdout).toContain('1 key restored');
+});
+
+/** Adds a backup to those of another cluster, as if both clusters had the same id. */
+async function moveBackup(from: string, to: string): Promise<void> {
+  const [source, target] = [await openStore(from), await openStore(to)];
+  const [{ manifest } = {}] = await readChains(source);
+  const [{ manifest: first } = {}] = await readChains(target);
+  if (manifest === undefined || first === undefined) throw new Error('a backup is missing');
+  await rename(source.locate(manifest.file.name), target.locate(manifest.file.name));
+  await writeManifest(target, { ...manifest, clusterId: first.clusterId });
+}
