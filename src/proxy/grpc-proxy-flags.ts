@@ -39,6 +39,7 @@ export interface GrpcProxyFlags extends DiscoveryFlags {
   readonly 'listen-cipher-suites': readonly string[];
   readonly 'tls-min-version': string;
   readonly 'tls-max-version': string;
+  readonly 'cache-max-age': number;
   readonly 'experimental-serializable-ordering': boolean;
   readonly 'experimental-leasing-prefix': string;
   readonly 'experimental-enable-grpc-logging': boolean;
@@ -62,6 +63,7 @@ export function checkGrpcProxyFlags(flags: GrpcProxyFlags): void {
   if (flags['auto-tls'] && flags['self-signed-cert-validity'] === 0n) {
     throw new ProxyStartError('selfSignedCertValidity is invalid,it should be greater than 0');
   }
+  if (flags['cache-max-age'] < 0) throw new ProxyStartError('--cache-max-age must not be negative');
   const streams = flags['max-concurrent-streams'];
   if (streams > MAX_UINT32) {
     throw new ProxyStartError(

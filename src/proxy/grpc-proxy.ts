@@ -117,6 +117,7 @@ async function start(
     client,
     namespace,
     newestRevision,
+    cacheMaxAgeMillis: flags['cache-max-age'],
     leasingPrefix: flags['experimental-leasing-prefix'],
     advertisedUrl: flags['advertise-client-url'],
     hostName: hostname(),

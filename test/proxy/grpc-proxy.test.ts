@@ -101,7 +101,7 @@ describe('keys and values', () => {
   });
 
   it('are cached for serializable reads until a client of the proxy writes them', async () => {
-    const proxy = await start();
+    const proxy = await start('--cache-max-age=1h');
     const read = async (): Promise<string> => {
       const { kvs } = await proxy.client.kv.range({ key: bytes('a'), serializable: true });
       return kvs.map(({ value }) => value.toString()).join();
@@ -409,6 +409,7 @@ describe('wrong flags', () => {
       '--tls-max-version=TLS1.2',
     ],
     ['tls-min-version is invalid: unexpected TLS version "SSL"', '--tls-min-version=SSL'],
+    ['--cache-max-age must not be negative', '--cache-max-age=-1s'],
     ['KeyFile and CertFile must both be present', '--cert=x'],
   ];
   it.each(cases)('are refused: %s', async (message, ...flags) => {

@@ -15,7 +15,8 @@ let proxies: readonly TestProxy[] = [];
 beforeEach(async () => {
   etcd = await startEtcd();
   direct = new Client({ endpoints: [etcd.endpoint] });
-  const start = () => startTestProxy(etcd.endpoint, '--experimental-leasing-prefix=leasing/');
+  const start = () =>
+    startTestProxy(etcd.endpoint, '--experimental-leasing-prefix=leasing/', '--cache-max-age=1h');
   proxies = [await start(), await start()];
 });
 

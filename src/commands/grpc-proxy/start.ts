@@ -52,6 +52,11 @@ const FLAGS = {
   'grpc-keepalive-timeout': valueFlag('duration', '20s', 'time in which a client must answer'),
   'max-concurrent-streams': valueFlag('uint', '4294967295', 'maximum number of calls of a client'),
 
+  'cache-max-age': valueFlag(
+    'duration',
+    '1s',
+    'how long a read is answered from the cache without asking the cluster; 0 turns the cache off',
+  ),
   'experimental-serializable-ordering': boolFlag(
     'make sure that the revisions of serializable reads never decrease',
   ),

@@ -16,6 +16,8 @@ export interface Identity {
    * The watches of these clients share one stream, or two streams if some watches require a leader.
    */
   readonly watch: WatchClient;
+  /** Request progress on the stream of the watches that require a leader, or on the other one. */
+  readonly progress: Readonly<Record<'withLeader' | 'plain', { requestProgress(): void }>>;
   /** All lease renewals of these clients share one stream. */
   readonly renewals: LeaseRenewals;
 }
@@ -53,10 +55,15 @@ export class Upstream {
       this.#identities.delete(oldest);
     }
     const caller = this.#caller.withToken(token);
+    const watch = new WatchClient(caller);
     return {
       token,
       caller,
-      watch: new WatchClient(caller),
+      watch,
+      progress: {
+        withLeader: { requestProgress: () => watch.requestProgress(true) },
+        plain: { requestProgress: () => watch.requestProgress(false) },
+      },
       renewals: new LeaseRenewals(caller),
     };
   }

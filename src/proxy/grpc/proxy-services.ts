@@ -5,9 +5,9 @@ import { SERVICES } from '../../proto/services.js';
 import type { ServerMetrics } from '../../server/metrics/server-metrics.js';
 import type { Namespace } from '../cluster/namespace.js';
 import { Upstream } from '../cluster/upstream.js';
-import { authService } from './auth-service.js';
 import { clusterService } from './cluster-service.js';
 import { forwardedMethods } from './forwarding.js';
+import { clearingCache } from './kv/cache-clearing.js';
 import type { KvCall } from './kv/kv-call.js';
 import { kvService } from './kv/kv-service.js';
 import { Leasing } from './kv/leasing.js';
@@ -29,6 +29,8 @@ export interface ProxyServicesOptions {
   readonly newestRevision: NewestRevision | undefined;
   /** `--experimental-leasing-prefix`; empty: no linearizable read is answered from a cache. */
   readonly leasingPrefix: string;
+  /** `--cache-max-age`. */
+  readonly cacheMaxAgeMillis: number;
   readonly advertisedUrl: string;
   readonly hostName: string;
   readonly registeredProxies: () => readonly RegisteredProxy[];
@@ -41,6 +43,7 @@ export interface ProxyServicesOptions {
 /** Returns all methods that clients of the proxy may call. */
 export function proxyServices(options: ProxyServicesOptions): RpcMethod[] {
   const { client, namespace, metrics } = options;
+  const { clock } = client.caller;
   const upstream = new Upstream(client.caller);
   const direct: KvCall = (path, request, context) => upstream.call(path, request, context);
   const endpointCount = (): number => client.caller.transport.endpointCount;
@@ -50,16 +53,16 @@ export function proxyServices(options: ProxyServicesOptions): RpcMethod[] {
   const namespaced = namespacedCalls(ordered, namespace);
   const prefix = options.leasingPrefix;
   const kvCall = prefix === '' ? namespaced : new Leasing(namespaced, { ...options, prefix }).call;
-  const cache = new RangeCache();
-  const { maintenance, lock, election } = SERVICES;
-  return [
+  const cache = new RangeCache(options.cacheMaxAgeMillis, clock);
+  const { auth, maintenance, lock, election } = SERVICES;
+  const methods = [
     ...kvService(kvCall, cache, metrics),
-    ...watchService(upstream, new SharedWatches(namespace, metrics)),
+    ...watchService(upstream, new SharedWatches(namespace, metrics, clock)),
     ...leaseService(upstream, namespace),
     ...clusterService({ ...options, upstream }),
-    ...authService(upstream, cache),
-    ...[maintenance, lock, election].flatMap((service) =>
+    ...[auth, maintenance, lock, election].flatMap((service) =>
       forwardedMethods(upstream, Object.values(service)),
     ),
   ];
+  return methods.map((method) => clearingCache(method, cache));
 }

@@ -24,6 +24,8 @@ export interface LeasedKey {
   readonly revision: number;
   /** The response to a read of the key; undefined after a write. */
   response: RangeResponse | undefined;
+  /** The read that `response` answers. */
+  origin?: ReadOrigin | undefined;
   /** Number of writes in flight. */
   writers: number;
   /**
@@ -31,6 +33,12 @@ export interface LeasedKey {
    * cached.
    */
   version: number;
+}
+
+/** Who has read a key from the cluster, and when. */
+export interface ReadOrigin {
+  readonly token: string;
+  readonly atMillis: number;
 }
 
 interface Revocation {
@@ -83,10 +91,11 @@ export class LeasedKeys {
    * Caches the response to a read, unless it is too large or the key was written since the read
    * began. `version` is the key's {@link LeasedKey.version} when the read began.
    */
-  cache(leased: LeasedKey, version: number, response: RangeResponse): void {
+  cache(leased: LeasedKey, version: number, response: RangeResponse, origin?: ReadOrigin): void {
     const bytes = response.kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (leased.version !== version || leased.writers > 0 || bytes > MAX_RESPONSE_BYTES) return;
     leased.response = response;
+    leased.origin = origin;
   }
 
   /** Removes a key that another proxy or client wants to write. */

@@ -22,13 +22,14 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../../../proto/gen/etcdserverpb/rpc.js';
-import { Event_EventType } from '../../../proto/gen/mvccpb/kv.js';
+import { Event_EventType, type KeyValue } from '../../../proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../../proto/services.js';
+import { tokenOf } from '../../../services/callers.js';
 import { decodeRequest } from '../../../services/methods.js';
 import type { Namespace, WireRange } from '../../cluster/namespace.js';
 import type { KvCall } from './kv-call.js';
 import { callWith } from './kv-caller.js';
-import { LeasedKeys, selectCached } from './leased-keys.js';
+import { type LeasedKey, LeasedKeys, type ReadOrigin, selectCached } from './leased-keys.js';
 import { writtenRanges } from './written-ranges.js';
 
 /** A client writes this value to a leasing key to ask the owner to delete that key. */
@@ -50,6 +51,8 @@ const { kv } = SERVICES;
 export interface LeasingOptions {
   /** The keys under this prefix say who owns which key (`--experimental-leasing-prefix`). */
   readonly prefix: string;
+  /** After this time the value of an owned key is read from the cluster again. */
+  readonly cacheMaxAgeMillis: number;
   readonly namespace: Namespace;
   readonly client: Client;
   readonly logger: Logger;
@@ -108,7 +111,10 @@ export class Leasing {
     const leased = this.#keys.get(name);
     const isPlain = request.rangeEnd.length === 0 && request.revision === 0 && name !== '';
     if (isPlain && session !== undefined && leased?.response !== undefined) {
-      return Buffer.from(RangeResponse.encode(selectCached(leased.response, request)).finish());
+      const response = this.#isFresh(leased, context)
+        ? leased.response
+        : await this.#readAgain(leased, request.key, context);
+      return Buffer.from(RangeResponse.encode(selectCached(response, request)).finish());
     }
     const mayLease = isPlain && !request.serializable && (leased?.writers ?? 0) === 0;
     if (session === undefined || !mayLease || !this.#keys.mayLease(name)) {
@@ -118,10 +124,33 @@ export class Leasing {
     return Buffer.from(RangeResponse.encode(selectCached(response, request)).finish());
   }
 
+  /**
+   * The leasing protocol does not report changed permissions or writers that ignore it. So a cached
+   * value serves only the token that has read it, and only for a limited time.
+   */
+  #isFresh({ origin }: LeasedKey, context: CallContext): boolean {
+    const { token, atMillis } = this.#originOf(context);
+    return origin?.token === token && atMillis - origin.atMillis < this.#options.cacheMaxAgeMillis;
+  }
+
+  #originOf(context: CallContext): ReadOrigin {
+    const atMillis = this.#options.client.caller.clock.monotonicMillis();
+    return { token: tokenOf(context) ?? '', atMillis };
+  }
+
+  async #readAgain(leased: LeasedKey, key: Buffer, context: CallContext): Promise<RangeResponse> {
+    const { version } = leased;
+    const origin = this.#originOf(context);
+    const response = await callWith(this.#next, kv.range, { key }, context);
+    this.#keys.cache(leased, version, response, origin);
+    return response;
+  }
+
   /** Reads a key and tries to become its owner. */
   async #lease(key: Buffer, session: Session, context: CallContext): Promise<RangeResponse> {
     const name = keyText(key);
     const version = this.#keys.get(name)?.version ?? 0;
+    const origin = this.#originOf(context);
     const leasingKey = this.#leasingKey(key);
     const value = PutRequest.create({ key: leasingKey, lease: session.lease });
     const { header, succeeded, responses } = await callWith(
@@ -150,7 +179,7 @@ export class Leasing {
     const hasLease = response.kvs.some(({ lease }) => lease !== 0n);
     if (!isOwner || hasLease || session !== this.#session) return response;
     const leased = this.#keys.add(name, revision);
-    if (leased !== undefined) this.#keys.cache(leased, version, response);
+    if (leased !== undefined) this.#keys.cache(leased, version, response, origin);
     return response;
   }
 
@@ -275,6 +304,7 @@ export class Leasing {
       for await (const { events, error } of watcher) {
         if (error !== undefined) throw error;
         for (const { type, kv: changed } of events) {
+          if (type === Event_EventType.DELETE && changed !== undefined) this.#disown(changed);
           const isClaim = type === Event_EventType.PUT && changed?.value.equals(REVOKE) === true;
           if (!isClaim || changed.lease !== session.lease) continue;
           const name = this.#ownName(namespace.remove(changed.key));
@@ -289,6 +319,13 @@ export class Leasing {
       // leasing keys are deleted.
       await session.close();
     }
+  }
+
+  /** Forgets a key whose leasing key was deleted: others now write the key without asking. */
+  #disown({ key, modRevision }: KeyValue): void {
+    const name = this.#ownName(this.#options.namespace.remove(key));
+    const leased = this.#keys.get(name);
+    if (leased !== undefined && leased.revision < modRevision) this.#keys.revoke(name, modRevision);
   }
 
   async #endSession(): Promise<void> {

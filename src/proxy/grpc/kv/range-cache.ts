@@ -1,4 +1,6 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import type { Clock } from '../../../platform/clock.js';
+import { nodeClock } from '../../../platform/node-clock.js';
 import { etcdError } from '../../../proto/errors.js';
 import { RangeRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
 import type { WireRange } from '../../cluster/namespace.js';
@@ -13,6 +15,7 @@ const MAX_ENTRY_BYTES = MAX_TOTAL_BYTES / 16;
 
 interface Entry {
   readonly response: Buffer;
+  readonly expiresMillis: number;
   /**
    * The keys on which the response depends: a write to any of them makes the response outdated.
    * Undefined if the request names a revision.
@@ -23,6 +26,8 @@ interface Entry {
 /** A read whose response may be cached when it arrives. */
 export interface PendingRead {
   readonly id: string;
+  /** The age counts from the request, because the cluster may have answered at once. */
+  readonly expiresMillis: number;
   readonly keys: Interval | undefined;
   /**
    * Whether one of the keys was written, or the cache was cleared, while the read was under way.
@@ -32,9 +37,13 @@ export interface PendingRead {
 
 /**
  * Caches the responses to range requests for later serializable reads. The least recently used
- * response is evicted first. Only writes through this proxy remove outdated responses.
+ * response is evicted first. Writes through this proxy remove outdated responses at once. All else
+ * that changes an answer is invisible to the proxy: other writes, expired leases and tokens,
+ * compactions, changed permissions, a restored cluster. So everything here has a maximum age.
  */
 export class RangeCache {
+  readonly #maxAgeMillis: number;
+  readonly #clock: Pick<Clock, 'monotonicMillis'>;
   /** Keyed by the client's token and the request. The least recently used entry comes first. */
   readonly #entries = new Map<string, Entry>();
   /** Maps a key to the ids of the entries that cover only this key. */
@@ -43,7 +52,16 @@ export class RangeCache {
   readonly #ranges = new Map<string, Interval>();
   readonly #pending = new Set<PendingRead>();
   #bytes = 0;
-  #compactedRevision = 0;
+  /** The last compaction through this proxy. It outlives all responses cached before it. */
+  #compaction = { revision: 0, expiresMillis: 0 };
+
+  constructor(
+    maxAgeMillis: number = Number.POSITIVE_INFINITY,
+    clock: Pick<Clock, 'monotonicMillis'> = nodeClock,
+  ) {
+    this.#maxAgeMillis = maxAgeMillis;
+    this.#clock = clock;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -62,6 +80,10 @@ export class RangeCache {
     const id = idOf(request, token);
     const entry = this.#entries.get(id);
     if (entry === undefined) return undefined;
+    if (this.#hasExpired(entry)) {
+      this.#remove(id);
+      return undefined;
+    }
     this.#entries.delete(id);
     this.#entries.set(id, entry);
     return entry.response;
@@ -70,7 +92,12 @@ export class RangeCache {
   /** Must be called before a read is sent. {@link finish} must follow. */
   begin(request: RangeRequest, token: string): PendingRead {
     const keys = request.revision > 0 ? undefined : intervalOf(request);
-    const read = { id: idOf(request, token), keys, isOutdated: false };
+    const read = {
+      id: idOf(request, token),
+      keys,
+      expiresMillis: this.#expiry(),
+      isOutdated: false,
+    };
     this.#pending.add(read);
     return read;
   }
@@ -78,9 +105,12 @@ export class RangeCache {
   /** @param response undefined if the read has failed */
   finish(read: PendingRead, response: Buffer | undefined): void {
     this.#pending.delete(read);
-    if (response === undefined || read.isOutdated || response.length > MAX_ENTRY_BYTES) return;
+    // Whatever the cluster has said, even an error, is newer than the cached response.
     this.#remove(read.id);
-    this.#entries.set(read.id, { response: detached(response), keys: read.keys });
+    if (response === undefined || read.isOutdated || response.length > MAX_ENTRY_BYTES) return;
+    if (this.#hasExpired(read)) return;
+    const { keys, expiresMillis } = read;
+    this.#entries.set(read.id, { response: detached(response), keys, expiresMillis });
     this.#bytes += response.length;
     this.#index(read);
     for (const id of this.#entries.keys()) {
@@ -113,7 +143,19 @@ export class RangeCache {
   }
 
   compacted(revision: number): void {
-    this.#compactedRevision = Math.max(this.#compactedRevision, revision);
+    this.#compaction = { revision, expiresMillis: this.#expiry() };
+  }
+
+  get #compactedRevision(): number {
+    return this.#hasExpired(this.#compaction) ? 0 : this.#compaction.revision;
+  }
+
+  #expiry(): number {
+    return this.#clock.monotonicMillis() + this.#maxAgeMillis;
+  }
+
+  #hasExpired({ expiresMillis }: Pick<Entry, 'expiresMillis'>): boolean {
+    return this.#clock.monotonicMillis() >= expiresMillis;
   }
 
   #index({ id, keys }: PendingRead): void {

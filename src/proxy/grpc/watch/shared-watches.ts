@@ -1,12 +1,15 @@
 import { keyText } from '../../../base/bytes.js';
 import { errorMessage } from '../../../base/errors.js';
 import { CallContext } from '../../../client/call-context.js';
+import { errorFromReason, RollbackError } from '../../../client/errors.js';
 import type { Watcher, WatchUpdate } from '../../../client/watcher.js';
+import type { Clock } from '../../../platform/clock.js';
 import { grpcErrorText, isEtcdError, RpcError } from '../../../proto/errors.js';
 import type { ResponseHeader } from '../../../proto/gen/etcdserverpb/rpc.js';
 import type { ServerMetrics } from '../../../server/metrics/server-metrics.js';
 import type { Namespace, WireRange } from '../../cluster/namespace.js';
 import type { Identity } from '../../cluster/upstream.js';
+import { ProgressRequests, type ProgressSource } from './progress-requests.js';
 import { SharedUpdate } from './shared-update.js';
 
 /** Why a watch has ended. */
@@ -15,8 +18,11 @@ export interface WatchEnd {
   /** Set if the watch needs a revision that was compacted. */
   readonly compactRevision: number;
   readonly header: ResponseHeader | undefined;
-  /** Whether the member has lost its leader, which ends the whole stream of the client. */
-  readonly hasNoLeader: boolean;
+  /**
+   * `no leader`: the member has lost its leader. `identity`: the cluster does not accept the token.
+   * `rollback`: the cluster no longer has the history that the watch has delivered.
+   */
+  readonly cause: 'no leader' | 'identity' | 'rollback' | 'other';
 }
 
 /** A watcher that a client has created on the proxy. */
@@ -26,12 +32,19 @@ export interface Subscriber {
   readonly requireLeader: boolean;
   /** The first revision that the watcher has not received yet; 0: the watcher starts now. */
   readonly nextRevision: number;
+  /** Whether {@link created} was called. */
+  readonly isCreated: boolean;
   /**
    * Called when the cluster has created the watch for this watcher, and again whenever that watch
    * is recreated.
    */
   created(header: ResponseHeader | undefined): void;
   take(update: SharedUpdate): void;
+  /**
+   * Called when the watcher has received all events up to the revision of the update.
+   * @param isAnswer whether the update answers {@link SharedWatches.requestProgress}
+   */
+  progressed(update: SharedUpdate, isAnswer: boolean): void;
   /** Called when the cluster has refused or ended the watch of this watcher. */
   ended(end: WatchEnd): void;
 }
@@ -45,13 +58,21 @@ export interface Subscriber {
 export class SharedWatches {
   readonly namespace: Namespace;
   readonly metrics: ServerMetrics['grpcProxy'];
+  readonly progress: ProgressRequests<Subscriber>;
   /** The watches, grouped by their range and by whether they require a leader. */
   readonly #ranges = new Map<string, Set<SharedWatch>>();
   readonly #watches = new Map<Subscriber, SharedWatch>();
 
-  constructor(namespace: Namespace, metrics: ServerMetrics['grpcProxy']) {
+  constructor(namespace: Namespace, metrics: ServerMetrics['grpcProxy'], clock: Clock) {
     this.namespace = namespace;
     this.metrics = metrics;
+    this.progress = new ProgressRequests(clock, (subscriber) =>
+      subscriber.isCreated ? this.#watches.get(subscriber)?.progressSource : undefined,
+    );
+  }
+
+  requestProgress(subscriber: Subscriber): void {
+    this.progress.add(subscriber);
   }
 
   add(subscriber: Subscriber): void {
@@ -77,6 +98,7 @@ export class SharedWatches {
   remove(subscriber: Subscriber): void {
     const watch = this.#watches.get(subscriber);
     this.#watches.delete(subscriber);
+    this.progress.remove(subscriber);
     watch?.remove(subscriber);
   }
 
@@ -113,22 +135,25 @@ class SharedWatch {
     this.#subscribers.add(founder);
   }
 
+  get progressSource(): ProgressSource {
+    const { identity, requireLeader } = this.#founder;
+    return requireLeader ? identity.progress.withLeader : identity.progress.plain;
+  }
+
   /** Creates the watch and delivers its updates until it ends. Never rejects. */
   async run(): Promise<void> {
-    const { identity, nextRevision, range, requireLeader } = this.#founder;
+    const { identity, isCreated, nextRevision } = this.#founder;
     try {
-      await connected(identity);
+      if (!isCreated) await connected(identity);
       if (this.#isOver) return;
-      const watcher = identity.watch.watch({
-        ...this.#all.namespace.addToRange(range),
-        startRevision: nextRevision,
-        requireLeader,
-        prevKv: true,
-        progressNotify: true,
-        fragment: true,
-      });
-      this.#watcher = watcher;
-      await watcher.established;
+      let watcher = await this.#open(nextRevision);
+      const startsLater = (): boolean => nextRevision > (watcher.header?.revision ?? nextRevision);
+      if (startsLater() && !watcher.isOver) {
+        // A watch that starts in the future keeps the cluster from reporting progress to all watches
+        // of its stream. So start now; the watchers skip the events that they do not want.
+        watcher = await this.#open(0);
+        if (!startsLater() && !watcher.isOver) watcher = await this.#open(nextRevision);
+      }
       if (watcher.header !== undefined) this.#created(watcher.header);
       for await (const update of watcher) {
         if (this.#isOver) return;
@@ -150,12 +175,30 @@ class SharedWatch {
     else this.#all.metrics.watchersCoalescing.dec();
   }
 
+  /** Creates the watch on the cluster, in place of the previous one. */
+  async #open(startRevision: number): Promise<Watcher> {
+    const { identity, range, requireLeader } = this.#founder;
+    const previous = this.#watcher;
+    const watcher = identity.watch.watch({
+      ...this.#all.namespace.addToRange(range),
+      startRevision,
+      requireLeader,
+      prevKv: true,
+      progressNotify: true,
+      fragment: true,
+    });
+    this.#watcher = watcher;
+    previous?.cancel();
+    await watcher.established;
+    return watcher;
+  }
+
   #created(header: ResponseHeader): void {
     if (this.#isOver) return;
     const { nextRevision } = this.#founder;
     this.#founder.created(header);
     this.#isCurrent = nextRevision === 0 || nextRevision > header.revision;
-    this.#position = nextRevision === 0 ? header.revision + 1 : nextRevision;
+    this.#position = this.#isCurrent ? header.revision + 1 : nextRevision;
     this.#joinSibling();
   }
 
@@ -170,8 +213,13 @@ class SharedWatch {
       // when its last event has that revision.
       this.#isCurrent ||= update.lastRevision === update.revision;
     }
-    for (const subscriber of this.#subscribers) subscriber.take(update);
-    if (this.#subscribers.size > 1) {
+    for (const subscriber of this.#subscribers) {
+      if (!update.isProgress) subscriber.take(update);
+      else if (update.revision >= subscriber.nextRevision - 1) {
+        subscriber.progressed(update, this.#all.progress.settle(subscriber));
+      }
+    }
+    if (!update.isProgress && this.#subscribers.size > 1) {
       this.#all.metrics.eventsCoalescing.inc(this.#subscribers.size - 1);
     }
     this.#joinSibling();
@@ -198,8 +246,9 @@ class SharedWatch {
   }
 
   /**
-   * Reports the end to the watcher that created the watch. Each of the other watchers gets a new
-   * watch of its own, because the reason, such as an expired token, may not apply to that watcher.
+   * Reports the end to the watchers. If its reason, such as a compaction, may concern only the
+   * watcher that created the watch, each of the others gets a new watch of its own. Not so after a
+   * refused token: the cluster may have been restored meanwhile, and a new watch would hide that.
    */
   #end(end: WatchEnd): void {
     if (this.#isOver) return;
@@ -207,12 +256,14 @@ class SharedWatch {
     this.#all.metrics.watchersCoalescing.dec(subscribers.length - 1);
     this.#subscribers.clear();
     this.#stop();
+    const ended = subscribers.filter((one) => end.cause !== 'other' || one === this.#founder);
     for (const subscriber of subscribers) {
-      if (subscriber !== this.#founder) this.#all.add(subscriber);
+      if (end.cause === 'other' && subscriber !== this.#founder) this.#all.add(subscriber);
     }
-    if (!subscribers.includes(this.#founder)) return;
-    this.#all.remove(this.#founder);
-    this.#founder.ended(end);
+    for (const subscriber of ended) {
+      this.#all.remove(subscriber);
+      subscriber.ended(end);
+    }
   }
 
   #stop(): void {
@@ -222,10 +273,18 @@ class SharedWatch {
   }
 }
 
+/** Before 3.5, etcd answers `PermissionDenied` to a watch whose token it does not know. */
+const IDENTITY_ERRORS = [
+  'InvalidAuthToken',
+  'AuthOldRevision',
+  'UserEmpty',
+  'PermissionDenied',
+] as const;
+
 const NO_END: Omit<WatchEnd, 'reason'> = {
   compactRevision: 0,
   header: undefined,
-  hasNoLeader: false,
+  cause: 'other',
 };
 
 /**
@@ -247,10 +306,19 @@ function endOf({ error, cancelReason, compactRevision, header }: WatchUpdate): W
     reason: cancelReason !== '' ? cancelReason : reasonOf(error),
     compactRevision,
     header,
-    hasNoLeader: isEtcdError(error, 'NoLeader'),
+    cause: causeOf(error),
   };
 }
 
+function causeOf(error: Error | undefined): WatchEnd['cause'] {
+  if (isEtcdError(error, 'NoLeader')) return 'no leader';
+  if (error instanceof RollbackError) return 'rollback';
+  // A refusal to create a watch has only a text.
+  const refusal = errorFromReason(error?.message ?? '');
+  return IDENTITY_ERRORS.some((name) => isEtcdError(refusal, name)) ? 'identity' : 'other';
+}
+
 function reasonOf(error: unknown): string {
+  if (error instanceof RollbackError) return error.message;
   return error instanceof RpcError ? grpcErrorText(error) : errorMessage(error);
 }

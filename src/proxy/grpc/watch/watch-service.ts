@@ -24,7 +24,7 @@ const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 /** Maximum number of watchers per stream that are waiting for the cluster to create them. */
 const MAX_PENDING_WATCHERS = 100_000;
 
-/** The id in the response to a request that creates no watcher. */
+/** The id in the response to a request that creates no watcher, and in progress for all watchers. */
 const NO_WATCHER = -1n;
 /** The smallest possible key. */
 const FIRST_KEY = Buffer.of(0);
@@ -50,9 +50,12 @@ class WatchSession {
   /** Responses that wait until the client has read earlier ones. */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
+  /** Answers to a progress request, held for one turn so that they can be sent as one. */
+  readonly #answers = new Map<bigint, SharedUpdate>();
   #isWritable = true;
   #nextId = 0n;
   #pending = 0;
+  #hasEnded = false;
 
   constructor(upstream: Upstream, watches: SharedWatches, stream: ServerStream) {
     this.identity = upstream.identityOf(stream.context);
@@ -74,6 +77,7 @@ class WatchSession {
   }
 
   send(header: Uint8Array, fields: WatchResponseFields, events: Buffer = EMPTY_BYTES): void {
+    if (this.#answers.size > 0) this.#sendAnswers();
     const response = encodeWatchResponse(header, fields, events);
     if (this.#isWritable) {
       this.#isWritable = this.#stream.send(response);
@@ -84,6 +88,29 @@ class WatchSession {
     if (this.#queue.length <= MAX_QUEUED_RESPONSES && this.#queuedBytes <= MAX_QUEUED_BYTES) return;
     // With this code, clients open a new stream and resume where they left off.
     this.end(new RpcError(GrpcCode.Unavailable, 'etcdkit: the client reads its events too slowly'));
+  }
+
+  /** Answers a progress request for one watcher. */
+  answer(id: bigint, update: SharedUpdate): void {
+    if (this.#answers.size === 0) this.identity.caller.clock.defer(() => this.#sendAnswers());
+    this.#answers.set(id, update);
+  }
+
+  /**
+   * Sends one response for the whole stream, as a member does, if all watchers are at the same
+   * revision. They need not be, because their watches may be on different streams to the cluster.
+   * Each watcher then gets a response of its own.
+   */
+  #sendAnswers(): void {
+    const answers = [...this.#answers];
+    this.#answers.clear();
+    const first = answers[0]?.[1];
+    if (first === undefined) return;
+    const isCommon =
+      answers.length === this.#watchers.size &&
+      answers.every(([id, { revision }]) => revision === first.revision && this.#watchers.has(id));
+    if (isCommon) this.send(first.header, { watchId: NO_WATCHER });
+    else for (const [watchId, { header }] of answers) this.send(header, { watchId });
   }
 
   /**
@@ -103,6 +130,8 @@ class WatchSession {
    * everything.
    */
   end(error: unknown): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#stop();
     this.#stream.end(error);
   }
@@ -110,6 +139,7 @@ class WatchSession {
   #stop(): void {
     for (const watcher of this.#watchers.values()) this.#watches.remove(watcher);
     this.#watchers.clear();
+    this.#answers.clear();
     this.#queue = [];
     this.#queuedBytes = 0;
   }
@@ -132,7 +162,9 @@ class WatchSession {
     const { requestUnion: request } = decodeRequest((bytes) => WatchRequest.decode(bytes), message);
     if (request?.$case === 'createRequest') this.#create(request.value);
     else if (request?.$case === 'cancelRequest') this.#cancel(request.value.watchId);
-    // Like etcd's proxy, ignore progress requests.
+    else if (request?.$case === 'progressRequest') {
+      for (const watcher of this.#watchers.values()) this.#watches.requestProgress(watcher);
+    }
   }
 
   #create(request: WatchCreateRequest): void {
@@ -212,12 +244,6 @@ class ClientWatcher implements Subscriber {
 
   take(update: SharedUpdate): void {
     const { header, lastRevision } = update;
-    if (update.isProgress) {
-      if (!this.#wantsProgress || update.revision < this.nextRevision - 1) return;
-      this.lastHeader = header;
-      this.#session.send(header, { watchId: this.id });
-      return;
-    }
     const events = update.select(this);
     this.nextRevision = Math.max(this.nextRevision, lastRevision + 1);
     if (events.length === 0) return;
@@ -225,10 +251,26 @@ class ClientWatcher implements Subscriber {
     this.#session.send(header, { watchId: this.id }, events);
   }
 
-  ended({ reason: cancelReason, compactRevision, header, hasNoLeader }: WatchEnd): void {
+  progressed(update: SharedUpdate, isAnswer: boolean): void {
+    // If this watcher needs a new watch, it starts here, and older revisions may be compacted.
+    this.nextRevision = update.revision + 1;
+    if (!isAnswer && !this.#wantsProgress) return;
+    this.lastHeader = update.header;
+    if (isAnswer) this.#session.answer(this.id, update);
+    else this.#session.send(update.header, { watchId: this.id });
+  }
+
+  ended({ reason: cancelReason, compactRevision, header, cause }: WatchEnd): void {
     this.#session.forget(this.id);
-    if (hasNoLeader) {
+    if (cause === 'no leader') {
       this.#session.end(etcdError('NoLeader'));
+      return;
+    }
+    if (cause === 'identity' && this.#isCreated) {
+      // Only the client can log in again, and it does so for a new stream. With this code it opens
+      // one and resumes, as it does when its own connection to a member breaks.
+      const text = `etcdkit: the proxy cannot resume the watch: ${cancelReason}`;
+      this.#session.end(new RpcError(GrpcCode.Unavailable, text));
       return;
     }
     const end = { canceled: true, cancelReason, compactRevision };

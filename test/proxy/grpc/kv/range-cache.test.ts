@@ -68,6 +68,27 @@ describe('the cache for serializable reads', () => {
     expect(find(cache, range('a', '', 4))).toBeUndefined();
   });
 
+  it('counts the age of a response from its request', () => {
+    let now = 0;
+    const cache = new RangeCache(1000, { monotonicMillis: () => now });
+    const slow = cache.begin(range('a'), '');
+    now = 999;
+    cache.finish(slow, Buffer.from('v'));
+    expect(find(cache, range('a'))).toBe('v');
+    now = 1000;
+    expect(find(cache, range('a'))).toBeUndefined();
+    expect(cache.size).toBe(0);
+  });
+
+  it('forgets a compaction, which a restored cluster may not have', () => {
+    let now = 0;
+    const cache = new RangeCache(1000, { monotonicMillis: () => now });
+    read(cache, range('a', '', 3), 'v');
+    cache.compacted(4);
+    now = 1000;
+    expect(find(cache, range('a', '', 3))).toBeUndefined();
+  });
+
   it('keeps at most 2048 responses and 128 MiB, and no response larger than 8 MiB', () => {
     const cache = new RangeCache();
     for (let at = 0; at < 2100; at++) read(cache, range(`k${at}`), 'v');
