@@ -1,4 +1,5 @@
 import { prefixEnd } from '../base/key-range.js';
+import { GrpcCode, RpcError } from '../proto/errors.js';
 import type { RangeResponse, ResponseHeader } from '../proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { contenderPrefix, oldestUnder } from './contender.js';
@@ -38,7 +39,8 @@ export async function currentLeader(
 /**
  * Yields the current leader and each value that it proclaims, then continues with the next leader.
  * Ends when a watch fails or is cancelled by `options.signal`.
- * @throws RpcError if the key of the leader cannot be read
+ * @throws RpcError if the key of the leader cannot be read, or with the code DataLoss if the cluster
+ *   no longer has the history that was observed
  */
 export async function* observeLeaders(
   store: RecipeStore,
@@ -113,13 +115,16 @@ function at(header: ResponseHeader | undefined, revision: number): ResponseHeade
 
 /**
  * Yields updates until the watch ends or fails. An error is dropped, because {@link observeLeaders}
- * ends without an error if its watch fails.
+ * ends without an error if its watch fails. Lost history is the exception: the leader that the
+ * caller knows may never have been elected.
  */
 async function* untilLost(updates: AsyncIterable<WatchedEvents>): AsyncGenerator<WatchedEvents> {
   const iterator = updates[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const next = await iterator.next().catch(() => undefined);
+      const next = await iterator.next().catch((error: unknown) => {
+        if (error instanceof RpcError && error.code === GrpcCode.DataLoss) throw error;
+      });
       if (next === undefined || next.done) return;
       yield next.value;
     }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { etcdError, GrpcCode, RpcError } from '../../src/proto/errors.js';
 import {
   RangeResponse,
   ResponseHeader,
@@ -49,8 +50,8 @@ class OccupiedStore implements RecipeStore {
 async function* none(): AsyncGenerator<WatchedEvents> {}
 
 // biome-ignore lint/correctness/useYield: a watch that fails before it yields anything
-async function* failing(): AsyncGenerator<WatchedEvents> {
-  throw new Error('compacted');
+async function* failing(error = new Error('compacted')): AsyncGenerator<WatchedEvents> {
+  throw error;
 }
 
 describe('a lock whose wait fails', () => {
@@ -80,6 +81,13 @@ describe('a lock whose wait fails', () => {
   });
 });
 
+it('a lock reads the keys again if its watch has missed compacted revisions', async () => {
+  const store = new OccupiedStore();
+  store.updates = () => failing(etcdError('Compacted'));
+  // In this store, the key of the waiter is gone when it is read again.
+  await expect(new LeaseLock(store, 1n, NAME).acquire()).rejects.toThrow('session is expired');
+});
+
 describe('an election', () => {
   it('keeps the key of a candidate whose wait failed, and deletes the key of a candidate that gave up', async () => {
     const store = new OccupiedStore();
@@ -102,6 +110,14 @@ describe('an election', () => {
 
   it('formats the key for a negative lease id as etcd does', () => {
     expect(new LeaseElection(new OccupiedStore(), -255n, NAME).key.toString()).toBe('name/-ff');
+  });
+
+  it('tells an observer that the cluster has lost its history', async () => {
+    const store = new OccupiedStore();
+    store.updates = () => failing(new RpcError(GrpcCode.DataLoss, 'gone back'));
+    const leaders = observeLeaders(store, NAME);
+    await leaders.next();
+    await expect(leaders.next()).rejects.toThrow('gone back');
   });
 
   it('stops yielding leaders when a watch fails', async () => {
