@@ -153,10 +153,14 @@ const NOT_IN_CLIENT_LOOKUP: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>(
   'PasswordTooLong',
 ]);
 
+/** The messages of {@link RollbackError}, with which our gRPC proxy cancels watches. */
+const ROLLBACK_TEXT = /^the cluster (has gone back from revision|now has another history)/;
+
 /** Returns the error for a gRPC status from the server. */
 export function errorFromStatus(code: GrpcCode, message: string): RpcError {
   const known = etcdErrorByMessage(message);
   if (known !== undefined && !NOT_IN_CLIENT_LOOKUP.has(known.reason)) return known;
+  if (ROLLBACK_TEXT.test(message)) return new RollbackError(message);
   return new RpcError(code, message);
 }
 
