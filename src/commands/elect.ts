@@ -7,11 +7,15 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { abortedBySignals } from '../cli/interruption.js';
 import { LeasedWork } from '../cli/leased-work.js';
 import type { Section } from '../cli/programs.js';
-import { Election, ElectionError, observeLeaders } from '../client/concurrency/election.js';
+import {
+  CANDIDACY_LOST,
+  Election,
+  ElectionError,
+  observeLeaders,
+} from '../client/concurrency/election.js';
 import { Session } from '../client/concurrency/session.js';
 import { errorText } from '../client/errors.js';
 import { RangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
-import { CANDIDACY_LOST } from '../recipes/election.js';
 
 const FLAGS = { listen: boolFlag('observation mode', { short: 'l' }) };
 

@@ -5,6 +5,7 @@ import { type BytesInput, bytesOf } from '../request-fields.js';
 import { recipeStore } from './recipe-store.js';
 import type { ConcurrencyClient, Session } from './session.js';
 
+export { CANDIDACY_LOST } from '../../recipes/election.js';
 export { ElectionError, type ObservedLeader } from '../../recipes/leader.js';
 
 /** An election in which sessions compete (etcd: client/v3/concurrency/election.go). */
