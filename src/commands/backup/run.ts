@@ -78,7 +78,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     await this.withSession(async (session) => {
       try {
-        if (flags.to === STDOUT) return await this.#writeOut(session);
+        if (flags.to === STDOUT) return await this.#writeOut(session, flags);
         const plan = { ...(await this.#open(flags)), session, rules };
         await undoneBySignals((signal) =>
           schedule === undefined
@@ -234,8 +234,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  async #writeOut(session: Session): Promise<void> {
-    const keys = await encryptionKeysOf(this.parsedArguments.flags, this.terminal);
+  async #writeOut(session: Session, flags: FlagValues<typeof FLAGS>): Promise<void> {
+    const keys = await encryptionKeysOf(flags, this.terminal);
     const { packedSnapshot } = await import('../../backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
