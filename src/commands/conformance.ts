@@ -10,6 +10,7 @@ import type { ProgramName } from '../cli/programs.js';
 import type { Session } from '../cli/session.js';
 import { writeTextFile } from '../cli/text-file.js';
 import { AREA_NAMES, type AreaName, type SideEffect } from '../conformance/check.js';
+import { type CheckState, inState } from '../conformance/report.js';
 import type { CheckOptions } from '../conformance/run-checks.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { nodeRandom } from '../platform/node-random.js';
@@ -38,7 +39,7 @@ type Values = FlagValues<typeof FLAGS>;
 export default class Conformance extends ClientCommand<typeof FLAGS> {
   static override summary = "Checks which parts of etcd's API a server has";
   static override description =
-    "Uses any server that speaks etcd's API, such as kine or a proxy, and lists what a client would miss. Each check writes only below a prefix of its own. Features that are newer than the version of the server do not count. Exits with 0 if nothing is missing. --command-timeout limits each check.";
+    "Uses any server that speaks etcd's API, such as kine or a proxy, and lists what a client would miss. Each check writes only below a prefix of its own. Features that are newer than the version of the server do not count. Exits with 0 if every check got its answers and nothing is missing. --command-timeout limits the wait for each answer.";
   static override usage = 'conformance';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
@@ -77,7 +78,11 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     if (report.leftPrefix !== undefined) {
       this.terminal.error(`could not delete the keys below ${report.leftPrefix}\n`);
     }
-    if (report.results.some(({ state }) => state === 'missing')) {
+    const has = (state: CheckState): boolean => inState(report, state).length > 0;
+    if (has('no answer')) {
+      this.terminal.error('some checks got no answer; on a slow link, raise --command-timeout\n');
+    }
+    if (has('missing') || has('no answer') || report.leftPrefix !== undefined) {
       throw new CommandFailure(ExitCode.Error);
     }
   }

@@ -1,3 +1,5 @@
+import { isUnanswered } from '../client/unanswered.js';
+import { EtcdError, type EtcdErrorName, isEtcdError } from '../proto/errors.js';
 import type { Trial } from './trial.js';
 
 /**
@@ -45,4 +47,21 @@ export class NotCheckable extends Error {
 /** Thrown if a check could not undo its changes. The run then ends, because the user must act. */
 export class NotUndone extends Error {
   override readonly name = 'NotUndone';
+}
+
+/** Whether an error comes from the link or from the state of the server, not from its features. */
+export function isInconclusive(error: unknown): boolean {
+  const isBusy = isEtcdError(error, 'NoSpace') || isEtcdError(error, 'RequestTooManyRequests');
+  return isBusy || isUnanswered(error);
+}
+
+const NEEDS_PERMISSION: ReadonlySet<EtcdErrorName> = new Set([
+  'PermissionDenied',
+  'UserEmpty',
+  'InvalidAuthToken',
+]);
+
+/** Whether an error may be caused by the user's credentials or permissions. */
+export function isRefusal(error: unknown): error is EtcdError {
+  return error instanceof EtcdError && NEEDS_PERMISSION.has(error.reason);
 }

@@ -1,5 +1,6 @@
 import { quoteGo } from '../base/go-format.js';
 import { EtcdError, type EtcdErrorName, etcdError, RpcError } from '../proto/errors.js';
+import { isInconclusive } from './check.js';
 
 /** A value from a response, in a form that can be compared and printed. */
 export type Shown = string | number | bigint | boolean | Uint8Array | undefined | readonly Shown[];
@@ -39,7 +40,7 @@ export async function expectRefusal(call: Promise<unknown>, reason: EtcdErrorNam
     (failure: unknown) => failure,
   );
   if (error instanceof EtcdError && error.reason === reason) return;
-  if (error !== undefined && !(error instanceof RpcError)) throw error;
+  if (error !== undefined && (!(error instanceof RpcError) || isInconclusive(error))) throw error;
   const got = error === undefined ? 'the request was accepted' : quoteGo(error.message);
   throw new Mismatch(`expected the error ${quoteGo(wanted)}, got ${got}`);
 }

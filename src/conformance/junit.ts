@@ -31,7 +31,8 @@ function totals(results: readonly CheckResult[]): Record<string, string> {
   return {
     tests: String(results.length),
     failures: count(({ state }) => state === 'missing'),
-    skipped: count(({ state }) => state !== 'missing' && state !== 'ok'),
+    skipped: count(({ state }) => state === 'not checked' || state === 'not in this release'),
+    errors: count(({ state }) => state === 'no answer'),
   };
 }
 
@@ -39,7 +40,7 @@ function testCase(result: CheckResult): string {
   const { area, name, state, detail } = result;
   const start = `    <testcase${attributes({ classname: area, name, time: seconds(result) })}`;
   if (state === 'ok') return `${start}/>`;
-  const element = state === 'missing' ? 'failure' : 'skipped';
+  const element = state === 'missing' ? 'failure' : state === 'no answer' ? 'error' : 'skipped';
   return `${start}><${element}${attributes({ message: detail })}/></testcase>`;
 }
 

@@ -1,8 +1,9 @@
 /**
  * The result of a check. `not in this release` means that the feature is newer than the version that
- * the server reports.
+ * the server reports. `no answer` means that the check timed out or lost its connection, which
+ * says nothing about the feature.
  */
-export type CheckState = 'ok' | 'missing' | 'not in this release' | 'not checked';
+export type CheckState = 'ok' | 'missing' | 'no answer' | 'not in this release' | 'not checked';
 
 export interface CheckResult {
   readonly area: string;
@@ -14,6 +15,8 @@ export interface CheckResult {
   readonly since: string | undefined;
   readonly seconds: number;
 }
+
+export type Finding = Pick<CheckResult, 'state' | 'detail'>;
 
 /** What one run has found out about a server. */
 export interface Report {

@@ -1,10 +1,18 @@
 import { errorMessage } from '../base/errors.js';
 import type { CallOptions } from '../client/caller.js';
 import { CallError } from '../client/errors.js';
-import { EtcdError, type EtcdErrorName, RpcError } from '../proto/errors.js';
+import { RpcError } from '../proto/errors.js';
 import { AREAS } from './areas.js';
-import { type AreaName, type Check, NotCheckable, NotUndone, type SideEffect } from './check.js';
-import { type CheckResult, type Report, safeText } from './report.js';
+import {
+  type AreaName,
+  type Check,
+  isInconclusive,
+  isRefusal,
+  NotCheckable,
+  NotUndone,
+  type SideEffect,
+} from './check.js';
+import { type CheckResult, type Finding, type Report, safeText } from './report.js';
 import { type Subject, Trial } from './trial.js';
 
 /** Number of checks that run at the same time. */
@@ -17,7 +25,7 @@ export interface CheckOptions {
   readonly endpoint: string;
   /** Each run creates its own prefix under this prefix, so that runs do not disturb each other. */
   readonly prefix: string;
-  /** Time limit of each check. */
+  /** Time limit of each answer. */
   readonly limitMillis: number;
   /** What the checks may change apart from their own keys. */
   readonly allowed: ReadonlySet<SideEffect>;
@@ -31,24 +39,17 @@ interface PlannedCheck extends Check {
   readonly area: string;
 }
 
-/** Errors that may be caused by the user's credentials or permissions rather than by the server. */
-const NEEDS_PERMISSION: ReadonlySet<EtcdErrorName> = new Set([
-  'PermissionDenied',
-  'UserEmpty',
-  'InvalidAuthToken',
-]);
-
 /**
  * Finds out which guarantees of etcd's API a server meets.
- * @throws RpcError if the server does not answer at all, or requires a login
+ * @throws RpcError if the server does not answer at all, or the user may not use the prefix
  * @throws NotUndone
  */
 export async function runChecks(options: CheckOptions): Promise<Report> {
   const { subject: given, signal, endpoint } = options;
   const started = given.clock.monotonicMillis();
-  const version = await greet(options);
-  const subject: Subject = { ...given, version, refusesPuts: false };
   const prefix = `${options.prefix}${given.random.bytes(4).toString('hex')}/`;
+  const version = await greet({ ...options, prefix });
+  const subject: Subject = { ...given, version, refusesPuts: false };
   const planned = AREAS.filter(({ name }) => options.areas.includes(name)).flatMap(
     ({ name: area, checks }) => checks.map((check): PlannedCheck => ({ ...check, area })),
   );
@@ -91,13 +92,20 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
 async function greet({ subject, limitMillis, prefix }: CheckOptions): Promise<string | undefined> {
   const { client } = subject;
   const bounds = (): CallOptions => ({ deadlineMillis: client.deadlineIn(limitMillis) });
-  try {
-    await client.kv.range({ key: Buffer.from(prefix) }, bounds());
-  } catch (error) {
-    const isRefusal = error instanceof EtcdError && NEEDS_PERMISSION.has(error.reason);
-    if (isRefusal || error instanceof CallError || !(error instanceof RpcError)) throw error;
-  }
-  const status = await client.maintenance.status(bounds()).catch(() => undefined);
+  const key = Buffer.from(prefix);
+  const throwIfRefused = (error: unknown): void => {
+    if (isRefusal(error)) throw error;
+  };
+  await client.kv.range({ key }, bounds()).catch((error: unknown) => {
+    throwIfRefused(error);
+    if (error instanceof CallError || !(error instanceof RpcError)) throw error;
+  });
+  // The key does not exist. Without the permission to write it, hardly anything could be checked.
+  await client.kv.deleteRange({ key }, bounds()).catch(throwIfRefused);
+  const status = await client.maintenance.status(bounds()).catch((error: unknown) => {
+    // Without the version, features of later releases would count as missing.
+    if (isInconclusive(error)) throw error;
+  });
   return safeText(status?.version ?? '') || undefined;
 }
 
@@ -127,14 +135,14 @@ async function resultOf(
   return { ...about, ...outcome, seconds: (clock.monotonicMillis() - started) / 1000 };
 }
 
-function failureOf(error: unknown, { expiry }: Trial): Pick<CheckResult, 'state' | 'detail'> {
+function failureOf(error: unknown, { expiry }: Trial): Finding {
   if (error instanceof NotUndone) throw error;
-  if (error instanceof NotCheckable) return { state: 'not checked', detail: error.message };
-  if (error instanceof EtcdError && NEEDS_PERMISSION.has(error.reason)) {
+  if (error instanceof NotCheckable || isRefusal(error)) {
     return { state: 'not checked', detail: error.message };
   }
   // After the deadline, calls fail only because they are cancelled, so report the timeout instead.
-  return { state: 'missing', detail: expiry ?? safeText(errorMessage(error)) };
+  const state = isInconclusive(error) ? 'no answer' : 'missing';
+  return expiry ?? { state, detail: safeText(errorMessage(error)) };
 }
 
 /** Whether a feature is newer than the server's version. False if the server reports no version. */

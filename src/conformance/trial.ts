@@ -19,6 +19,10 @@ import type {
   TxnResponse,
 } from '../proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
+import type { Finding } from './report.js';
+
+/** A check ends after this many time limits, even if each of its calls is answered. */
+const MAX_LIMITS = 6;
 
 /** The server under test, and what is known about it. */
 export interface Subject {
@@ -38,34 +42,96 @@ export class Trial {
   readonly subject: Subject;
   readonly client: Client;
   readonly prefix: string;
-  /** Options for each call. */
-  readonly options: CallOptions & { readonly signal: AbortSignal };
   readonly #abort = new AbortController();
   readonly #leases: bigint[] = [];
   #limitMillis = 0;
+  /** When the time limit runs out, and when it does at the latest, by the monotonic clock. */
+  #end = 0;
+  #latestEnd = 0;
   #timer: Timer | undefined;
-  #hasExpired = false;
+  #expiry: Finding | undefined;
+  #owed: Promise<unknown> | undefined;
 
   constructor(subject: Subject, prefix: string) {
     this.subject = subject;
     this.client = subject.client;
     this.prefix = prefix;
-    this.options = { signal: this.#abort.signal };
   }
 
-  /** Starts or restarts the time limit. A check restarts it to wait for a lease to expire. */
+  /** Options for a call that starts now. It gets the whole time limit. */
+  get options(): CallOptions & { readonly signal: AbortSignal } {
+    this.extend(0);
+    return { signal: this.#abort.signal };
+  }
+
+  /** The time limit that the user has set for each answer. */
+  get limitMillis(): number {
+    return this.#limitMillis;
+  }
+
+  /** Starts the time limit. */
   allow(limitMillis: number): void {
-    this.#timer?.cancel();
     this.#limitMillis = limitMillis;
-    this.#timer = this.subject.clock.setTimer(limitMillis, () => {
-      this.#hasExpired = true;
-      this.#abort.abort();
-    });
+    this.#latestEnd = this.subject.clock.monotonicMillis() + MAX_LIMITS * limitMillis;
+    this.extend(0);
   }
 
-  /** The timeout message if the time limit has passed; otherwise undefined. */
-  get expiry(): string | undefined {
-    return this.#hasExpired ? `no answer within ${this.#limitMillis / 1000}s` : undefined;
+  /** Restarts the time limit, with additional time in which the check waits for a lease. */
+  extend(waitMillis: number): void {
+    const { clock } = this.subject;
+    const now = clock.monotonicMillis();
+    const millis = waitMillis + this.#limitMillis;
+    this.#latestEnd += waitMillis;
+    const end = Math.min(now + millis, this.#latestEnd);
+    if (end <= this.#end || this.#abort.signal.aborted) return;
+    this.#end = end;
+    this.#timer?.cancel();
+    this.#timer = clock.setTimer(end - now, () => void this.#expire(millis));
+  }
+
+  /** Waits for a message that an established watch owes to the check. */
+  async owed<T>(message: Promise<T>): Promise<T> {
+    this.extend(0);
+    this.#owed = message;
+    try {
+      return await message;
+    } finally {
+      this.#owed = undefined;
+    }
+  }
+
+  async #expire(millis: number): Promise<void> {
+    const end = this.#end;
+    const isWithheld = end < this.#latestEnd && (await this.#isWithheld());
+    if (this.#abort.signal.aborted || this.#end !== end) return;
+    const within = `within ${millis / 1000}s`;
+    this.#expiry = isWithheld
+      ? { state: 'missing', detail: `the watch sent nothing ${within}, while reads were answered` }
+      : { state: 'no answer', detail: `no answer ${within}` };
+    this.#abort.abort();
+  }
+
+  /**
+   * Whether a watch is silent although the link works: a later read on the same connection is
+   * answered, and the watch's message still has not come.
+   */
+  async #isWithheld(): Promise<boolean> {
+    const owed = this.#owed;
+    if (owed === undefined) return false;
+    const deadlineMillis = this.client.deadlineIn(this.#limitMillis);
+    const options = { signal: this.#abort.signal, deadlineMillis };
+    const isAnswered = await this.client.kv.range({ key: this.key('a') }, options).then(
+      () => true,
+      () => false,
+    );
+    // Let the check take a message that arrived just before the answer.
+    await this.pause(0);
+    return isAnswered && this.#owed === owed;
+  }
+
+  /** The result of the check if its time limit has passed; otherwise undefined. */
+  get expiry(): Finding | undefined {
+    return this.#expiry;
   }
 
   pause(millis: number): Promise<void> {

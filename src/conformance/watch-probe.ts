@@ -1,6 +1,7 @@
 import { AsyncQueue } from '../client/async-queue.js';
 import type { StreamCall } from '../client/caller.js';
 import { errorText } from '../client/errors.js';
+import { isUnanswered } from '../client/unanswered.js';
 import {
   WatchCreateRequest,
   type WatchRequest,
@@ -46,6 +47,7 @@ export class WatchProbe {
     call = await trial.client.caller.bidiStream(SERVICES.watch.watch, trial.options, {
       onMessage: (response) => responses.push(response),
       onClose: (error) => {
+        if (isUnanswered(error)) return responses.end(error);
         const why = error === undefined ? '' : `: ${errorText(error)}`;
         responses.end(new Mismatch(`the server ended the watch stream${why}`));
       },
@@ -57,7 +59,7 @@ export class WatchProbe {
   async watch(fields: Partial<WatchCreateRequest> = {}): Promise<WatchResponse> {
     const value = WatchCreateRequest.create({ ...this.#trial.all, ...fields });
     this.#call.send({ requestUnion: { $case: 'createRequest', value } });
-    const response = await this.next();
+    const { value: response } = await this.#responses.next();
     expectThat(response.created, 'the first response does not confirm the watch');
     return response;
   }
@@ -72,7 +74,7 @@ export class WatchProbe {
 
   /** Returns the next response. @throws Mismatch when the stream has ended */
   async next(): Promise<WatchResponse> {
-    const { value } = await this.#responses.next();
+    const { value } = await this.#trial.owed(this.#responses.next());
     return value;
   }
 

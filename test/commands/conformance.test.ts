@@ -3,6 +3,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import Conformance from '../../src/commands/conformance.js';
+import { nodeClock } from '../../src/platform/node-clock.js';
+import { nodeRandom } from '../../src/platform/node-random.js';
+import { GrpcCode } from '../../src/proto/errors.js';
 import { SERVICES } from '../../src/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { checkServer } from '../conformance/check-server.js';
@@ -109,6 +112,32 @@ describe('conformance', () => {
     const { stdout, exitCode } = await runBehind(old, '--area=ranges', '-w=table');
     expect(exitCode).toBe(0);
     expect(stdout).toMatch(/streamed in parts +│ not in this release │ new in 3\.7 +│/);
+  });
+
+  it('does not call a feature missing whose check timed out', async () => {
+    const stalled = { path: kv.txn.path, refusal: { code: GrpcCode.Unavailable, message: 'down' } };
+    const mute = faultyResponse(SERVICES.watch.watch, () => 'drop');
+    for (const [fault, area] of [
+      [stalled, 'transactions'],
+      [mute, 'watches'],
+    ] as const) {
+      const argv = [`--area=${area}`, '--command-timeout=2s', '-w=json'];
+      const { stdout, stderr, exitCode } = await runBehind(fault, ...argv);
+      const { missing, unanswered } = JSON.parse(stdout);
+      expect({ missing, exitCode }).toEqual({ missing: 0, exitCode: 1 });
+      expect(unanswered).toBeGreaterThan(0);
+      expect(stderr).toContain('raise --command-timeout');
+    }
+  });
+
+  it('does not check the JSON API with a certificate that the API refuses', async () => {
+    const body =
+      'CommonName of client sending a request against gateway will be ignored and not used as expected\n';
+    const http = async () => ({ status: 400, body });
+    const subject = { client, clock: nodeClock, random: nodeRandom, http };
+    const { results } = await checkServer(etcd.endpoint, { subject, areas: ['json'] });
+    const result = { state: 'not checked', detail: expect.stringContaining('CommonName') };
+    expect(results).toMatchObject([result, result, result]);
   });
 
   it('reports a server that never answers', async () => {

@@ -8,7 +8,13 @@ import {
 } from '../../conformance/report.js';
 import type { OutputFormat } from '../printers/output-format.js';
 
-const STATES: readonly CheckState[] = ['ok', 'missing', 'not in this release', 'not checked'];
+const STATES: readonly CheckState[] = [
+  'ok',
+  'missing',
+  'no answer',
+  'not in this release',
+  'not checked',
+];
 
 /** Returns a report as text. `simple` lists what is missing, and `table` lists all results. */
 export async function formatReport(report: Report, format: OutputFormat): Promise<string> {
@@ -27,7 +33,12 @@ export async function formatReport(report: Report, format: OutputFormat): Promis
           ['AREA', 'MISSING', 'REASON'],
           inState(report, 'missing').map(({ area, name, detail }) => [area, name, detail]),
         );
-  return `${lines}${summary(report)}\n`;
+  const unanswered = format === 'table' ? [] : inState(report, 'no answer');
+  const open = draw(
+    ['AREA', 'NO ANSWER', 'REASON'],
+    unanswered.map(({ area, name, detail }) => [area, name, detail]),
+  );
+  return `${lines}${open}${summary(report)}\n`;
 }
 
 /** Counts the results, and says why some features were not checked. */
@@ -52,6 +63,7 @@ function jsonOf({ endpoint, version, seconds, results }: Report): PlainObject {
     ['version', version ?? null],
     ['seconds', rounded(seconds)],
     ['missing', results.filter(({ state }) => state === 'missing').length],
+    ['unanswered', results.filter(({ state }) => state === 'no answer').length],
     ['checks', results.map((result) => plainObject(membersOf(result)))],
   ]);
 }

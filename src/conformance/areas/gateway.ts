@@ -1,11 +1,14 @@
 import { isPlainObject, type PlainObject, type PlainValue } from '../../base/plain-value.js';
-import { type Area, NotCheckable } from '../check.js';
+import { etcdErrorByMessage, GrpcCode, RpcError } from '../../proto/errors.js';
+import { type Area, isInconclusive, isRefusal, NotCheckable } from '../check.js';
 import { expectEqual, expectThat } from '../expect.js';
 import type { Trial } from '../trial.js';
 import { WatchProbe } from '../watch-probe.js';
 
-/** How long a watch over HTTP stays open. */
-const WATCH_TIMEOUT = '500m';
+/** How long a watch over HTTP stays open at the first attempt. */
+const WATCH_MILLIS = 500;
+/** How etcd's gateway refuses a client certificate with a name while authentication is on. */
+const CERTIFICATE_REFUSAL = 'CommonName of client sending a request against gateway';
 
 interface JsonAnswer {
   readonly status: number;
@@ -18,6 +21,7 @@ const base64 = (text: string | Buffer): string => Buffer.from(text).toString('ba
 /**
  * Calls a method of the JSON API.
  * @throws NotCheckable if the server has no JSON API; the API is optional in etcd too
+ * @throws RpcError if the answer is about the user or the state of the server
  */
 async function post(
   trial: Trial,
@@ -35,7 +39,8 @@ async function post(
   const { status, body } = await trial.subject
     .http(call, trial.options.signal)
     .catch((error: unknown) => {
-      if (trial.options.signal.aborted) throw error;
+      // A server that speaks only gRPC closes the connection.
+      if (trial.options.signal.aborted || isInconclusive(error)) throw error;
       return { status: 404, body: '' };
     });
   const messages = body
@@ -43,6 +48,16 @@ async function post(
     .map(jsonObject)
     .filter((message) => message !== undefined);
   if (status === 404 && messages.length === 0) throw new NotCheckable('the server has no JSON API');
+  if (status === 400 && body.includes(CERTIFICATE_REFUSAL)) {
+    throw new NotCheckable(
+      'with authentication on, the JSON API takes no client certificate that has a CommonName',
+    );
+  }
+  if (messages.length === 0 && status >= 502 && status <= 504) {
+    throw new RpcError(GrpcCode.Unavailable, `HTTP status ${status}`);
+  }
+  const known = etcdErrorByMessage(at(messages[0], 'message') ?? '');
+  if (isInconclusive(known) || isRefusal(known)) throw known;
   return { status, messages };
 }
 
@@ -83,11 +98,20 @@ export const GATEWAY: Area = {
       async run(trial) {
         const start_revision = await trial.write('a', 'one');
         const request = { create_request: { key: base64(trial.key('a')), start_revision } };
-        const headers = { 'grpc-timeout': WATCH_TIMEOUT };
-        const { messages } = await post(trial, 'watch', request, headers);
-        const values = messages.flatMap(
-          (message) => at(message, 'result', 'events', 0, 'kv', 'value') ?? [],
-        );
+        const watch = async (millis: number): Promise<string[]> => {
+          const { messages } = await post(trial, 'watch', request, {
+            'grpc-timeout': `${millis}m`,
+          });
+          return messages.flatMap(
+            (message) => at(message, 'result', 'events', 0, 'kv', 'value') ?? [],
+          );
+        };
+        let values = await watch(WATCH_MILLIS);
+        if (values.length === 0) {
+          // The server may just be busy.
+          trial.extend(trial.limitMillis);
+          values = await watch(Math.ceil(trial.limitMillis));
+        }
         expectEqual('the values of the events', values, [base64('one')]);
       },
     },

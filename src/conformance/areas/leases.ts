@@ -5,8 +5,10 @@ import { WatchProbe } from '../watch-probe.js';
 
 /** etcd raises this TTL to its minimum TTL, which depends on the election timeout. */
 const SHORT_TTL = 1;
-/** The server must delete the keys of a lease within this time after its TTL has run out. */
+/** The server may delete the keys of a lease this long after its TTL has run out. */
 const EXPIRY_MILLIS = 5_000;
+/** The remaining time of a lease must be two seconds less after this time. */
+const COUNTDOWN_MILLIS = 4_000;
 const POLL_MILLIS = 200;
 
 async function remaining(trial: Trial, ID: bigint): Promise<number> {
@@ -22,7 +24,7 @@ export const LEASES: Area = {
         const { clock } = trial.subject;
         const started = clock.monotonicMillis();
         const { ID, TTL } = await trial.grantLease({ TTL: SHORT_TTL });
-        trial.allow(TTL * 1000 + EXPIRY_MILLIS);
+        trial.extend(TTL * 1000 + EXPIRY_MILLIS);
         const written = await trial.write('a', 'a', ID);
         const probe = await WatchProbe.open(trial);
         await probe.watch({ startRevision: written + 1 });
@@ -49,7 +51,9 @@ export const LEASES: Area = {
         const lease = await trial.grant();
         const before = await remaining(trial, lease);
         let low = before;
-        while (low > before - 2) {
+        trial.extend(COUNTDOWN_MILLIS);
+        for (let waited = 0; low > before - 2; waited += POLL_MILLIS) {
+          expectThat(waited < COUNTDOWN_MILLIS, `its remaining time stays at ${low}s`);
           await trial.pause(POLL_MILLIS);
           low = await remaining(trial, lease);
         }

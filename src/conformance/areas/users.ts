@@ -9,7 +9,7 @@ import { expectEqual, expectRefusal } from '../expect.js';
 import type { Trial } from '../trial.js';
 
 const ROOT = 'root';
-/** Timeout of each call that cleans up after a check. */
+/** Least timeout of each call that cleans up after a check. */
 const CLEAN_UP_MILLIS = 5_000;
 
 /** Steps that undo changes, run in reverse order. Each step gets its own call options. */
@@ -22,7 +22,8 @@ async function undoing(trial: Trial, work: (undo: UndoSteps) => Promise<void>): 
     await work(undo);
   } finally {
     for (const step of undo.toReversed()) {
-      const options = { deadlineMillis: trial.client.deadlineIn(CLEAN_UP_MILLIS) };
+      const millis = Math.max(CLEAN_UP_MILLIS, trial.limitMillis);
+      const options = { deadlineMillis: trial.client.deadlineIn(millis) };
       await step(options).catch((error: unknown) => {
         // The user or role may not exist, because the call that adds it was cancelled.
         const isGone = isEtcdError(error, 'UserNotFound') || isEtcdError(error, 'RoleNotFound');
