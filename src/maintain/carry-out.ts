@@ -1,3 +1,4 @@
+import { humanizeBytes } from '../base/go-format.js';
 import type { CallOptions } from '../client/caller.js';
 import { errorText } from '../client/errors.js';
 import type { Clock } from '../platform/clock.js';
@@ -16,7 +17,7 @@ import type { Step } from './plan.js';
 
 /** Pause between two polls of the members. */
 const POLL_MILLIS = 200;
-/** The work stops if the members make no progress for this long. */
+/** The work stops if the members make no progress for this long, or for as long as a call may take. */
 const PATIENCE_MILLIS = 30_000;
 /**
  * A compaction counts as finished once it frees less than this fraction of a database per second.
@@ -141,6 +142,13 @@ class Worker {
   async #disarm(): Promise<void> {
     const { members, callOptions } = this.#options;
     const { maintenance } = this.#memberWith(this.#leader).client;
+    // The plan rests on estimates. If a database is still full, the next write raises the alarm again.
+    const { members: states } = await readMembers(members, callOptions);
+    const over = states.find(({ bytes, quotaBytes }) => quotaBytes > 0 && bytes >= quotaBytes);
+    if (over !== undefined) {
+      const sizes = `${humanizeBytes(over.bytes)} of ${humanizeBytes(over.quotaBytes)}`;
+      throw new UnhealthyClusterError(`the database of ${over.name} is still full: ${sizes}`);
+    }
     const { alarms } = await maintenance.alarmList(callOptions());
     for (const { memberID, alarm } of alarms) {
       if (alarm !== AlarmType.NOSPACE) continue;
@@ -154,13 +162,15 @@ class Worker {
    * Waits until all members answer, follow the expected leader, and have applied all entries that
    * any of them had applied when the wait began.
    * @param formerLeader the previous leader, which some members may still follow
-   * @throws UnhealthyClusterError if another member leads, nothing has changed for half a minute,
+   * @throws UnhealthyClusterError if another member leads, nothing has changed for too long,
    *   or a member has a CORRUPT alarm
    */
   async #untilSettled(formerLeader?: bigint): Promise<void> {
     const { members, clock, callOptions } = this.#options;
     let target: number | undefined;
     let best = 0;
+    const callMillis = (callOptions().deadlineMillis ?? 0) - clock.monotonicMillis();
+    const patienceMillis = Math.max(PATIENCE_MILLIS, callMillis);
     let lastProgress = clock.monotonicMillis();
     for (;;) {
       let problem: string;
@@ -185,7 +195,7 @@ class Worker {
         }
         problem = error.message;
       }
-      if (clock.monotonicMillis() - lastProgress > PATIENCE_MILLIS) {
+      if (clock.monotonicMillis() - lastProgress > patienceMillis) {
         throw new UnhealthyClusterError(problem);
       }
       await this.#pause(POLL_MILLIS);

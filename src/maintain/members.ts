@@ -16,7 +16,11 @@ export interface ConnectedMember {
   readonly name: string;
   readonly isLearner: boolean;
   readonly client: Pick<Client, 'kv' | 'maintenance'>;
+  /** The quota from the member's metrics; undefined if its status has it, or if it is unknown. */
+  readonly quotaBytes?: number | undefined;
 }
+
+type Connection = Pick<ConnectedMember, 'client' | 'quotaBytes'>;
 
 /** What a member says about itself. */
 export interface MemberState {
@@ -31,7 +35,7 @@ export interface MemberState {
   readonly bytes: number;
   /** Size of the part in use, which is about the size after a defragmentation. */
   readonly usedBytes: number;
-  /** 0 if the member does not report its quota, as before etcd 3.6. */
+  /** 0 if the quota is unknown. */
   readonly quotaBytes: number;
 }
 
@@ -51,6 +55,8 @@ export interface ConnectOptions {
   readonly connect: (endpoint: string) => Promise<Client>;
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
+  /** Finds the quota of a member that does not have it in its status, as before etcd 3.6. */
+  readonly quotaOf?: ((endpoint: string) => Promise<number | undefined>) | undefined;
 }
 
 /**
@@ -60,7 +66,7 @@ export interface ConnectOptions {
  * @throws UnhealthyClusterError if a member cannot be reached
  */
 export async function connectMembers(options: ConnectOptions): Promise<ConnectedMember[]> {
-  const { client, endpoints, connect, callOptions } = options;
+  const { client, endpoints, connect, callOptions, quotaOf } = options;
   const { members, header } = await client.cluster.memberList(true, callOptions());
   // In a single-member cluster, use the named endpoint: it must lead to that member, whereas the
   // advertised URL may be `localhost`.
@@ -69,8 +75,8 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
   const preferred = new Set((isOnly ? endpoints : urls).map(addressOf));
   // If a named endpoint and an advertised URL have the same address, the named endpoint wins.
   const targets = new Map([...urls, ...endpoints].map((text) => [addressOf(text), text]));
-  const own = new Map<bigint, Client>();
-  const spare = new Map<bigint, Client>();
+  const own = new Map<bigint, Connection>();
+  const spare = new Map<bigint, Connection>();
   const failures = new Map<string, string>();
   const probe = async (endpoint: string): Promise<void> => {
     try {
@@ -78,7 +84,9 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
       const status = await connected.maintenance.status(callOptions());
       const { clusterId, memberId = 0n } = status.header ?? {};
       const clients = preferred.has(addressOf(endpoint)) ? own : spare;
-      if (clusterId === header?.clusterId) clients.set(memberId, connected);
+      if (clusterId !== header?.clusterId) return;
+      const quotaBytes = status.dbSizeQuota > 0 ? undefined : await quotaOf?.(endpoint);
+      clients.set(memberId, { client: connected, quotaBytes });
     } catch (error) {
       failures.set(addressOf(endpoint), reasonOf(error));
     }
@@ -97,7 +105,7 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
     const { ID: id, isLearner } = member;
     const connected = own.get(id) ?? spare.get(id);
     const name = nameOf(member, members);
-    if (connected !== undefined) return { id, name, isLearner, client: connected };
+    if (connected !== undefined) return { id, name, isLearner, ...connected };
     throw new UnhealthyClusterError(`${name} ${absence(member, failures)}`);
   });
 }
@@ -122,7 +130,7 @@ export async function readMembers(
 
 /** @throws UnhealthyClusterError */
 async function readMember(
-  { id, name, isLearner, client }: ConnectedMember,
+  { id, name, isLearner, client, quotaBytes = 0 }: ConnectedMember,
   options: CallOptions,
 ): Promise<MemberState> {
   const status = await client.maintenance.status(options).catch((error: unknown) => {
@@ -140,7 +148,7 @@ async function readMember(
     appliedIndex: status.raftAppliedIndex,
     bytes: status.dbSize,
     usedBytes: status.dbSizeInUse,
-    quotaBytes: status.dbSizeQuota,
+    quotaBytes: status.dbSizeQuota || quotaBytes,
   };
 }
 

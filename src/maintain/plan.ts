@@ -48,6 +48,25 @@ export function defragmentationSteps(
   });
 }
 
+/** A member that a plan does not defragment. */
+export interface LeftOut {
+  readonly member: string;
+  readonly reason: string;
+}
+
+/** Returns the members that the steps do not defragment. */
+export function leftOut({ members }: ClusterState, steps: readonly Step[]): LeftOut[] {
+  const planned = steps.flatMap((step) => (step.action === 'defragment' ? step.member : []));
+  return members
+    .filter(({ name }) => !planned.includes(name))
+    .map(({ name, isLearner }) => ({
+      member: name,
+      reason: isLearner
+        ? 'it is a learner, which refuses to defragment; stop it and run `etcdutl defrag`'
+        : 'too little of its database is free',
+    }));
+}
+
 export interface Recovery {
   readonly steps: readonly Step[];
   /** Whether the keys themselves fill the database, so that the steps do not help. */

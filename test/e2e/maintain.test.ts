@@ -55,7 +55,13 @@ describe('a cluster without space', () => {
     await auth.userAdd({ name: 'root', password: 'secret' });
     await auth.userGrantRole('root', 'root');
     await auth.enable();
-    const argv = ['--endpoints', cluster.endpoints[0] ?? '', '--user', 'root:secret'];
+    const argv = [
+      '--endpoints',
+      cluster.endpoints[0] ?? '',
+      '--user',
+      'root:secret',
+      '--dial-timeout=30s',
+    ];
 
     const plan = await runCommand(MaintainRecoverSpace, argv, {
       stdin: 'n\n',
@@ -91,6 +97,9 @@ describe('a cluster without space', () => {
     expect(JSON.parse(diagnosis.stdout)).toEqual({ healthy: true, verdicts: [], omissions: [] });
     const defragmented = await runCommand(MaintainDefrag, [...argv, '--min-free=0%', '--yes']);
     expect(defragmented).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Done: ') });
+    const spared = await runCommand(MaintainDefrag, [...argv, '--min-free=100%']);
+    expect(spared.stdout).toContain('Left out: m2: too little of its database is free.\n');
+    expect((await runCommand(MaintainDefrag, [...argv, 'm2', '--yes'])).exitCode).toBe(128);
     const top = await runCommand(Top, [...argv, '--interval=500ms', '-w', 'json']);
     const problems = JSON.parse(top.stdout).members.map(
       ({ name, failure, problems }: MemberRecord) => ({ name, failure, problems }),
@@ -126,6 +135,22 @@ describe.skipIf(!hasRealEtcd)('a real etcd without space', () => {
     expect(recovered).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('disarmed') });
     await client.kv.put({ key: Buffer.from('after') });
     client.close();
+  });
+
+  it('keeps its alarm, and the command fails, if the current keys fill it', async () => {
+    const etcd = await startRealEtcd({ flags: ['--quota-backend-bytes=4000000'] });
+    onTestFinished(() => etcd.stop());
+    const client = new Client({ endpoints: [etcd.endpoint] });
+    onTestFinished(() => client.close());
+    const value = Buffer.alloc(1_000_000);
+    const puts = [1, 2, 3, 4, 5, 6].map((at) => client.kv.put({ key: `/files/${at}`, value }));
+    await Promise.allSettled(puts);
+    await fill(client, 100);
+    const argv = ['--endpoints', etcd.endpoint, '--yes'];
+    const { stderr, exitCode } = await runCommand(MaintainRecoverSpace, argv);
+    expect(stderr).toContain('is still full');
+    expect(exitCode).toBe(1);
+    expect((await client.maintenance.alarmList()).alarms).toHaveLength(1);
     const { stdout } = await runCommand(MaintainDefrag, [...argv, '--min-free=90%']);
     expect(stdout).toContain('No member has 90% free');
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterState, MemberState } from '../../src/maintain/members.js';
-import { defragmentationSteps, recoverySteps } from '../../src/maintain/plan.js';
+import { defragmentationSteps, leftOut, recoverySteps } from '../../src/maintain/plan.js';
 
 const MB = 1_000_000;
 
@@ -43,6 +43,14 @@ describe('the defragmentation of a cluster', () => {
       defragment('m1', 80 * MB),
     ]);
     expect(defragmentationSteps(state, 0.9)).toEqual([]);
+  });
+
+  it('names the members that it leaves out, with the reason', () => {
+    const state = cluster([{}, { usedBytes: 60 * MB }, { isLearner: true }]);
+    expect(leftOut(state, defragmentationSteps(state, 0.45))).toEqual([
+      { member: 'm2', reason: 'too little of its database is free' },
+      { member: 'm3', reason: expect.stringContaining('it is a learner') },
+    ]);
   });
 
   it('does not move the leadership in a single-member cluster', () => {

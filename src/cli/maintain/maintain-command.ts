@@ -3,6 +3,7 @@ import { carryOut, type StepResult, stopReason } from '../../maintain/carry-out.
 import {
   type ClusterState,
   type ConnectedMember,
+  type ConnectOptions,
   connectMembers,
   fullMembers,
   readMembers,
@@ -10,6 +11,7 @@ import {
 } from '../../maintain/members.js';
 import type { Step } from '../../maintain/plan.js';
 import { nodeClock } from '../../platform/node-clock.js';
+import { noArguments } from '../args/argument-count.js';
 import { boolFlag, type Flags } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { abortedBySignals } from '../interruption.js';
@@ -19,6 +21,7 @@ import { SourceCommand } from '../source-command.js';
 import { WIPE_LINE } from '../status-line.js';
 import {
   freedBytes,
+  leftOutText,
   membersText,
   planJson,
   resultJson,
@@ -31,6 +34,9 @@ export const MAINTAIN_FLAGS = {
   yes: boolFlag('carry out the plan without asking', { short: 'y' }),
 };
 
+const NO_ARGUMENTS =
+  'this command takes no arguments: it works on all members of the cluster of --endpoints';
+
 /** A plan for a cluster. */
 export interface Plan {
   readonly state: ClusterState;
@@ -39,6 +45,8 @@ export interface Plan {
   /** Additional information that is printed before the steps. */
   readonly text?: string | undefined;
   readonly json?: object | undefined;
+  /** Why the steps do not reach the goal of the command, which then fails after the last one. */
+  readonly shortfall?: string | undefined;
 }
 
 /** Base of the commands that print a plan and carry it out. */
@@ -52,7 +60,9 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
    */
   protected async examine(
     session: Session,
+    quotaOf?: ConnectOptions['quotaOf'],
   ): Promise<{ readonly members: readonly ConnectedMember[]; readonly state: ClusterState }> {
+    noArguments(this.parsedArguments.positionals, NO_ARGUMENTS);
     const callOptions = () => session.deadline();
     try {
       const members = await connectMembers({
@@ -60,6 +70,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
         endpoints: session.endpoints,
         connect: (endpoint) => session.client([endpoint]),
         callOptions,
+        quotaOf,
       });
       const full = await fullMembers(members, callOptions);
       return { members, state: { ...(await readMembers(members, callOptions)), full } };
@@ -74,7 +85,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
 
   /** Prints a plan and, if the user agrees, carries it out. */
   protected async follow(plan: Plan, session: Session): Promise<void> {
-    const { state, steps, text = '' } = plan;
+    const { state, steps, text = '', shortfall } = plan;
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const isWanted = this.parsedArguments.flags.yes === true;
     const asked = { ...planJson(state, steps), ...plan.json };
@@ -85,9 +96,13 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
       return;
     }
     await this.write(`${membersText(state)}${text}`);
-    if (steps.length === 0) return;
+    if (steps.length === 0) {
+      await this.write(leftOutText(state, steps));
+      if (isWanted && shortfall !== undefined) throw new CommandFailure(ExitCode.Error, shortfall);
+      return;
+    }
     const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
-    await this.write(`\nPlan:\n${list}`);
+    await this.write(`\nPlan:\n${list}${leftOutText(state, steps)}`);
     if (!isWanted && !(await this.#agrees())) {
       await this.write('Nothing was changed. --yes carries out the plan.\n');
       return;
@@ -108,7 +123,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
   }
 
   async #run(
-    { state: { leader }, members, steps }: Plan,
+    { state: { leader }, members, steps, shortfall }: Plan,
     session: Session,
     isSilent: boolean,
   ): Promise<{ readonly json: object; readonly failure?: CommandFailure; readonly freed: number }> {
@@ -131,6 +146,8 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
         if (!isSilent) await this.write(`${label(results.length)} ${resultText(result)}\n`);
         results.push(result);
       }
+      reason = shortfall;
+      if (reason !== undefined) failure = new CommandFailure(ExitCode.Error, reason);
     } catch (error) {
       reason = stopReason(error);
       failure = stopped(reason, steps, results.length, error);

@@ -1,7 +1,7 @@
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import type { StepResult } from '../../maintain/carry-out.js';
 import type { ClusterState } from '../../maintain/members.js';
-import type { Step } from '../../maintain/plan.js';
+import { leftOut, type Step } from '../../maintain/plan.js';
 
 /** Says what a step will do. */
 export function stepText(step: Step): string {
@@ -53,6 +53,13 @@ export function membersText({ leader, members, full }: ClusterState): string {
   return columns([['MEMBER', 'ROLE', 'SIZE', 'FREE', full.length > 0 ? 'ALARM' : ''], ...rows]);
 }
 
+/** Names the members that the steps do not defragment, each with the reason. */
+export function leftOutText(state: ClusterState, steps: readonly Step[]): string {
+  return leftOut(state, steps)
+    .map(({ member, reason }) => `Left out: ${member}: ${reason}.\n`)
+    .join('');
+}
+
 /** Aligns the cells of a table to the left. */
 export function columns(rows: readonly (readonly string[])[]): string {
   const widths = rows[0]?.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
@@ -71,7 +78,8 @@ export function freedBytes(results: readonly StepResult[]): number {
 }
 
 /** The plan as it is printed by `-w json`. */
-export function planJson({ leader, members }: ClusterState, steps: readonly Step[]): object {
+export function planJson(state: ClusterState, steps: readonly Step[]): object {
+  const { leader, members } = state;
   return {
     members: members.map(({ id, name, isLearner, bytes, usedBytes }) => ({
       name,
@@ -81,6 +89,7 @@ export function planJson({ leader, members }: ClusterState, steps: readonly Step
       used_bytes: usedBytes,
     })),
     steps: steps.map(stepJson),
+    left_out: leftOut(state, steps),
   };
 }
 

@@ -31,7 +31,7 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
       const text =
         steps.length > 0
           ? undefined
-          : `No member has ${input.flags['min-free']} free. --min-free=0% defragments them anyway.\n`;
+          : `No ${state.members.some(({ isLearner }) => isLearner) ? 'voting ' : ''}member has ${input.flags['min-free']} free. --min-free=0% defragments them anyway.\n`;
       await this.follow({ state, members, steps, text }, session);
     });
   }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
@@ -14,6 +15,8 @@ import { nodeFs } from '../../platform/node-fs.js';
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
 const SHOWN_PREFIXES = 5;
+const STILL_FULL =
+  'the database is still full: delete keys or raise --quota-backend-bytes, then run the command again';
 
 /** `maintain recover-space`, which only etcdkit has: makes room in a full database. */
 export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAIN_FLAGS> {
@@ -28,7 +31,9 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   protected override async execute(_: ParsedArguments<typeof MAINTAIN_FLAGS>): Promise<void> {
     this.requireFormat('simple', 'json');
     await this.withSession(async (session) => {
-      const { members, state } = await this.examine(session);
+      const { members, state } = await this.examine(session, (endpoint) =>
+        this.#quotaOf(session, endpoint),
+      );
       const usage = await this.#usage(session, members, state);
       const { steps, needsDeletion } = recoverySteps(state, usage);
       const largest = usage.prefixes.slice(0, SHOWN_PREFIXES);
@@ -43,9 +48,22 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
         steps,
         text: `\n${prefixesText(largest)}${advice}`,
         json: { needs_deletion: needsDeletion, prefixes: largest.map(prefixJson) },
+        shortfall: needsDeletion ? STILL_FULL : undefined,
       };
       await this.follow(plan, session);
     });
+  }
+
+  /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
+  async #quotaOf({ tls, flags }: Session, endpoint: string): Promise<number | undefined> {
+    const { readMetrics } = await import('../../client/server-metrics.js');
+    const { parseMetrics, total } = await import('../../doctor/metrics.js');
+    const source = { endpoint, path: '/metrics', tls, environment: this.terminal.environment };
+    const text = await readMetrics(source, flags['command-timeout']).catch((error: unknown) => {
+      this.terminal.error(`the quota is unknown, and is not checked: ${errorMessage(error)}\n`);
+      return '';
+    });
+    return total(parseMetrics(text), 'etcd_server_quota_backend_bytes');
   }
 
   /** Computes the disk usage from a follower's snapshot, so that the leader has no extra work. */
