@@ -6,6 +6,9 @@ export interface MetricsSource extends HttpServer {
   readonly path: string;
 }
 
+/** The metrics did not arrive in time. */
+export class MetricsTimeoutError extends Error {}
+
 /**
  * Reads the metrics of a server.
  * @throws Error if they cannot be read within `timeoutMillis`
@@ -30,7 +33,8 @@ export async function readMetricsPage(
     if (answer.status !== 200) throw new Error(`${name}${path}: HTTP status ${answer.status}`);
     return answer;
   } catch (error) {
-    if (abort.signal.aborted) throw new Error(`${name}: no answer in time`, { cause: error });
+    if (abort.signal.aborted)
+      throw new MetricsTimeoutError(`${name}: no answer in time`, { cause: error });
     throw error;
   } finally {
     timer.cancel();

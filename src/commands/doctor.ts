@@ -69,7 +69,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const message = `${path}: this is not the data directory of a member: it has no directory "member"`;
         throw new CommandFailure(ExitCode.BadArguments, message);
       }
-      const { 'write-out': format } = this.parsedArguments.flags;
+      const format = this.requireFormat('simple', 'json');
       const read = withProgress(this.terminal, format, `reading ${path}`, (onProgress) =>
         examineDirectory(nodeFs, path, onProgress),
       );
@@ -93,7 +93,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       access: {
         connect: (endpoint) => session.client([endpoint]),
         callOptions: () => session.deadline(),
-        connectMillis: session.flags['dial-timeout'],
+        // Other commands wait for a connection until their deadline, so the doctor must not give up
+        // earlier on a server that they can use.
+        connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
         tls: session.tls,
         environment: this.terminal.environment,
       },

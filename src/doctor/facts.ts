@@ -93,9 +93,14 @@ export interface RangeFacts {
   /** The prefix, formatted as the CLI prints keys; undefined if key names are omitted. */
   readonly prefix: string | undefined;
   readonly keys: number;
-  /** Estimated from the size of the first keys. */
+  /** Size of the keys and values; an estimate unless all keys were read. */
   readonly bytes: number;
+  /** Number of keys that were read. */
+  readonly sampledKeys?: number | undefined;
 }
+
+/** All keys that exist now, without their history. */
+export type CurrentKeys = Omit<RangeFacts, 'prefix'>;
 
 /** The data directory of a stopped member. */
 export interface DirectoryFacts {
@@ -141,7 +146,11 @@ export interface Facts {
    * The largest key ranges, in descending order. Undefined if there was no reason to look for them.
    */
   readonly ranges: readonly RangeFacts[] | undefined;
+  /** Undefined unless the search for ranges has seen all prefixes. */
+  readonly currentKeys?: CurrentKeys | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
   readonly omissions: readonly string[];
+  /** The omissions whose cause is a missing answer or a missing permission. */
+  readonly failures?: readonly string[] | undefined;
 }

@@ -14,7 +14,9 @@ export function reportText(facts: Facts, verdicts: readonly Verdict[]): string {
           ...facts.directories.flatMap((directory) => soundLines(facts, directory)),
         ]
       : []),
-    ...facts.omissions.map((text) => `Not examined: ${text}`),
+    ...facts.omissions
+      .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
+      .map((text) => `Not examined: ${text}`),
   ];
   // Quote unprintable lines: member names and keys may contain control characters.
   const safe = lines.map((line) => (isPrintable(line) ? line : quoteGo(line)));

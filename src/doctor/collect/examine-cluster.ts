@@ -1,4 +1,3 @@
-import { errorText } from '../../client/errors.js';
 import { serverCertificates } from '../../client/server-certificates.js';
 import { certificateFacts } from '../../platform/certificate-facts.js';
 import { nodeClock } from '../../platform/node-clock.js';
@@ -9,6 +8,7 @@ import { isLeaderless } from '../rules/quorum.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
 import { differ, hashesOf, MAX_HASHED_BYTES } from './compare-hashes.js';
 import { type ClusterAccess, ExaminedServer, hex } from './examined-server.js';
+import type { Omissions } from './omissions.js';
 import { membersIn } from './status-from-metrics.js';
 
 /** Time between the two samples of the metrics. */
@@ -17,7 +17,7 @@ const WINDOW_MILLIS = 1000;
 const LONG_WINDOW_MILLIS = 3000;
 const MAX_LOOKS = 2;
 
-type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'peers' | 'hashes' | 'omissions'>;
+type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'peers' | 'hashes'>;
 
 /**
  * Examines the servers at the given endpoints and the other members of their cluster.
@@ -28,19 +28,24 @@ export async function examineCluster(
   endpoints: readonly string[],
   access: ClusterAccess,
   formerMembers: readonly MemberFacts[],
+  omissions: Omissions,
 ): Promise<ClusterFacts & { readonly examined: readonly ExaminedServer[] }> {
-  const omissions: string[] = [];
   const named = await Promise.all(
     [...new Set(endpoints)].map((endpoint) => ExaminedServer.ask(endpoint, access)),
   );
-  const listed = await listMembers(named, access, omissions);
+  const refusals: unknown[] = [];
+  const listed = await listMembers(named, access, refusals);
   const known = listed ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
   // In a single-member cluster, the server that answered must be that member, so skip its URLs.
   const unnamed = known.filter(({ clientUrls }) => {
     return known.length > 1 && !named.some((server) => server.isAt(clientUrls));
   });
   const others = (await Promise.all(unnamed.map((member) => askMember(member, access)))).flat();
-  const members = listed ?? (await listMembers(others, access, omissions)) ?? known;
+  const current = listed ?? (await listMembers(others, access, refusals));
+  if (current === undefined && refusals.length > 0) {
+    omissions.addError('list of members', refusals.at(-1));
+  }
+  const members = current ?? known;
   // Prefer a member's advertised URL. An address that no member advertises may belong to a load
   // balancer, which forwards to a different member each time.
   const better = others.flatMap(({ status }) => status?.memberId ?? []);
@@ -57,9 +62,9 @@ export async function examineCluster(
     const isUnclear =
       named.length === 0 ||
       servers.some(({ failure }) => ['tls', 'http2', 'call'].includes(failure?.layer ?? ''));
-    if (!isUnclear) return { examined, servers, members, hashes: undefined, omissions };
+    if (!isUnclear) return { examined, servers, members, hashes: undefined };
     const own = named.map((server) => server.facts(undefined, undefined));
-    return { examined: named, servers: own, members: [], hashes: undefined, omissions };
+    return { examined: named, servers: own, members: [], hashes: undefined };
   }
   const answering = distinct(examined.filter(({ status }) => status !== undefined));
 
@@ -78,10 +83,12 @@ export async function examineCluster(
   const connectionsNow = await connectionsTo(ports);
   for (const server of answering) {
     const { endpoint, metricsProblem } = server;
-    if (metricsProblem !== undefined) omissions.push(`metrics of ${endpoint}: ${metricsProblem}`);
+    if (metricsProblem !== undefined) {
+      omissions.add(`metrics of ${endpoint}: ${metricsProblem}`, server.hasLostMetrics);
+    }
     const seconds = formerlySlowSeconds(factsSoFar(server));
     if (seconds === undefined) continue;
-    omissions.push(
+    omissions.add(
       `disk of ${endpoint}: hardly anything was written meanwhile; before, half of the syncs took over ${Math.round(1000 * seconds)} ms`,
     );
   }
@@ -96,7 +103,6 @@ export async function examineCluster(
     members,
     peers,
     hashes,
-    omissions,
   };
 }
 
@@ -171,13 +177,13 @@ function membersOf(servers: readonly ExaminedServer[]): readonly MemberFacts[] {
 /**
  * Returns the member list from the first server that provides it, or undefined if no server does.
  * Learners refuse this request.
+ * @param refusals receives the errors
  */
 async function listMembers(
   servers: readonly ExaminedServer[],
   { callOptions }: ClusterAccess,
-  omissions: string[],
+  refusals: unknown[],
 ): Promise<readonly MemberFacts[] | undefined> {
-  let failure: unknown;
   for (const { client } of servers) {
     try {
       // Make a serializable request, because a linearizable one would need a leader.
@@ -187,11 +193,9 @@ async function listMembers(
         return { id: hex(ID), name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
       });
     } catch (error) {
-      failure = error;
+      refusals.push(error);
     }
   }
-  const text = `list of members: ${errorText(failure)}`;
-  if (failure !== undefined && !omissions.includes(text)) omissions.push(text);
   return undefined;
 }
 
@@ -202,11 +206,11 @@ async function listMembers(
 async function compare(
   servers: readonly ExaminedServer[],
   { callOptions }: ClusterAccess,
-  omissions: string[],
+  omissions: Omissions,
 ): Promise<readonly HashFacts[] | undefined> {
   if (servers.length < 2) return undefined;
   if (servers.some(({ status }) => (status?.usedBytes ?? 0) > MAX_HASHED_BYTES)) {
-    omissions.push(
+    omissions.add(
       'hashes of the keys: the database is large; compare them with `etcdkit endpoint hashkv --cluster`',
     );
     return undefined;
@@ -217,7 +221,7 @@ async function compare(
     await sleep(WINDOW_MILLIS);
     return await hashesOf(servers, callOptions);
   } catch (error) {
-    omissions.push(`hashes of the keys: ${errorText(error)}`);
+    omissions.addError('hashes of the keys', error);
     return undefined;
   }
 }

@@ -1,12 +1,14 @@
 import { errorMessage } from '../../base/errors.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
+import { SILENCE } from '../../client/diagnosis.js';
 import { addressOf } from '../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../client/errors.js';
 import type { Environment } from '../../client/proxy.js';
 import { serverCertificates } from '../../client/server-certificates.js';
-import { readMetricsPage } from '../../client/server-metrics.js';
+import { MetricsTimeoutError, readMetricsPage } from '../../client/server-metrics.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
+import { isUnanswered } from '../../client/unanswered.js';
 import { certificateFacts } from '../../platform/certificate-facts.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import type { StatusResponse } from '../../proto/gen/etcdserverpb/rpc.js';
@@ -20,7 +22,7 @@ export interface ClusterAccess {
   readonly connect: (endpoint: string) => Promise<Client>;
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
-  /** How long to wait for a connection. */
+  /** How long to wait for a connection, or for a page of metrics. */
   readonly connectMillis: number;
   readonly tls: ClientTlsOptions | undefined;
   readonly environment: Environment;
@@ -52,6 +54,8 @@ export class ExaminedServer {
   readonly #samples: TimedSamples[] = [];
   /** Why the metrics could not be read; undefined if every read succeeded. */
   metricsProblem: string | undefined;
+  /** Whether the metrics did not arrive. False if the server just has none at this address. */
+  hasLostMetrics = false;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
     this.endpoint = endpoint;
@@ -126,12 +130,15 @@ export class ExaminedServer {
       const samples = parseMetrics(body);
       const { memberId } = this.status ?? {};
       if (memberId !== undefined && memberId !== (memberIdOf(samples) ?? memberId)) {
-        throw new Error('they are those of another member, as behind a load balancer');
+        this.metricsProblem = 'they are those of another member, as behind a load balancer';
+        return;
       }
       this.#samples.push({ atMillis: nodeClock.monotonicMillis(), samples });
       this.#compareClocks(Date.parse(date ?? ''), askedMillis);
     } catch (error) {
       this.metricsProblem = errorMessage(error);
+      const isLate = error instanceof MetricsTimeoutError;
+      this.hasLostMetrics ||= isLate || isUnanswered(error) || this.#samples.length > 0;
     }
   }
 
@@ -186,7 +193,9 @@ async function untilReady(client: Client, millis: number): Promise<void> {
     try {
       return await client.ready({ deadlineMillis });
     } catch (error) {
-      const hasFailed = diagnosesOf(error).some(({ layer }) => layer !== 'deadline');
+      const hasFailed = diagnosesOf(error).some(
+        ({ layer, problem }) => layer !== 'deadline' && problem !== SILENCE,
+      );
       if (hasFailed || deadlineMillis === end) throw error;
     }
   }

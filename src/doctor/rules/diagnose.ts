@@ -39,5 +39,15 @@ const RULES: readonly Rule[] = [
 
 /** Returns the causes of trouble, the most important one first. */
 export function diagnose(facts: Facts): readonly Verdict[] {
-  return RULES.flatMap((rule) => rule(facts));
+  const verdicts = RULES.flatMap((rule) => rule(facts));
+  return verdicts.length > 0 ? verdicts : incomplete(facts);
 }
+
+/** An examination that broke off must not pass for a clean result. */
+const incomplete: Rule = ({ failures = [] }) => {
+  if (failures.length === 0) return [];
+  const text =
+    'Run the doctor again: with a larger --command-timeout if the link is slow, or as a user with the role root if it was refused';
+  const title = 'No problem was seen, but the examination is incomplete';
+  return [{ id: 'incomplete', title, evidence: failures, next: [{ text }] }];
+};

@@ -1,6 +1,6 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import { answering, clusterCommand, commandLine, serverName } from '../advice.js';
-import type { Facts, ServerFacts } from '../facts.js';
+import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
 import { total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 
@@ -13,6 +13,11 @@ const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
 const WASTED_SHARE = 0.25;
 /** The quota is reported as nearly used up once this fraction of it is in use. */
 const FULL_SHARE = 0.85;
+/** A key takes at most this much more space than its name and value: a row, in half-empty pages. */
+const ROW_BYTES = 64;
+const PAGE_FACTOR = 2;
+/** Up to this number of keys, the doctor can usually read them all. */
+const FEW_KEYS = 4096;
 
 const REGULAR_COMPACTION: Step = {
   text: 'To compact regularly, start the members with --auto-compaction-mode=periodic --auto-compaction-retention=1h. In a cluster of Kubernetes, its API server compacts: see its --etcd-compaction-interval',
@@ -22,9 +27,11 @@ interface Space {
   readonly server: ServerFacts;
   readonly quotaBytes: number;
   readonly fileBytes: number;
-  /** Space used by superseded and deleted values, estimated from the number of revisions. */
+  /** Space used by superseded and deleted values, estimated. */
   readonly historyBytes: number;
-  readonly historyRevisions: number;
+  /** Number of revisions since the last compaction. */
+  readonly revisions: number;
+  readonly keys: number;
   /** Total size of the free pages in the file. */
   readonly freeBytes: number;
 }
@@ -38,16 +45,41 @@ function spaces(facts: Facts): readonly Space[] {
     const keys = metric('etcd_debugging_mvcc_keys_total');
     // Negative if the server has no quota.
     const quota = metric('etcd_server_quota_backend_bytes') || (server.status?.quotaBytes ?? 0);
-    // Subtract the number of keys, because a compaction keeps one revision of each key.
-    const historyRevisions = Math.max(current - compacted - keys, 0);
+    const revisions = Math.max(current - compacted, 0);
     return {
       server,
       quotaBytes: quota > 0 ? quota : UNKNOWN_QUOTA,
       fileBytes: databaseBytes,
-      historyRevisions,
-      historyBytes: (usedBytes * historyRevisions) / Math.max(historyRevisions + keys, 1),
+      revisions,
+      keys,
+      historyBytes: historyBytesOf({ usedBytes, revisions, keys }, facts.currentKeys),
       freeBytes: databaseBytes - usedBytes,
     };
+  });
+}
+
+/**
+ * Estimates the size of the history as if all revisions were equally large, and then corrects that
+ * by what the current keys leave of the database.
+ */
+function historyBytesOf(
+  { usedBytes, revisions, keys }: Readonly<Record<'usedBytes' | 'revisions' | 'keys', number>>,
+  current: CurrentKeys | undefined,
+): number {
+  // Subtract the number of keys, because a compaction keeps one revision of each key.
+  const old = Math.max(revisions - keys, 0);
+  const byNumber = (usedBytes * old) / Math.max(old + keys, 1);
+  if (current === undefined || revisions === 0) return byNumber;
+  const most = Math.max(usedBytes - current.bytes, 0);
+  const isMeasured = current.sampledKeys === current.keys;
+  const least = isMeasured ? usedBytes - PAGE_FACTOR * (current.bytes + ROW_BYTES * keys) : 0;
+  return Math.min(Math.max(byNumber, least), most);
+}
+
+/** Whether a few large revisions could fill the database, which their number would not show. */
+export function mayHideHistory(facts: Facts): boolean {
+  return spaces(facts).some(({ fileBytes, freeBytes, quotaBytes, revisions, keys }) => {
+    return revisions > 0 && keys <= FEW_KEYS && fileBytes - freeBytes > WASTED_SHARE * quotaBytes;
   });
 }
 
@@ -74,7 +106,7 @@ export const fullDatabase: Rule = (facts) => {
       evidence: [
         ...full.map((space) => sizeText(facts, space)),
         ...(hasAlarm ? ['the alarm NOSPACE is active'] : []),
-        ...full.slice(0, 1).flatMap(wasteTexts),
+        ...full.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
         ...rangeTexts(facts),
       ],
       next: [recovery(facts), ...(isOld ? [REGULAR_COMPACTION] : makeRoom(facts))],
@@ -92,7 +124,7 @@ export const missingCompaction: Rule = (facts) => {
       title: 'Nobody compacts the history, which fills the database',
       evidence: [
         ...old.map((space) => sizeText(facts, space)),
-        ...old.slice(0, 1).flatMap(wasteTexts),
+        ...old.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
       ],
       next: [recovery(facts), REGULAR_COMPACTION],
     },
@@ -163,19 +195,30 @@ function sizeText(facts: Facts, { server, fileBytes, quotaBytes }: Space): strin
   return `${size} of ${humanizeBytes(quotaBytes)} (--quota-backend-bytes)`;
 }
 
-function wasteTexts(space: Space): string[] {
-  const { historyBytes, historyRevisions, freeBytes } = space;
+function wasteTexts({ currentKeys }: Facts, space: Space): string[] {
+  const { historyBytes, revisions, keys, freeBytes } = space;
+  const history = [
+    `${revisions} revisions are not compacted, and there ${keys === 1 ? 'is' : 'are'} ${currentKeys === undefined ? keysText(keys) : contentText(currentKeys)}`,
+    `by estimate, about ${humanizeBytes(historyBytes)} are old revisions of keys`,
+  ];
   return [
-    ...(isNotCompacted(space)
-      ? [`about ${humanizeBytes(historyBytes)} are ${historyRevisions} old revisions of keys`]
-      : []),
+    ...(isNotCompacted(space) ? history : []),
     ...(isFragmented(space) ? [`${humanizeBytes(freeBytes)} are free pages`] : []),
   ];
 }
 
 /** Describes the largest ranges, if they were collected. */
 export function rangeTexts({ ranges = [] }: Facts): readonly string[] {
-  return ranges.slice(0, 3).map(({ prefix = 'a prefix', keys, bytes }) => {
-    return `${prefix} has ${keys} ${keys === 1 ? 'key' : 'keys'} with about ${humanizeBytes(bytes)}`;
-  });
+  return ranges
+    .slice(0, 3)
+    .map((range) => `${range.prefix ?? 'a prefix'} has ${contentText(range)}`);
+}
+
+function contentText({ keys, bytes, sampledKeys = keys }: CurrentKeys): string {
+  const basis = sampledKeys < keys ? `, estimated from the first ${sampledKeys}` : '';
+  return `${keysText(keys)} with about ${humanizeBytes(bytes)}${basis}`;
+}
+
+function keysText(keys: number): string {
+  return `${keys} ${keys === 1 ? 'key' : 'keys'}`;
 }

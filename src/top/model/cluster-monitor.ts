@@ -40,9 +40,11 @@ export class ClusterMonitor {
   #revisions: { readonly millis: number; readonly revision: number }[] = [];
 
   constructor(options: ClusterMonitorOptions) {
-    const { endpoints, connect, clock, client, separator } = options;
+    const { endpoints, connect, clock, client, separator, callOptions } = options;
     this.#options = options;
-    this.#named = endpoints.map((endpoint) => new MemberProbe(endpoint, connect, clock));
+    this.#named = endpoints.map(
+      (endpoint) => new MemberProbe(endpoint, connect, clock, callOptions),
+    );
     this.#activity = new KeyActivity({
       watches: client.watch,
       clock,
@@ -96,8 +98,8 @@ export class ClusterMonitor {
     const known = this.#others.get(id);
     if (known?.endpoint === url) return known;
     known?.close();
-    const { connect, clock } = this.#options;
-    const probe = new MemberProbe(url, connect, clock);
+    const { connect, clock, callOptions } = this.#options;
+    const probe = new MemberProbe(url, connect, clock, callOptions);
     this.#others.set(id, probe);
     return probe;
   }

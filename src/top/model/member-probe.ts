@@ -1,3 +1,4 @@
+import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { addressOf } from '../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../client/errors.js';
@@ -10,7 +11,7 @@ import { quantileBetween, ratePerSecond, type TimedSamples } from './rates.js';
 
 /** Longest time window over which rates and latencies are computed. */
 const WINDOW_MILLIS = 10_000;
-/** How long a member may take to answer. */
+/** How long a member may take to answer, unless the calls have a deadline. */
 const ANSWER_MILLIS = 3_000;
 
 /** The gRPC methods that count as reads and as writes. */
@@ -32,6 +33,7 @@ export class MemberProbe {
   readonly endpoint: string;
   readonly #connect: ConnectMember;
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
+  readonly #callOptions: () => CallOptions;
   #connection: MemberConnection | undefined;
   #isAsking = false;
   #status: StatusResponse | undefined;
@@ -40,7 +42,14 @@ export class MemberProbe {
   #samples: TimedSamples[] = [];
   #figures: MemberFigures = {};
 
-  constructor(endpoint: string, connect: ConnectMember, clock: Pick<Clock, 'monotonicMillis'>) {
+  /** @param callOptions returns the options of a call that starts now */
+  constructor(
+    endpoint: string,
+    connect: ConnectMember,
+    clock: Pick<Clock, 'monotonicMillis'>,
+    callOptions: () => CallOptions = () => ({}),
+  ) {
+    this.#callOptions = callOptions;
     this.endpoint = endpoint;
     this.#connect = connect;
     this.#clock = clock;
@@ -71,7 +80,7 @@ export class MemberProbe {
     try {
       this.#connection ??= await this.#connect(this.endpoint);
       const started = this.#clock.monotonicMillis();
-      const options = { deadlineMillis: started + ANSWER_MILLIS };
+      const options = { deadlineMillis: started + this.#answerMillis() };
       this.#status = await this.#connection.client.maintenance.status(options);
       const answerMillis = this.#clock.monotonicMillis() - started;
       this.#failure = undefined;
@@ -90,9 +99,15 @@ export class MemberProbe {
     }
   }
 
+  #answerMillis(): number {
+    const { deadlineMillis } = this.#callOptions();
+    if (deadlineMillis === undefined) return ANSWER_MILLIS;
+    return deadlineMillis - this.#clock.monotonicMillis();
+  }
+
   async #askForMetrics(connection: MemberConnection): Promise<void> {
     try {
-      const text = await connection.readMetrics(ANSWER_MILLIS);
+      const text = await connection.readMetrics(this.#answerMillis());
       const now = this.#clock.monotonicMillis();
       const recent = this.#samples.filter(({ millis }) => now - millis <= WINDOW_MILLIS);
       const samples = parseMetrics(text);
