@@ -51,6 +51,8 @@ export abstract class BaseCommand<Declared extends Flags> {
   static description: string | undefined;
   /** The usage line as in cobra: the command word and its arguments. */
   static usage: string;
+  /** Command lines for the help page. `<%= config.bin %>` stands for the name of the program. */
+  static examples: string[];
   /** The heading under which the root help page lists the command. */
   static section: Section = 'Utility commands';
   static flags: Flags = {};

@@ -1,11 +1,17 @@
 import type { CommandNode, FoundCommand } from './args/command-tree.js';
 import { boolFlag, type Flags } from './args/flags.js';
-import { commandExamples } from './examples.js';
-import { type HelpFlag, helpFlag, type ManifestCommands } from './manifest.js';
+import {
+  type HelpFlag,
+  helpFlag,
+  type ManifestCommand,
+  type ManifestCommands,
+} from './manifest.js';
 import { GROUPS, PROGRAMS, type ProgramName, SECTIONS, type Section } from './programs.js';
 
 /** Minimum width of the name column in a list of commands. */
 const MIN_NAME_WIDTH = 11;
+/** oclif's placeholder for the name of the program. */
+const BIN = '<%= config.bin %>';
 
 /** Returns the help page of a command or group: its description and usage. */
 export function helpPage(
@@ -13,7 +19,7 @@ export function helpPage(
   found: FoundCommand,
   commands: ManifestCommands,
 ): string {
-  const usage = usagePage(program, found, commands, exampleList(program, found));
+  const usage = usagePage(program, found, commands, exampleList(program, found, commands));
   if (PROGRAMS[program].helpIsUsage) return usage;
   const { description, summary } = describe(program, found, commands);
   const page = `${(description ?? summary).trimEnd()}\n\n${usage}`;
@@ -186,8 +192,21 @@ export function commandSummary(
   return named(childInfo(child, commands).summary, program) + hint(program, child);
 }
 
-function exampleList(program: ProgramName, { node }: FoundCommand): string {
-  const examples = node.id === undefined ? [] : commandExamples(program, node.id);
+/** Returns the examples of a command, with the program's name filled in. */
+export function commandExamples(program: ProgramName, command: ManifestCommand): string[] {
+  const { root } = PROGRAMS[program];
+  return (command.examples ?? []).map((text) =>
+    named(root === undefined ? text : text.replaceAll(`${BIN} ${root}`, BIN), program),
+  );
+}
+
+function exampleList(
+  program: ProgramName,
+  { node }: FoundCommand,
+  commands: ManifestCommands,
+): string {
+  const command = node.id === undefined ? undefined : commands[node.id];
+  const examples = command === undefined ? [] : commandExamples(program, command);
   if (examples.length === 0) return '';
   const lines = examples.join('\n').split('\n');
   return `\nExamples:\n${lines.map((line) => `  ${line}\n`).join('')}`;
@@ -199,9 +218,8 @@ function hint(program: ProgramName, child: CommandNode): string {
   return isPlain ? '' : `. Use \`${program} ${child.name} --help\` to see subcommands`;
 }
 
-/** Replaces oclif's placeholder for the program's name. */
 function named(text: string, program: string): string {
-  return text.replaceAll('<%= config.bin %>', program);
+  return text.replaceAll(BIN, program);
 }
 
 function childInfo(

@@ -19,6 +19,7 @@ export interface ManifestCommand {
   readonly summary?: string;
   readonly description?: string;
   readonly usage: string;
+  readonly examples?: readonly string[];
   readonly hidden?: boolean;
   readonly section: Section;
   readonly programs: readonly ProgramName[];

@@ -37,6 +37,10 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   static override description =
     'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
   static override usage = 'batch [options] [file]';
+  static override examples = [
+    '<%= config.bin %> batch commands.txt',
+    "# Go on after failures, and print each result as JSON\nprintf 'put a 1\\nget a\\n' | <%= config.bin %> batch --keep-going --results",
+  ];
   static override section: Section = 'Utility commands';
   static override flags = FLAGS;
 

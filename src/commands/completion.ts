@@ -14,6 +14,12 @@ export default class Completion extends BaseCommand<typeof FLAGS> {
   static override description =
     'Prints a script that lets a shell complete commands, flags and their values, and also keys, ids, users and roles from the server.';
   static override usage = 'completion [bash|zsh|fish|powershell]';
+  static override examples = [
+    '# bash, in ~/.bashrc\nsource <(<%= config.bin %> completion bash)',
+    '# zsh, in ~/.zshrc after compinit\nsource <(<%= config.bin %> completion zsh)',
+    '# fish, once\n<%= config.bin %> completion fish > ~/.config/fish/completions/<%= config.bin %>.fish',
+    '# PowerShell, in the file that $PROFILE names\n<%= config.bin %> completion powershell | Out-String | Invoke-Expression',
+  ];
   static override flags = FLAGS;
   static override programs: readonly ProgramName[] = [
     'etcdkit',

@@ -30,6 +30,10 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
   static override description =
     'Defragments the storage of the etcd members with given endpoints or, with --data-dir, a data directory that no server uses.';
   static override usage = 'defrag';
+  static override examples = [
+    '# A stopped member\n<%= config.bin %> defrag --data-dir default.etcd',
+    '# All running members (not with etcdutl)\n<%= config.bin %> defrag --cluster',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
   static override flags = FLAGS;

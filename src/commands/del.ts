@@ -20,6 +20,10 @@ const FLAGS = {
 export default class Del extends ClientCommand<typeof FLAGS> {
   static override summary = 'Removes the specified key or range of keys [key, range_end)';
   static override usage = DEL_USAGE;
+  static override examples = [
+    '<%= config.bin %> del greeting',
+    '# Look first, and keep a copy\n<%= config.bin %> del /app/ --prefix --dry-run\n<%= config.bin %> del /app/ --prefix --save-to app.jsonl',
+  ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
 

@@ -55,6 +55,10 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   static override description =
     'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION for an earlier state; a directory or bucket of backups also takes @TIME. --to-revision and --to-time apply to the first one. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'diff [options] <before> [after]';
+  static override examples = [
+    '# What changed since revision 1200\n<%= config.bin %> diff 1200 --prefix /app/',
+    '# What a backup has that the cluster has not\n<%= config.bin %> diff backup.db --summary',
+  ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

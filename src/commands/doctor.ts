@@ -23,6 +23,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override description =
     'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of members that do not run. Prints the causes of trouble, the most important one first, each with its evidence and the next command. Without arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found.';
   static override usage = 'doctor [endpoint or data dir]...';
+  static override examples = [
+    '<%= config.bin %> doctor',
+    '# A member that does not start\n<%= config.bin %> doctor default.etcd',
+    '# For somebody who cannot reach the cluster\n<%= config.bin %> doctor --bundle doctor.json',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -52,6 +52,11 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Prints the entries of the write-ahead log of a running or stopped member, like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
   static override usage = 'dump-logs [data dir]';
+  static override examples = [
+    '<%= config.bin %> dump-logs --start-index 5 default.etcd',
+    '<%= config.bin %> dump-logs --entry-type IRRPut -w json default.etcd',
+    '# Kubernetes objects that were stored\n<%= config.bin %> dump-logs -w k8s default.etcd',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-logs'];
   static override flags = FLAGS;

@@ -27,6 +27,7 @@ const TIMEOUT_MILLIS = 5_000;
 export default class DumpMetrics extends BaseCommand<typeof FLAGS> {
   static override summary = 'Prints the names, descriptions and labels of all metrics';
   static override usage = 'dump-metrics';
+  static override examples = ['<%= config.bin %> dump-metrics'];
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-metrics'];
   static override flags = FLAGS;
 

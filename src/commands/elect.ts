@@ -28,6 +28,10 @@ const EXPIRED = 'elect: session expired';
 export default class Elect extends ClientCommand<typeof FLAGS> {
   static override summary = 'Observes and participates in leader election';
   static override usage = 'elect <election-name> [proposal]';
+  static override examples = [
+    '<%= config.bin %> elect leader host-1',
+    '<%= config.bin %> elect leader --listen',
+  ];
   static override section: Section = 'Concurrency commands';
   static override flags = FLAGS;
 

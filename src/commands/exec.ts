@@ -44,6 +44,11 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override description =
     'Starts an etcd, empty or with the data of a file, on free ports of this machine, runs a program, and stops the etcd. The program finds it through the variable ETCDCTL_ENDPOINTS, which etcdctl also reads. Exits with the exit code of the program.';
   static override usage = 'exec [options] -- <program> [arguments]';
+  static override examples = [
+    '<%= config.bin %> exec -- npm test',
+    '# A cluster of three members\n<%= config.bin %> exec --members 3 -- go test ./...',
+    '# With keys from a file\n<%= config.bin %> get /app/ --prefix -w jsonl > keys.jsonl\n<%= config.bin %> exec --seed keys.jsonl -- npm test',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

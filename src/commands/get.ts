@@ -12,6 +12,13 @@ const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS };
 export default class Get extends ClientCommand<typeof FLAGS> {
   static override summary = 'Gets the key or a range of keys';
   static override usage = GET_USAGE;
+  static override examples = [
+    '<%= config.bin %> get greeting',
+    '<%= config.bin %> get /app/ --prefix --keys-only',
+    '# The earlier value\n<%= config.bin %> get greeting --rev 2',
+    '# One JSON object per key, with readable keys and values\n<%= config.bin %> get /app/ --prefix -w jsonl',
+    '# Kubernetes objects\n<%= config.bin %> get /registry/pods/ --prefix -w k8s',
+  ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
   protected override readonly moreFormats = ['csv', 'jsonl', 'k8s', 'raw', 'yaml'] as const;

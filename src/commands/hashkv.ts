@@ -19,6 +19,7 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Prints the KV history hash of a database file, a snapshot or a data directory: the same hash that a member with this database returns. The file is only read, so a server may be using it.';
   static override usage = 'hashkv <filename>';
+  static override examples = ['<%= config.bin %> hashkv backup.db'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
   static override flags = FLAGS;

@@ -69,6 +69,10 @@ export default class History extends SourceCommand<typeof FLAGS> {
   static override description =
     'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted.';
   static override usage = 'history [options] <key> [snapshot, backups, data dir or endpoint]';
+  static override examples = [
+    '<%= config.bin %> history /app/settings',
+    '<%= config.bin %> history /app/ --prefix --summary backup.db',
+  ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -39,6 +39,10 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   static override description =
     'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
   static override usage = 'import [options] <file>';
+  static override examples = [
+    '<%= config.bin %> import app.jsonl',
+    '# Copy keys to another cluster\n<%= config.bin %> get /app/ --prefix -w jsonl | <%= config.bin %> import - --endpoints other:2379',
+  ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -37,6 +37,10 @@ export default class Link extends BaseCommand<typeof FLAGS> {
   static override description =
     `Creates links to etcdkit under the names of etcd's programs (${DROP_IN_NAMES.join(', ')}), or only under the given names, in the directory of etcdkit. If another program already has a name, it is not changed and the exit code is 1; --force replaces it. Run "etcdkit link --remove" before you uninstall the package.`;
   static override usage = 'link [name...]';
+  static override examples = [
+    '<%= config.bin %> link',
+    '<%= config.bin %> link etcdctl --dir ~/bin',
+  ];
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 

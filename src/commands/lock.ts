@@ -20,6 +20,7 @@ const FLAGS = { ttl: valueFlag('int', '10', 'timeout for session') };
 export default class LockCommand extends ClientCommand<typeof FLAGS> {
   static override summary = 'Acquires a named lock';
   static override usage = 'lock <lockname> [exec-command arg1 arg2 ...]';
+  static override examples = ['<%= config.bin %> lock deployment ./deploy.sh'];
   static override section: Section = 'Concurrency commands';
   static override flags = FLAGS;
 

@@ -63,6 +63,7 @@ const COUNT_MILLIS = 30_000;
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a mirror at the destination etcd cluster';
   static override usage = 'make-mirror [options] <destination>';
+  static override examples = ['<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

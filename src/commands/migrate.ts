@@ -29,6 +29,9 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Migrates schema of etcd data dir files to make them compatible with different etcd version';
   static override usage = 'migrate';
+  static override examples = [
+    '<%= config.bin %> migrate --data-dir default.etcd --target-version 3.6',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
   static override flags = FLAGS;

@@ -10,6 +10,7 @@ import { PROGRAMS, type ProgramName } from '../cli/programs.js';
 export default class Options extends BaseCommand<Record<string, never>> {
   static override summary = 'Show the global command-line flags';
   static override usage = 'options';
+  static override examples = ['<%= config.bin %> options'];
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
 
   protected override async execute(): Promise<void> {

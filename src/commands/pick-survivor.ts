@@ -18,6 +18,7 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
   static override description =
     'For a cluster that has lost the majority of its members for good. Compares the data directories of the remaining ones and prints the command that continues with the one that has the most. Reads only; the members must be stopped.';
   static override usage = 'pick-survivor <data dir>...';
+  static override examples = ['<%= config.bin %> pick-survivor infra1.etcd infra2.etcd'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
 

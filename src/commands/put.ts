@@ -26,6 +26,11 @@ For example,
 $ cat file | put <key>
 will store the content of the file to <key>.`;
   static override usage = PUT_USAGE;
+  static override examples = [
+    '<%= config.bin %> put greeting hello',
+    '<%= config.bin %> put greeting hello --lease 694d71ddacfda227',
+    '<%= config.bin %> put settings < settings.json',
+  ];
   static override section: Section = 'Key-value commands';
   static override flags = PUT_FLAGS;
 

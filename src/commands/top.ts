@@ -47,6 +47,11 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   static override description =
     'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the keys with their values and history. With a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
   static override usage = 'top [options] [snapshot, data dir or endpoint]';
+  static override examples = [
+    '<%= config.bin %> top --endpoints 127.0.0.1:2379',
+    '# The keys in a snapshot\n<%= config.bin %> top backup.db',
+    '# For a script\n<%= config.bin %> top -w json | jq .members',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

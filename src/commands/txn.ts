@@ -41,6 +41,9 @@ put key2 "some extra key"
 
 Refer to https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#txn-options.`;
   static override usage = 'txn [options]';
+  static override examples = [
+    'printf \'version("greeting") = "1"\\n\\nput greeting again\\n\\nget greeting\\n\\n\' | <%= config.bin %> txn',
+  ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
 

@@ -29,6 +29,10 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override description =
     'Writes the keys that existed at the revision of --at and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption.';
   static override usage = 'undelete [options] <prefix> [range_end] --at <revision>';
+  static override examples = [
+    '<%= config.bin %> undelete /app/ --at 1200',
+    '# Older than the last compaction\n<%= config.bin %> undelete /app/ --from backup.db',
+  ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -25,6 +25,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Checks that the log and the database of a data directory are consistent';
   static override usage = 'verify';
+  static override examples = ['<%= config.bin %> verify --data-dir default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -9,6 +9,7 @@ import type { ProgramName } from '../cli/programs.js';
 export default class Version extends BaseCommand<Record<string, never>> {
   static override summary = 'Prints the version of <%= config.bin %>';
   static override usage = 'version';
+  static override examples = ['<%= config.bin %> version'];
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
 
   protected override async execute(): Promise<void> {

@@ -21,6 +21,11 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
   static override summary = 'Watches events stream on keys or prefixes';
   static override usage =
     'watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]';
+  static override examples = [
+    '<%= config.bin %> watch greeting',
+    '<%= config.bin %> watch /app/ --prefix --prev-kv',
+    '<%= config.bin %> watch greeting -- sh -c \'echo "$ETCD_WATCH_KEY has changed"\'',
+  ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
   protected override readonly moreFormats = ['csv', 'jsonl', 'k8s', 'raw', 'yaml'] as const;

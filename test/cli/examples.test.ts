@@ -6,7 +6,7 @@ import { findCommand } from '../../src/cli/args/command-tree.js';
 import { parseArguments } from '../../src/cli/args/flag-set.js';
 import { parseGoArguments } from '../../src/cli/args/go-flag-set.js';
 import { serverFlags } from '../../src/cli/completion/server-flags.js';
-import { commandExamples } from '../../src/cli/examples.js';
+import { commandExamples } from '../../src/cli/help.js';
 import { declaredFlags, readManifest } from '../../src/cli/manifest.js';
 import { programTree } from '../../src/cli/program-tree.js';
 import { PROGRAMS, type ProgramName } from '../../src/cli/programs.js';
@@ -27,7 +27,7 @@ interface Example {
 
 const EXAMPLES: readonly Example[] = commands.flatMap((command) =>
   command.programs.flatMap((program) =>
-    commandExamples(program, command.id).map((line) => ({ id: command.id, program, line })),
+    commandExamples(program, command).map((line) => ({ id: command.id, program, line })),
   ),
 );
 
@@ -83,7 +83,7 @@ async function parse(program: ProgramName, argv: readonly string[]): Promise<str
 
 describe('the examples on the help pages', () => {
   it('exist for every command', () => {
-    const without = commands.filter(({ id }) => commandExamples('etcdkit', id).length === 0);
+    const without = commands.filter((command) => commandExamples('etcdkit', command).length === 0);
     expect(without.map(({ id }) => id)).toEqual([]);
   });
 

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class AlarmDisarm extends ClientCommand<Record<string, never>> {
   static override summary = 'Disarms all alarms';
   static override usage = 'alarm disarm';
+  static override examples = ['<%= config.bin %> alarm disarm'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

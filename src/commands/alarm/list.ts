@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class AlarmList extends ClientCommand<Record<string, never>> {
   static override summary = 'Lists all alarms';
   static override usage = 'alarm list';
+  static override examples = ['<%= config.bin %> alarm list'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

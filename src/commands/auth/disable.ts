@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class AuthDisable extends ClientCommand<Record<string, never>> {
   static override summary = 'Disables authentication';
   static override usage = 'auth disable';
+  static override examples = ['<%= config.bin %> auth disable --user root'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

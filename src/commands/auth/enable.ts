@@ -12,6 +12,7 @@ const ROOT = 'root';
 export default class AuthEnable extends ClientCommand<Record<string, never>> {
   static override summary = 'Enables authentication';
   static override usage = 'auth enable';
+  static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

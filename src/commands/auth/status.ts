@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class AuthStatus extends ClientCommand<Record<string, never>> {
   static override summary = 'Returns authentication status';
   static override usage = 'auth status';
+  static override examples = ['<%= config.bin %> auth status'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

@@ -27,6 +27,7 @@ export default class BackupList extends OfflineCommand<NoFlags> {
   static override description =
     'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored the changes since a backup, also shows until when. Reads only the manifests.';
   static override usage = 'backup list <directory or s3://bucket/prefix>';
+  static override examples = ['<%= config.bin %> backup list backups'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
 

@@ -56,6 +56,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override description =
     'Fetches a snapshot of a member, checks it completely, and stores it compressed, with a manifest beside it. Of several endpoints, uses the first one that is up to date. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, makes up for a backup that was missed, and repeats one that failed. With --to=- the compressed snapshot goes to standard output, without a manifest.';
   static override usage = 'backup run --to <directory or s3://bucket/prefix>';
+  static override examples = [
+    '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
+    '# Without a file on this machine\n<%= config.bin %> backup run --to - | ssh backup-host "cat > etcd.db.gz"',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -38,6 +38,10 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --to-revision or --to-time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
   static override usage = 'backup verify <directory or file>';
+  static override examples = [
+    '<%= config.bin %> backup verify backups --drill',
+    '# Any snapshot of etcd\n<%= config.bin %> backup verify snapshot.db --drill',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

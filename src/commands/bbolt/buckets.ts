@@ -7,6 +7,7 @@ type NoFlags = Record<string, never>;
 export default class BboltBuckets extends BboltCommand<NoFlags> {
   static override summary = 'print a list of buckets in bbolt database';
   static override usage = 'bbolt buckets <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt buckets backup.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireExactly(positionals, 1);

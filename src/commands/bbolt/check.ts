@@ -15,6 +15,7 @@ const FLAGS = {
 export default class BboltCheck extends BboltCommand<typeof FLAGS> {
   static override summary = 'verify integrity of bbolt database data';
   static override usage = 'bbolt check <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt check backup.db'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -19,6 +19,7 @@ export default class BboltCompact extends BboltCommand<typeof FLAGS> {
   static override summary =
     'creates a compacted copy of the database from source path to the destination path, preserving the original.';
   static override usage = 'bbolt compact [options] -o <dst-bbolt-file> <src-bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt compact -o smaller.db backup.db'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

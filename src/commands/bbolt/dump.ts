@@ -10,6 +10,7 @@ const SEPARATOR = '===============================================\n';
 export default class BboltDump extends BboltCommand<NoFlags> {
   static override summary = 'prints a hexadecimal dump of one or more pages of bbolt database.';
   static override usage = 'bbolt dump <bbolt-file> pageid [pageid...]';
+  static override examples = ['<%= config.bin %> bbolt dump backup.db 0'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireAtLeast(positionals, 2);

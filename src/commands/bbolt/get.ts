@@ -15,6 +15,7 @@ const FLAGS = {
 export default class BboltGet extends BboltCommand<typeof FLAGS> {
   static override summary = 'get the value of a key from a (sub)bucket in a bbolt database';
   static override usage = 'bbolt get PATH [BUCKET..] KEY';
+  static override examples = ['<%= config.bin %> bbolt get backup.db meta consistent_index'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -7,6 +7,7 @@ type NoFlags = Record<string, never>;
 export default class BboltInfo extends BboltCommand<NoFlags> {
   static override summary = 'prints basic information about the bbolt database.';
   static override usage = 'bbolt info <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt info backup.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireExactly(positionals, 1);

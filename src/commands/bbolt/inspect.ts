@@ -7,6 +7,7 @@ type NoFlags = Record<string, never>;
 export default class BboltInspect extends BboltCommand<NoFlags> {
   static override summary = 'inspect the structure of the database';
   static override usage = 'bbolt inspect <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt inspect backup.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireExactly(positionals, 1);

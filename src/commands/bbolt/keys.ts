@@ -9,6 +9,7 @@ const NEWLINE = Buffer.from('\n');
 export default class BboltKeys extends BboltCommand<typeof FLAGS> {
   static override summary = 'print a list of keys in the given (sub)bucket in bbolt database';
   static override usage = 'bbolt keys <bbolt-file> <buckets>';
+  static override examples = ['<%= config.bin %> bbolt keys backup.db meta'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -16,6 +16,7 @@ const FLAGS = {
 export default class BboltPageItem extends BboltCommand<typeof FLAGS> {
   static override summary = 'print a page item key and value in a bbolt database';
   static override usage = 'bbolt page-item [options] <bbolt-file> pageid itemid';
+  static override examples = ['<%= config.bin %> bbolt page-item backup.db 3 0'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -17,6 +17,7 @@ const SEPARATOR = '===============================================\n';
 export default class BboltPage extends BboltCommand<typeof FLAGS> {
   static override summary = 'page prints one or more pages in human readable format.';
   static override usage = 'bbolt page <bbolt-file> [pageid...]';
+  static override examples = ['<%= config.bin %> bbolt page backup.db 0'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

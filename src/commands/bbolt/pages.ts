@@ -12,6 +12,7 @@ export default class BboltPages extends BboltCommand<NoFlags> {
   static override description =
     'Prints a table of the pages with their types: meta, leaf, branch, freelist or free. For leaf and branch pages the column "items" contains the number of keys. For the freelist it contains the number of free pages. The last column contains the number of further pages that a page needs for large keys and values.';
   static override usage = 'bbolt pages <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt pages backup.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireExactly(positionals, 1);

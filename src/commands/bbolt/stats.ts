@@ -12,6 +12,7 @@ export default class BboltStats extends BboltCommand<NoFlags> {
   static override description =
     'Reads all buckets, or those whose names start with a prefix, and prints how many pages and keys they have and how full the pages are.';
   static override usage = 'bbolt stats <bbolt-file> [prefix]';
+  static override examples = ['<%= config.bin %> bbolt stats backup.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     const [path, prefix = ''] = positionals;

@@ -7,6 +7,7 @@ const BBOLT_VERSION = '1.5.0';
 export default class BboltVersion extends BboltCommand<Record<string, never>> {
   static override summary = 'print the current version of bbolt';
   static override usage = 'bbolt version';
+  static override examples = ['<%= config.bin %> bbolt version'];
 
   protected override async execute(): Promise<void> {
     await this.write(`bbolt Version: ${BBOLT_VERSION}

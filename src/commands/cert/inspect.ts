@@ -19,6 +19,10 @@ export default class CertInspect extends ClientCommand<Record<string, never>> {
     `Prints the subject, issuer, names, validity, days left and key of each certificate in a PEM or DER file, or in
 the chain of the TLS server at an endpoint. If a client would not trust that server, stderr says why.`;
   static override usage = 'cert inspect <file or endpoint>';
+  static override examples = [
+    '<%= config.bin %> cert inspect server.crt',
+    '<%= config.bin %> cert inspect https://127.0.0.1:2379 -w json',
+  ];
   static override programs: readonly ProgramName[] = ['etcdkit'];
 
   protected override async execute(input: ParsedArguments<Record<string, never>>): Promise<void> {

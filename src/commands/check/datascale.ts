@@ -59,6 +59,7 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
   static override description =
     'If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first endpoint will be used.';
   static override usage = 'check datascale [options]';
+  static override examples = ['<%= config.bin %> check datascale --load s'];
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -57,6 +57,7 @@ const MAX_DEVIATION_SECONDS = 0.1;
 export default class CheckPerf extends ClientCommand<typeof FLAGS> {
   static override summary = 'Check the performance of the etcd cluster';
   static override usage = 'check perf [options]';
+  static override examples = ['<%= config.bin %> check perf --load s'];
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {

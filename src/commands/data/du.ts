@@ -37,6 +37,11 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   static override description =
     'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` it shows which resources of Kubernetes fill the database.';
   static override usage = 'data du <filename, data dir or endpoint>';
+  static override examples = [
+    '<%= config.bin %> data du default.etcd --depth 2',
+    '<%= config.bin %> data du backup.db --prefix /app/',
+    '# Resources of Kubernetes\n<%= config.bin %> data du backup.db --by kind',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

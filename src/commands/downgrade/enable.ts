@@ -8,6 +8,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 export default class DowngradeEnable extends ClientCommand<Record<string, never>> {
   static override summary = 'Start a downgrade action to cluster';
   static override usage = 'downgrade enable <TARGET_VERSION>';
+  static override examples = ['<%= config.bin %> downgrade enable 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

@@ -8,6 +8,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 export default class DowngradeValidate extends ClientCommand<Record<string, never>> {
   static override summary = 'Validate downgrade capability before starting downgrade';
   static override usage = 'downgrade validate <TARGET_VERSION>';
+  static override examples = ['<%= config.bin %> downgrade validate 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

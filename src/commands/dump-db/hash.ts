@@ -12,6 +12,7 @@ type NoFlags = Record<string, never>;
 export default class Hash extends DumpCommand<NoFlags> {
   static override summary = 'hash computes the hash of db file.';
   static override usage = 'dump-db hash [data dir or db file path]';
+  static override examples = ['<%= config.bin %> dump-db hash default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 

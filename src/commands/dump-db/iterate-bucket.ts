@@ -17,6 +17,9 @@ const FLAGS = {
 export default class IterateBucket extends DumpCommand<typeof FLAGS> {
   static override summary = 'iterate-bucket lists key-value pairs in reverse order.';
   static override usage = 'dump-db iterate-bucket [data dir or db file path] [bucket name]';
+  static override examples = [
+    '<%= config.bin %> dump-db iterate-bucket default.etcd key --limit 10 --decode',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
   static override flags = FLAGS;

@@ -11,6 +11,7 @@ type NoFlags = Record<string, never>;
 export default class ListBucket extends DumpCommand<NoFlags> {
   static override summary = 'bucket lists all buckets.';
   static override usage = 'dump-db list-bucket [data dir or db file path]';
+  static override examples = ['<%= config.bin %> dump-db list-bucket default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 

@@ -28,6 +28,7 @@ export default class ScanKeys extends DumpCommand<NoFlags> {
   static override summary =
     'scan-keys scans all the key-value pairs starting from a specific revision in the key space.';
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
+  static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 

@@ -16,6 +16,7 @@ const FLAGS = {
 export default class EndpointHashKv extends ClientCommand<typeof FLAGS> {
   static override summary = 'Prints the KV history hash for each endpoint in --endpoints';
   static override usage = 'endpoint hashkv';
+  static override examples = ['<%= config.bin %> endpoint hashkv --cluster'];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = FLAGS;
 

@@ -14,6 +14,7 @@ import { type AlarmMember, AlarmType } from '../../proto/gen/etcdserverpb/rpc.js
 export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS> {
   static override summary = 'Checks the healthiness of endpoints specified in `--endpoints` flag';
   static override usage = 'endpoint health';
+  static override examples = ['<%= config.bin %> endpoint health --cluster'];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = ENDPOINT_FLAGS;
   protected override readonly loggerName = 'client';

@@ -12,6 +12,7 @@ export default class EndpointStatus extends ClientCommand<typeof ENDPOINT_FLAGS>
     `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
 The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied index, errors.`;
   static override usage = 'endpoint status';
+  static override examples = ['<%= config.bin %> endpoint status --cluster -w table'];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = ENDPOINT_FLAGS;
 

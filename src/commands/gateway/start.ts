@@ -24,6 +24,9 @@ const FLAGS = {
 export default class GatewayStart extends ProxyCommand<typeof FLAGS> {
   static override summary = 'start the gateway';
   static override usage = 'gateway start';
+  static override examples = [
+    '<%= config.bin %> gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379',
+  ];
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {

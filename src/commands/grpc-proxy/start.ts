@@ -72,6 +72,9 @@ const FLAGS = {
 export default class GrpcProxyStart extends ProxyCommand<typeof FLAGS> {
   static override summary = 'start the grpc proxy';
   static override usage = 'grpc-proxy start';
+  static override examples = [
+    '<%= config.bin %> grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379',
+  ];
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {

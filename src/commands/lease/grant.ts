@@ -11,6 +11,7 @@ import { callFailure } from '../../cli/session.js';
 export default class LeaseGrant extends ClientCommand<Record<string, never>> {
   static override summary = 'Creates leases';
   static override usage = 'lease grant <ttl>';
+  static override examples = ['<%= config.bin %> lease grant 60'];
   static override section: Section = 'Key-value commands';
 
   protected override async execute({

@@ -16,6 +16,7 @@ const FLAGS = {
 export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Keeps leases alive (renew)';
   static override usage = 'lease keep-alive [options] <leaseID>';
+  static override examples = ['<%= config.bin %> lease keep-alive 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
 

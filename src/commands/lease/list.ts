@@ -7,6 +7,7 @@ import { callFailure } from '../../cli/session.js';
 export default class LeaseList extends ClientCommand<Record<string, never>> {
   static override summary = 'List all active leases';
   static override usage = 'lease list';
+  static override examples = ['<%= config.bin %> lease list'];
   static override section: Section = 'Key-value commands';
   protected override readonly moreFormats = ['csv', 'jsonl', 'yaml'] as const;
 

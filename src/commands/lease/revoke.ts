@@ -10,6 +10,7 @@ import { callFailure } from '../../cli/session.js';
 export default class LeaseRevoke extends ClientCommand<Record<string, never>> {
   static override summary = 'Revokes leases';
   static override usage = 'lease revoke <leaseID>';
+  static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';
 
   protected override async execute({

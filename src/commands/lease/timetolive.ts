@@ -13,6 +13,7 @@ const FLAGS = { keys: boolFlag('Get keys attached to this lease') };
 export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Get lease information';
   static override usage = 'lease timetolive <leaseID> [options]';
+  static override examples = ['<%= config.bin %> lease timetolive 694d71ddacfda227 --keys'];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
 

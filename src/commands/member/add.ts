@@ -14,6 +14,9 @@ const FLAGS = {
 export default class MemberAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Adds a member into the cluster';
   static override usage = 'member add <memberName> [options]';
+  static override examples = [
+    '<%= config.bin %> member add m4 --peer-urls http://10.0.0.4:2380 --learner',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = FLAGS;
 

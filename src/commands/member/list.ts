@@ -17,6 +17,7 @@ export default class MemberList extends ClientCommand<typeof FLAGS> {
     `When --write-out is set to simple, this command prints out comma-separated member lists for each endpoint.
 The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner.`;
   static override usage = 'member list';
+  static override examples = ['<%= config.bin %> member list -w table'];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = FLAGS;
   protected override readonly moreFormats = ['csv', 'jsonl', 'yaml'] as const;

@@ -9,6 +9,7 @@ export default class MemberPromote extends ClientCommand<Record<string, never>> 
   static override description =
     'Promotes a non-voting learner member to a voting one in the cluster.';
   static override usage = 'member promote <memberID>';
+  static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class MemberRemove extends ClientCommand<Record<string, never>> {
   static override summary = 'Removes a member from the cluster';
   static override usage = 'member remove <memberID>';
+  static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({

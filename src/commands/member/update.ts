@@ -13,6 +13,9 @@ const FLAGS = {
 export default class MemberUpdate extends ClientCommand<typeof FLAGS> {
   static override summary = 'Updates a member in the cluster';
   static override usage = 'member update <memberID> [options]';
+  static override examples = [
+    '<%= config.bin %> member update 8e9e05c52164694d --peer-urls http://10.0.0.5:2380',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = FLAGS;
 

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class RoleAdd extends ClientCommand<Record<string, never>> {
   static override summary = 'Adds a new role';
   static override usage = 'role add <role name>';
+  static override examples = ['<%= config.bin %> role add app'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class RoleDelete extends ClientCommand<Record<string, never>> {
   static override summary = 'Deletes a role';
   static override usage = 'role delete <role name>';
+  static override examples = ['<%= config.bin %> role delete app'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

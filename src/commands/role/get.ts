@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class RoleGet extends ClientCommand<Record<string, never>> {
   static override summary = 'Gets detailed information of a role';
   static override usage = 'role get <role name>';
+  static override examples = ['<%= config.bin %> role get app'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

@@ -18,6 +18,9 @@ export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Grants a key to a role';
   static override usage =
     'role grant-permission [options] <role name> <permission type> <key> [endkey]';
+  static override examples = [
+    '<%= config.bin %> role grant-permission app readwrite /app/ --prefix',
+  ];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;
 

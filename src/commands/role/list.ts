@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class RoleList extends ClientCommand<Record<string, never>> {
   static override summary = 'Lists all roles';
   static override usage = 'role list';
+  static override examples = ['<%= config.bin %> role list'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

@@ -28,6 +28,10 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   static override description =
     'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'snapshot diff <before> <after>';
+  static override examples = [
+    '<%= config.bin %> snapshot diff before.db after.db',
+    '<%= config.bin %> snapshot diff backup.db 127.0.0.1:2379',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

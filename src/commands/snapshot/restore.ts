@@ -12,6 +12,9 @@ export default class SnapshotRestore extends RestoreCommand {
   static override summary = 'Restores an etcd member snapshot to an etcd directory';
   static override description = 'Restores an etcd member snapshot to an etcd directory.';
   static override usage = 'snapshot restore <filename> --data-dir {output dir} [options]';
+  static override examples = [
+    '<%= config.bin %> snapshot restore backup.db --data-dir restored.etcd',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
   static override flags = FLAGS;

@@ -31,6 +31,7 @@ export default class SnapshotSave extends ClientCommand<NoFlags> {
   static override description =
     'Stores an etcd node backend snapshot to a given file, or writes it to standard output if that is -.';
   static override usage = 'snapshot save <filename>';
+  static override examples = ['<%= config.bin %> snapshot save backup.db'];
   static override section: Section = 'Cluster maintenance commands';
 
   protected override readonly loggerName = 'client';

@@ -31,6 +31,7 @@ export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_
     `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
 The items in the lists are hash, revision, total keys, total size, version.`;
   static override usage = 'snapshot status <filename>';
+  static override examples = ['<%= config.bin %> snapshot status backup.db -w table'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
   static override flags = SOURCE_FLAGS;

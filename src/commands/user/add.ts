@@ -21,6 +21,10 @@ type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
 export default class UserAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Adds a new user';
   static override usage = 'user add <user name or user:password> [options]';
+  static override examples = [
+    '<%= config.bin %> user add alice',
+    '<%= config.bin %> user add alice --no-password',
+  ];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;
 

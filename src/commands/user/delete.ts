@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class UserDelete extends ClientCommand<Record<string, never>> {
   static override summary = 'Deletes a user';
   static override usage = 'user delete <user name>';
+  static override examples = ['<%= config.bin %> user delete alice'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

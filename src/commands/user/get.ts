@@ -12,6 +12,7 @@ const FLAGS = { detail: boolFlag('Show permissions of roles granted to the user'
 export default class UserGet extends ClientCommand<typeof FLAGS> {
   static override summary = 'Gets detailed information of a user';
   static override usage = 'user get <user name> [options]';
+  static override examples = ['<%= config.bin %> user get alice --detail'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;
 

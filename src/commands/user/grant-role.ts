@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class UserGrantRole extends ClientCommand<Record<string, never>> {
   static override summary = 'Grants a role to a user';
   static override usage = 'user grant-role <user name> <role name>';
+  static override examples = ['<%= config.bin %> user grant-role alice app'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

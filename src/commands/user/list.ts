@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class UserList extends ClientCommand<Record<string, never>> {
   static override summary = 'Lists all users';
   static override usage = 'user list';
+  static override examples = ['<%= config.bin %> user list'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

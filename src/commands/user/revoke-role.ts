@@ -7,6 +7,7 @@ import type { Section } from '../../cli/programs.js';
 export default class UserRevokeRole extends ClientCommand<Record<string, never>> {
   static override summary = 'Revokes a role from a user';
   static override usage = 'user revoke-role <user name> <role name>';
+  static override examples = ['<%= config.bin %> user revoke-role alice app'];
   static override section: Section = 'Authentication commands';
 
   protected override async execute({

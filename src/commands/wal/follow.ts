@@ -25,6 +25,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Prints each new entry of the write-ahead log of a running member, of etcdkit or etcd, as a line of JSON, and waits for more until it is interrupted. The entries are printed as the member writes them, before they are committed: one that was never committed is followed by another with the same index.';
   static override usage = 'wal follow <data dir or WAL dir> [options]';
+  static override examples = ['<%= config.bin %> wal follow default.etcd --prefix /app/'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -33,6 +33,11 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Prints the entries of a write-ahead log that write some keys, are of some kind, were sent by a user (if authentication was enabled), or made some revisions. The log contains no revisions, so --rev also reads the database beside it and finds only those that are not compacted. Also reads the log of a running member. Entries that were never committed are printed, too, and changes within a transaction even if it took the other branch. Exits with 1 if nothing is found.';
   static override usage = 'wal grep <data dir or WAL dir> [options]';
+  static override examples = [
+    '<%= config.bin %> wal grep default.etcd --key /app/config',
+    '<%= config.bin %> wal grep default.etcd --prefix /app/ --kind delete_range,txn --user alice',
+    '<%= config.bin %> wal grep default.etcd --rev 1200..1300',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

@@ -40,6 +40,9 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
   static override description =
     'Sends the puts, deletions, transactions and leases of a log to another cluster, in their order and with the recorded pauses, and sums up what that cluster did differently. Logs of etcd contain no times; then the writes are sent at an even rate. Login and TLS flags are those of the other cluster.';
   static override usage = 'wal replay <data dir or WAL dir> --to <endpoint>';
+  static override examples = [
+    '<%= config.bin %> wal replay default.etcd --to 127.0.0.1:12379 --speed 10x',
+  ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

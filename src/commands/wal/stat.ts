@@ -25,6 +25,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override description =
     'Adds up the writes in the write-ahead log of a running or stopped member, by prefix of the keys. The log has the most recent writes; older ones were removed after snapshots.';
   static override usage = 'wal stat <data dir or WAL dir>';
+  static override examples = ['<%= config.bin %> wal stat default.etcd --depth 2'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;

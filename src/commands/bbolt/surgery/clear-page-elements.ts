@@ -20,6 +20,9 @@ export default class BboltClearPageElements extends SurgeryCommand<typeof FLAGS>
   static override summary =
     'Clears elements from the given page, which can be a branch or leaf page';
   static override usage = 'bbolt surgery clear-page-elements [options] <bbolt-file>';
+  static override examples = [
+    '# The elements 3 and 4 of page 12\n<%= config.bin %> bbolt surgery clear-page-elements --pageId 12 --from-index 3 --to-index 5 --output repaired.db broken.db',
+  ];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

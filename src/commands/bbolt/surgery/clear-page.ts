@@ -11,6 +11,9 @@ export default class BboltClearPage extends SurgeryCommand<typeof FLAGS> {
   static override summary =
     'Clears all elements from the given page, which can be a branch or leaf page';
   static override usage = 'bbolt surgery clear-page [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery clear-page --pageId 12 --output repaired.db broken.db',
+  ];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -15,6 +15,9 @@ const FLAGS = {
 export default class BboltCopyPage extends SurgeryCommand<typeof FLAGS> {
   static override summary = 'Copy page from the source page Id to the destination page Id';
   static override usage = 'bbolt surgery copy-page [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery copy-page --from-page 9 --to-page 12 --output repaired.db broken.db',
+  ];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -7,6 +7,9 @@ export default class BboltRevertMetaPage extends SurgeryCommand<typeof OUTPUT_FL
   static override summary =
     'Revert the meta page to revert the changes performed by the latest transaction';
   static override usage = 'bbolt surgery revert-meta-page [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery revert-meta-page --output repaired.db broken.db',
+  ];
   static override flags = OUTPUT_FLAG;
 
   protected override async execute(input: ParsedArguments<typeof OUTPUT_FLAG>): Promise<void> {

@@ -6,6 +6,9 @@ import { abandonFreelist } from '../../../../offline/surgery/edit-pages.js';
 export default class BboltAbandonFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
   static override summary = 'Abandon the freelist from both meta pages';
   static override usage = 'bbolt surgery freelist abandon [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery freelist abandon --output repaired.db broken.db',
+  ];
   static override flags = OUTPUT_FLAG;
 
   protected override async execute(input: ParsedArguments<typeof OUTPUT_FLAG>): Promise<void> {

@@ -11,6 +11,9 @@ import { nodeFs } from '../../../../platform/node-fs.js';
 export default class BboltRebuildFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
   static override summary = 'Rebuild the freelist';
   static override usage = 'bbolt surgery freelist rebuild [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery freelist rebuild --output repaired.db abandoned.db',
+  ];
   static override flags = OUTPUT_FLAG;
 
   protected override async execute(input: ParsedArguments<typeof OUTPUT_FLAG>): Promise<void> {

@@ -29,6 +29,9 @@ export default class BboltUpdateMeta extends SurgeryCommand<typeof FLAGS> {
   static override description =
     'Changes fields of a meta page. Also corrects its magic number, version and checksum, even without --fields.';
   static override usage = 'bbolt surgery meta update [options] <bbolt-file>';
+  static override examples = [
+    '<%= config.bin %> bbolt surgery meta update --meta-page 1 --fields root:16,freelist:8 --output repaired.db broken.db',
+  ];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -11,6 +11,7 @@ type NoFlags = Record<string, never>;
 export default class BboltValidateMeta extends BboltCommand<NoFlags> {
   static override summary = 'Validate both meta pages';
   static override usage = 'bbolt surgery meta validate <bbolt-file>';
+  static override examples = ['<%= config.bin %> bbolt surgery meta validate broken.db'];
 
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     this.requireExactly(positionals, 1);
