@@ -19,8 +19,7 @@ export function logsForTerminal(program: ProgramName, isTerminal: boolean): bool
 export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
   return {
     environment: process.env,
-    // With ETCDKIT_TRANSPORT=grpc-js the server uses the library grpc-js instead of our own gRPC
-    // code. This helps to find out whether our code causes a problem.
+    // This variable changes the default of `--grpc-transport`.
     ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
     cores: availableParallelism(),
     build: {

@@ -22,7 +22,7 @@ export type StopSignal = 'SIGINT' | 'SIGTERM';
 /** The interface between a server and the process in which it runs. */
 export interface ServeHost {
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
+  /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind;
   /** Number of cores that the process may use. */
   readonly cores: number;

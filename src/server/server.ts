@@ -60,7 +60,7 @@ export interface StartServerOptions {
   readonly runtimeVersion: string;
   /** Writes the audit log for `--audit-log=-`. If absent, `--audit-log=-` is an error. */
   readonly stdout?: (text: string) => void;
-  /** The implementation of the gRPC server; default: etcdkit's own HTTP/2 code. */
+  /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind | undefined;
   /**
    * Number of cores that the server may use (default: 1). Determines the default of `--threads`.
@@ -218,7 +218,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
   const streams = new OpenStreams();
   const createTransport =
     (await openConnectionThreads({ ...setup, room, tls: tls.client, ports })) ??
-    (await transportFactory(setup.transport ?? 'http2'));
+    (await transportFactory(transportKind(setup)));
   ports.serveClients(
     createClientHandlers({
       config,
@@ -279,6 +279,10 @@ async function startTracing(
   return tracing;
 }
 
+function transportKind({ config, transport }: Pick<Setup, 'config' | 'transport'>): TransportKind {
+  return (config.grpcTransport ?? transport) === 'grpc-js' ? 'grpc-js' : 'builtin';
+}
+
 /**
  * Returns undefined if the main thread serves all client connections. The threading code is loaded
  * only if it is needed.
@@ -287,7 +291,7 @@ async function openConnectionThreads(
   options: ThreadedServer & Pick<Setup, 'transport' | 'cores'>,
 ): Promise<CreateTransport | undefined> {
   const threads = options.config.threads ?? defaultThreads(options.cores ?? 1);
-  if (threads === 0 || options.transport !== undefined) return undefined;
+  if (threads === 0 || transportKind(options) !== 'builtin') return undefined;
   const { openClientThreads } = await import('./client-threads.js');
   return openClientThreads(options, threads);
 }

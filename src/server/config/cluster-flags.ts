@@ -108,6 +108,14 @@ export const MEMBER: FlagRows = {
     '',
     'Threads for the connections of clients; 0: none. If not set: 2 to 4 with 4 or more cores.',
   ],
+  'grpc-transport': [
+    'choice',
+    'builtin',
+    '=',
+    '',
+    'Code that serves gRPC to clients: builtin, or the slower library grpc-js.',
+    ['builtin', 'grpc-js'],
+  ],
   'socket-reuse-port': [
     'bool',
     'false',

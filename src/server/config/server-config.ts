@@ -75,6 +75,8 @@ export interface ServerConfig {
    * If it is undefined, the number of cores determines the number of threads.
    */
   readonly threads: number | undefined;
+  /** Undefined if `--grpc-transport` is not set. */
+  readonly grpcTransport?: string | undefined;
   /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
   readonly readCacheBytes?: number | undefined;
   readonly raftReadTimeoutMillis: number;
@@ -258,6 +260,7 @@ function addresses(settings: Settings) {
     advertiseClientUrls: settings.urls('advertise-client-urls'),
     socketReusePort: settings.on('socket-reuse-port'),
     threads: settings.isSet('threads') ? settings.number('threads') : undefined,
+    grpcTransport: settings.isSet('grpc-transport') ? settings.text('grpc-transport') : undefined,
   };
 }
 

@@ -112,6 +112,9 @@ function checkBindUrl(url: MemberUrl): void {
 const MAX_THREADS = 64;
 
 const checkThreads: Check = (settings) => {
+  if (settings.number('threads') > 0 && settings.text('grpc-transport') === 'grpc-js') {
+    throw new Error('--threads needs --grpc-transport=builtin');
+  }
   if (settings.number('threads') <= MAX_THREADS) return;
   throw new Error(`--threads must be at most ${MAX_THREADS}`);
 };

@@ -18,6 +18,7 @@ describe('validation', () => {
       ['--audit-log=/a', '--audit-log-rotation-config-json={"maxsize": true}'],
       'invalid log rotation config: json: cannot unmarshal bool into Go struct field logRotationConfig.maxsize of type int',
     ],
+    [['--threads=1', '--grpc-transport=grpc-js'], '--threads needs --grpc-transport=builtin'],
     [['--threads=65'], '--threads must be at most 64'],
     [['--log-format=x'], 'unknown log format: x, supported values json, console'],
     [
