@@ -1,6 +1,7 @@
 import { LeaseElection } from '../../recipes/election.js';
 import * as leader from '../../recipes/leader.js';
 import type { RecipeOptions } from '../../recipes/store.js';
+import { RollbackError } from '../errors.js';
 import { type BytesInput, bytesOf } from '../request-fields.js';
 import { recipeStore } from './recipe-store.js';
 import type { ConcurrencyClient, Session } from './session.js';
@@ -48,11 +49,11 @@ export async function* observeLeaders(
   name: BytesInput,
   options?: RecipeOptions,
 ): AsyncGenerator<leader.ObservedLeader> {
-  for (let isRolledBack = true; isRolledBack; ) {
-    isRolledBack = false;
-    const store = recipeStore(client, () => {
-      isRolledBack = true;
-    });
-    yield* leader.observeLeaders(store, bytesOf(name), options);
+  for (;;) {
+    try {
+      return yield* leader.observeLeaders(recipeStore(client), bytesOf(name), options);
+    } catch (error) {
+      if (!(error instanceof RollbackError)) throw error;
+    }
   }
 }

@@ -4,22 +4,16 @@ import type {
   WatchedEvents,
   WatchedRange,
 } from '../../recipes/store.js';
-import { canceledError, RollbackError } from '../errors.js';
+import { canceledError } from '../errors.js';
 import type { ConcurrencyClient } from './session.js';
 
-/**
- * Returns a store for locks and elections that calls the server through a client.
- * @param onRollback called before a watch fails with a RollbackError
- */
-export function recipeStore(
-  { kv, watch }: ConcurrencyClient,
-  onRollback?: () => void,
-): RecipeStore {
+/** Returns a store for locks and elections that calls the server through a client. */
+export function recipeStore({ kv, watch }: ConcurrencyClient): RecipeStore {
   return {
     range: (request, options) => kv.range(request, options),
     deleteRange: (request, options) => kv.deleteRange(request, options),
     txn: (request, options) => kv.txn(request, options),
-    watch: (range, options) => updates(watch, range, options, onRollback),
+    watch: (range, options) => updates(watch, range, options),
   };
 }
 
@@ -27,10 +21,8 @@ async function* updates(
   client: ConcurrencyClient['watch'],
   range: WatchedRange,
   options: RecipeOptions,
-  onRollback: (() => void) | undefined,
 ): AsyncGenerator<WatchedEvents> {
   for await (const update of client.watch(range, options)) {
-    if (update.error instanceof RollbackError) onRollback?.();
     if (update.error !== undefined) throw update.error;
     yield update;
   }
