@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import { StoreError } from '../store.js';
+import { loadSdk } from './aws-sdk.js';
 import type { Environment, ProfileDefaults } from './s3-location.js';
 
 /** The settings of a profile. A nested setting has a name such as `s3.addressing_style`. */
@@ -38,7 +39,7 @@ const SOURCE_PROFILE = /^([ \t]*source_profile[ \t]*=[ \t]*)(.*?)(?:[ \t]+[;#].*
  */
 export async function readProfiles(options: AwsFileOptions): Promise<AwsProfiles> {
   const { environment, homeDirectory, readText } = options;
-  const sdk = await import('@smithy/core/config');
+  const sdk = loadSdk('@smithy/core/config');
   const load = async (given: string | undefined, name: string): Promise<string> => {
     // An empty variable counts as missing.
     const spelling = given || join(homeDirectory, '.aws', name);

@@ -1,9 +1,22 @@
+import { createRequire } from 'node:module';
 import { nodeEnvironment } from '../../platform/node-environment.js';
 
+interface SdkPackages {
+  '@aws-sdk/client-s3': typeof import('@aws-sdk/client-s3');
+  '@aws-sdk/credential-providers': typeof import('@aws-sdk/credential-providers');
+  '@smithy/core/config': typeof import('@smithy/core/config');
+  '@smithy/node-http-handler': typeof import('@smithy/node-http-handler');
+}
+
 /**
- * The packages of Amazon's SDK are not bundled. Import them only with `import()` or `import type`:
- * a worker program would load a static import at its start, even if it uses no bucket.
+ * Loads a package of Amazon's SDK. `import` would take twice as long, and would put the SDK into
+ * the bundle of every program that uses etcdkit as a library.
  */
+export function loadSdk<Name extends keyof SdkPackages>(name: Name): SdkPackages[Name] {
+  // Otherwise the SDK prints a notice about the versions of Node.js that its later releases support.
+  Object.assign(nodeEnvironment, { AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' });
+  return createRequire(import.meta.url)(name);
+}
 
 const ignore = (): void => {};
 
@@ -14,8 +27,3 @@ export const SDK_SETTINGS = {
   // Without a logger, the SDK prints warnings to stderr. Failures reach the user as errors.
   logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
 } as const;
-
-/** Turns off the SDK's notice about the versions of Node.js that its later releases support. */
-export function silenceVersionNotice(): void {
-  Object.assign(nodeEnvironment, { AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' });
-}

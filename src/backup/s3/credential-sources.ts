@@ -1,7 +1,7 @@
 import type { fromIni } from '@aws-sdk/credential-providers';
 import { StoreError } from '../store.js';
 import type { AwsProfiles, Profile } from './aws-profile.js';
-import { SDK_SETTINGS } from './aws-sdk.js';
+import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
 import type { S3Credentials } from './s3-errors.js';
 import type { Environment, S3Location } from './s3-location.js';
 import type { S3Transport } from './s3-transport.js';
@@ -33,7 +33,7 @@ export interface CredentialSource {
   fetch(): Promise<S3Credentials>;
 }
 
-const providers = () => import('@aws-sdk/credential-providers');
+const providers = () => loadSdk('@aws-sdk/credential-providers');
 
 /**
  * Returns the first source that is configured, without asking any service. This replaces the SDK's
@@ -80,7 +80,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Credentia
     ignoreCache: true,
     // For a web identity in a profile, the SDK would make a client without our settings.
     roleAssumerWithWebIdentity: async ({ RoleArn, RoleSessionName, WebIdentityToken }) =>
-      (await providers()).fromWebToken({
+      providers().fromWebToken({
         ...settings,
         roleArn: RoleArn,
         roleSessionName: RoleSessionName,
@@ -89,7 +89,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Credentia
   };
   // A client without a region would ask the metadata service for one.
   const callerClientConfig = { region: async () => location.region };
-  return { title, fetch: async () => (await providers()).fromIni(init)({ callerClientConfig }) };
+  return { title, fetch: async () => providers().fromIni(init)({ callerClientConfig }) };
 }
 
 /** Whether the profile, or one that it takes its credentials from, names the metadata service. */
@@ -115,7 +115,7 @@ function webIdentitySource(options: SourceOptions): CredentialSource | undefined
   };
   return {
     title: `the web identity in ${file}`,
-    fetch: async () => (await providers()).fromTokenFile(init)(),
+    fetch: async () => providers().fromTokenFile(init)(),
   };
 }
 
@@ -133,7 +133,7 @@ function containerSource(environment: Environment): CredentialSource | undefined
   }
   return {
     title: 'the role of this container',
-    fetch: async () => (await providers()).fromHttp(init)(),
+    fetch: async () => providers().fromHttp(init)(),
   };
 }
 
@@ -142,7 +142,7 @@ function instanceSource(options: SourceOptions): CredentialSource {
   const init = { ...LOCAL_SERVICE, logger: SDK_SETTINGS.logger };
   return {
     title: 'the role of this machine',
-    fetch: async () => (await providers()).fromInstanceMetadata(init)(),
+    fetch: async () => providers().fromInstanceMetadata(init)(),
   };
 }
 

@@ -1,7 +1,6 @@
 import type { Clock } from '../../platform/clock.js';
 import type { Random } from '../../platform/random.js';
 import { type AwsFileOptions, profileDefaults, readProfiles } from './aws-profile.js';
-import { silenceVersionNotice } from './aws-sdk.js';
 import { credentialSource } from './credential-sources.js';
 import { RenewedCredentials } from './renewed-credentials.js';
 import { S3Client } from './s3-client.js';
@@ -28,7 +27,6 @@ export interface OpenS3StoreOptions
  */
 export async function openS3Store(text: string, options: OpenS3StoreOptions): Promise<S3Store> {
   const { environment, temporaryDirectory, clock, random } = options;
-  silenceVersionNotice();
   const profiles = await readProfiles(options);
   const location = parseS3Location(text, environment, profileDefaults(profiles));
   const { bucket, timeoutMillis } = location;

@@ -2,7 +2,7 @@ import type { S3 } from '@aws-sdk/client-s3';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/pause.js';
 import type { Random } from '../../platform/random.js';
-import { SDK_SETTINGS } from './aws-sdk.js';
+import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
 import type { RenewedCredentials } from './renewed-credentials.js';
 import { checkResponse, type RawResponse } from './s3-answers.js';
 import { type S3Credentials, S3Error, storeErrorOf, unlessMissing } from './s3-errors.js';
@@ -37,7 +37,7 @@ export interface S3Request {
  */
 export class S3Client {
   readonly #options: S3ClientOptions;
-  #latest: { readonly credentials: S3Credentials; readonly sdk: Promise<S3> } | undefined;
+  #latest: { readonly credentials: S3Credentials; readonly sdk: S3 } | undefined;
   #serviceMillis = Number.NaN;
 
   constructor(options: S3ClientOptions) {
@@ -57,7 +57,7 @@ export class S3Client {
     let mayRenew = true;
     for (let failures = 0; ; failures++) {
       const credentials = await unlessAborted(keeper.current(), signal);
-      const sdk = await this.#sdkFor(credentials);
+      const sdk = this.#sdkFor(credentials);
       try {
         return await call(sdk);
       } catch (cause) {
@@ -98,15 +98,15 @@ export class S3Client {
   }
 
   /** A client of the SDK cannot be told to forget its credentials, so each set gets its own. */
-  #sdkFor(credentials: S3Credentials): Promise<S3> {
+  #sdkFor(credentials: S3Credentials): S3 {
     if (this.#latest?.credentials !== credentials) {
       this.#latest = { credentials, sdk: this.#newSdk(credentials) };
     }
     return this.#latest.sdk;
   }
 
-  async #newSdk(credentials: S3Credentials): Promise<S3> {
-    const { S3 } = await import('@aws-sdk/client-s3');
+  #newSdk(credentials: S3Credentials): S3 {
+    const { S3 } = loadSdk('@aws-sdk/client-s3');
     const { location, transport } = this.#options;
     const scheme = {
       name: 'sigv4',

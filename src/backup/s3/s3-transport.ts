@@ -4,6 +4,7 @@ import { proxyForUrl } from '../../client/proxy.js';
 import { TunnelAgent } from '../../client/transport/tunnel-agent.js';
 import type { Clock } from '../../platform/clock.js';
 import { StoreError } from '../store.js';
+import { loadSdk } from './aws-sdk.js';
 import type { Environment } from './s3-location.js';
 
 /** A service gets this many times longer to answer a write, because it first stores the data. */
@@ -38,7 +39,7 @@ export class S3Transport {
     const proxy = proxyForUrl(new URL(origin), this.#options.environment);
     const isWrite = method === 'PUT' || method === 'POST';
     if (proxy === undefined || protocol === 'https:') {
-      return (await this.#handler(isWrite, proxy)).handle(request, options);
+      return this.#handler(isWrite, proxy).handle(request, options);
     }
     // Most proxies refuse a tunnel for plain HTTP. They take a request with a whole URL instead.
     const { authorization } = proxy;
@@ -48,15 +49,15 @@ export class S3Transport {
       path: origin + path,
       headers: { ...headers, ...(authorization && { 'proxy-authorization': authorization }) },
     });
-    const result = await (await this.#handler(isWrite, undefined)).handle(forwarded, options);
+    const result = await this.#handler(isWrite, undefined).handle(forwarded, options);
     if (result.response.statusCode !== PROXY_AUTHENTICATION_REQUIRED) return result;
     result.response.body.destroy();
     const message = `the proxy ${proxy.host}:${proxy.port} refuses the user name and password in HTTP_PROXY`;
     throw new StoreError(message, undefined);
   }
 
-  async #handler(isWrite: boolean, tunnel: HttpProxy | undefined): Promise<NodeHttpHandler> {
-    const { NodeHttpHandler } = await import('@smithy/node-http-handler');
+  #handler(isWrite: boolean, tunnel: HttpProxy | undefined): NodeHttpHandler {
+    const { NodeHttpHandler } = loadSdk('@smithy/node-http-handler');
     const { clock, timeoutMillis } = this.#options;
     const kind = `${isWrite} ${tunnel !== undefined}`;
     const handler =
@@ -64,6 +65,8 @@ export class S3Transport {
       new NodeHttpHandler({
         connectionTimeout: timeoutMillis,
         socketTimeout: isWrite ? WRITE_PATIENCE * timeoutMillis : timeoutMillis,
+        // Node.js grants a second period if data waits to be sent, as during a TLS handshake.
+        ...(!isWrite && { requestTimeout: timeoutMillis, throwOnRequestTimeout: true }),
         httpAgent: AGENT_OPTIONS,
         httpsAgent:
           tunnel === undefined
