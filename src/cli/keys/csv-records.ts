@@ -33,6 +33,8 @@ export async function* csvRecords(
     delimiter: stated ?? /[,;\t]/.exec(head)?.[0] ?? ',',
     from_line: stated === undefined ? 1 : 2,
     record_delimiter: ['\r\n', '\n', '\r'],
+    // Spaces after the separators of the heading are layout, so they are in the other rows, too.
+    ltrim: /^[^\r\n,;]*[,;] /.test(head),
     info: true,
     relax_column_count: true,
     max_record_size: MAX_RECORD_LENGTH,

@@ -51,6 +51,8 @@ export class RecordDecoder {
   readonly #values = { present: 0, missing: 0 };
   /** Of the records whose form says nothing about their encoding. */
   readonly #unmarked = { text: 0, encoded: 0 };
+  /** Of the records with the order of etcd's JSON. `half`: only the key or the value is base64. */
+  readonly #etcdForm = { encoded: 0, half: 0, text: 0 };
   #consulFlags = 0;
   #lacksSummary = false;
 
@@ -91,6 +93,12 @@ export class RecordDecoder {
     }
     if (this.#unmarked.encoded > 0 && this.#unmarked.text === 0) {
       throw new RecordError(`all keys and values may be text or base64; ${CHOOSE_ENCODING}`);
+    }
+    const { encoded, half, text } = this.#etcdForm;
+    if (encoded > 0 ? half + text > 0 : half > 0 && text === 0) {
+      throw new RecordError(
+        `it has the form of etcd's JSON, but only some keys and values are base64; ${CHOOSE_ENCODING}`,
+      );
     }
     if (this.#consulFlags > 0) {
       warn?.(`etcd has no place for Consul's flags; entries that have some: ${this.#consulFlags}`);
@@ -149,13 +157,14 @@ export class RecordDecoder {
       return writeOf({ ...record, value: '' }, used, used === 'base64' ? 10 : 16);
     }
     if (isEtcds) {
-      if (!mayBeEncoded && encoding === undefined) {
-        throw new RecordError(
-          `it has the form of etcd's JSON, but its key or value is not base64; ${CHOOSE_ENCODING}`,
-        );
+      const used = encoding ?? (mayBeEncoded ? 'base64' : 'text');
+      if (encoding === undefined) {
+        this.#etcdForm[
+          mayBeEncoded ? 'encoded' : isBase64(key) || isBase64(value) ? 'half' : 'text'
+        ]++;
       }
-      this.#values.present++;
-      return writeOf(record, encoding ?? 'base64', 10);
+      if (used === 'base64') this.#values.present++;
+      return writeOf(record, used, used === 'base64' ? 10 : 16);
     }
     if (encoding === 'base64' && !isMarked) {
       this.#values.present++;

@@ -56,6 +56,7 @@ export async function* yamlRecords(
  * @param hasCopies whether `get` has written earlier documents
  */
 function refuseCutOff(document: string, rest: string, hasCopies: boolean): void {
+  if (/\r./.test(rest)) throw new RecordError('lines must end with LF or CRLF, not CR');
   const has = (name: string): boolean => new RegExp(`^${name}: \\S`, 'm').test(document);
   if (has('key') && !has('version') && (hasCopies || has('create_revision'))) {
     throw new RecordError('the last key has no "version", so the file seems to be cut off');

@@ -114,6 +114,8 @@ it.each([
   ['the gateway', '{"header":{},"kvs":[{"key":"YQ==","mod_revision":"2","value":"Z3JlZW4="}]}'],
   ['a spreadsheet', 'sep=;\r\nValue;Key\r\n;\r\ngreen;a'],
   ['a table with tabs', 'key\tvalue\na\tgreen\n'],
+  ['a table with spaces', 'key, value\na, "green"\n'],
+  ['fields in another order', '{"version":1,"value":"green","key":"a"}'],
   ['a list in YAML', '# colours\n---\n- key: a\n  value: green\n'],
 ])('import reads the keys of %s', async (_, file) => {
   expect(await load(file)).toEqual({ stdout: '1 key written\n', stderr: '', exitCode: 0 });
