@@ -1,4 +1,5 @@
 import { decodeTextStream } from '../../base/decode-text.js';
+import { RecordError } from './field-values.js';
 import { jsonRecords } from './json-records.js';
 import { RecordDecoder, type RecordOptions, type RecordWrite } from './record-decoder.js';
 
@@ -16,7 +17,7 @@ export async function* readRecords(
   chunks: AsyncIterable<Buffer | string>,
   options: RecordOptions = {},
 ): AsyncGenerator<RecordWrite[]> {
-  const stream = decodeTextStream(chunks);
+  const stream = decodeTextStream(withoutDatabases(chunks));
   try {
     let head = '';
     while (head.length < HEAD_LENGTH) {
@@ -36,5 +37,24 @@ export async function* readRecords(
     decoder.end();
   } finally {
     await stream.return(undefined);
+  }
+}
+
+/** The first bytes of a database, and of gzip, zip, zstd and age, in hexadecimal. */
+const BINARY_START = /^(?:0{16}|1f8b|504b0304|28b52ffd|6167652d656e6372)/;
+
+/** Refuses a snapshot or a backup, for which the advice to save it as UTF-8 would be wrong. */
+async function* withoutDatabases(
+  chunks: AsyncIterable<Buffer | string>,
+): AsyncGenerator<Buffer | string> {
+  let isFirst = true;
+  for await (const chunk of chunks) {
+    if (isFirst && typeof chunk !== 'string' && BINARY_START.test(chunk.toString('hex', 0, 8))) {
+      throw new RecordError(
+        'it is a database or an archive, not text; "undelete --from" reads keys from a snapshot or a backup',
+      );
+    }
+    isFirst = false;
+    yield chunk;
   }
 }

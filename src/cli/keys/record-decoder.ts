@@ -67,7 +67,7 @@ export class RecordDecoder {
     if ('Key' in record && 'Flags' in record) {
       return [this.#consulEntry(record.Key, record.Value, record.Flags)];
     }
-    if (!('key' in record)) {
+    if (typeof record.key !== 'string') {
       if ('count' in record) throw new RecordError(COUNT_ONLY);
       if (!('summary' in record)) throw new RecordError('it has no "key" that is a string');
       this.#lacksSummary = false;

@@ -157,6 +157,8 @@ describe('import writes nothing', () => {
     ['{"key":"L2FwcC9jb2xvcg==","value":"Z3JlZW4="}', 'may be text or base64'],
     ['{"key":"a/b","version":1,"value":"Z3JlZW4="}', "has the form of etcd's JSON"],
     ['{"key":"a","flags":0,"value":"green"}', 'like an entry of Consul'],
+    ['\0'.repeat(4096), 'it is a database or an archive'],
+    ['{"key":1}', 'it has no "key" that is a string'],
     ['{"header":{},"count":3}', '--count-only'],
     ['{"header":{},"members":[]}', 'not a response of get'],
     ['{"kind":"changed","key":"a","before":{"mod_revision":2}}', 'it has no "after"'],
