@@ -23,9 +23,6 @@ import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
  */
 const PART_PAUSE_MILLIS = 4;
 
-/** Number of leaf pages read in one turn of the event loop. */
-const LEAVES_PER_TURN = 1000;
-
 export { MAX_SNAPSHOTS };
 
 /** Allowance for the growth of the file per write, besides the key and the value, in bytes. */
@@ -123,7 +120,7 @@ export class LmdbEnvironment {
   /** The last leaf of the bucket `key`. If it is wrong, pages are only filled less well. */
   #lastLeaf = new LastLeaf(0);
   #isLastLeafKnown = false;
-  readonly #meter = new SizeMeter();
+  #meter = new SizeMeter();
   /** Whether the file's list of free pages is known to be non-empty. */
   #listsFreePages = false;
 
@@ -313,22 +310,16 @@ export class LmdbEnvironment {
 
   /** Returns the size at the last commit, as counted for the quota; see {@link SizeMeter}. */
   size(): BackendSize {
-    const { overflowPages } = this.#tables.key.getStats() as TableStats;
     const size = this.#fileSize();
     this.#readers.noteSize(size);
-    return this.#meter.measure(overflowPages, size);
+    return this.#meter.measure(this.#tables.key.getStats() as TableStats, size);
   }
 
-  /** Measures the lengths of all stored values if the file has many large values. */
   async #meterValues(): Promise<void> {
-    const { overflowPages } = this.#tables.key.getStats() as TableStats;
-    if (!SizeMeter.isNeeded(overflowPages, this.#fileSize().allocated)) return;
     const view = this.snapshot();
     try {
-      const meter = this.#meter;
-      const leaves = view.visit('key', (_, _keyAt, valueAt, end) => meter.add(end - valueAt), true);
-      let count = 0;
-      for (const _ of leaves ?? []) if (++count % LEAVES_PER_TURN === 0) await nextTurn();
+      const stats = this.#tables.key.getStats() as TableStats;
+      this.#meter = await SizeMeter.of(view, stats, this.#fileSize().allocated);
     } finally {
       view.close();
     }

@@ -1,4 +1,5 @@
-import type { BackendSize } from './backend.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { BackendSize, BackendSnapshot } from './backend.js';
 import { hasOwnPages, LastLeaf } from './last-leaf.js';
 import { LMDB_PAGE_BYTES, PAGE_HEADER_BYTES } from './lmdb-page.js';
 
@@ -13,6 +14,16 @@ const BBOLT_LEAST_ROWS = 2;
 const BBOLT_FILLED_BYTES = 0.9 * LMDB_PAGE_BYTES;
 /** Approximate maximum of the extra bytes that LMDB needs over bbolt, per page of a large value. */
 const MAX_EXCESS_OF_PAGE = LMDB_PAGE_BYTES / 2;
+/** Number of leaf pages read in one turn of the event loop. */
+const LEAVES_PER_TURN = 1000;
+/** Leaves count as full if at most this share of them is gaps. */
+const NEGLIGIBLE_GAPS = 0.1;
+
+/** The numbers that LMDB keeps about the bucket `key`. */
+export interface KeyTableStats {
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
 
 /**
  * Converts the size of an LMDB file into the size that a bbolt file with the same rows would have,
@@ -20,6 +31,9 @@ const MAX_EXCESS_OF_PAGE = LMDB_PAGE_BYTES / 2;
  * it share its pages with a neighbour. The meter divides the rows into leaves as bbolt would. For
  * each leaf with a large value, it subtracts the excess that LMDB needs for the same rows. Small
  * values take no more space in LMDB than in bbolt.
+ *
+ * When a file is opened, the gaps in its leaves are subtracted, too. They come from deletions and
+ * from earlier releases. etcd's defragmentation closes such gaps; LMDB's copies the pages as they are.
  *
  * For deleted values only the number of pages is known; they are assumed to have had the average
  * excess. The excess of the freed pages continues to be subtracted until the file is rewritten, so
@@ -33,12 +47,39 @@ export class SizeMeter {
   #subtracted = 0;
   #addedPages = 0;
   #addedExcess = 0;
+  /** Bytes of the gaps that the file had when it was opened, and certainly still has. */
+  #gaps = 0;
+  /** Bytes of leaf pages that the added rows take in LMDB without gaps. */
+  #packedBytes = 0;
   /** The leaf that bbolt would be filling: its rows, its length, and the rows' length in LMDB. */
   #leafRows = 0;
   #leafBytes = BBOLT_LEAF_HEADER_BYTES;
   #leafBytesInLmdb = 0;
   #leafHasLarge = false;
   readonly #inLmdb = new LastLeaf(0);
+
+  /**
+   * Creates the meter for a file that was just opened. It reads all leaves, unless the first ones
+   * show that the file's own size is close enough.
+   */
+  static async of(
+    view: BackendSnapshot,
+    { overflowPages }: KeyTableStats,
+    allocated: number,
+  ): Promise<SizeMeter> {
+    const meter = new SizeMeter();
+    const hasManyLarge = overflowPages * MAX_EXCESS_OF_PAGE > allocated / 100;
+    let leaves = 0;
+    for (const _ of view.visit?.('key', (_, _keyAt, at, end) => meter.add(end - at), true) ?? []) {
+      // The last page is not full yet.
+      meter.#gaps = Math.max(0, leaves * LMDB_PAGE_BYTES - meter.#packedBytes);
+      if (++leaves % LEAVES_PER_TURN !== 0) continue;
+      const areFull = meter.#gaps <= NEGLIGIBLE_GAPS * leaves * LMDB_PAGE_BYTES;
+      if (areFull && !hasManyLarge) return new SizeMeter();
+      await nextTurn();
+    }
+    return meter;
+  }
 
   /** Counts a value that is appended to the bucket `key`. */
   add(bytes: number): void {
@@ -47,7 +88,9 @@ export class SizeMeter {
     if (isFull && this.#leafRows >= BBOLT_LEAST_ROWS) this.#endLeaf();
     this.#leafRows++;
     this.#leafBytes += row;
-    this.#leafBytesInLmdb += this.#inLmdb.add(KEY_BYTES, bytes);
+    const packed = this.#inLmdb.add(KEY_BYTES, bytes);
+    this.#leafBytesInLmdb += packed;
+    this.#packedBytes += packed;
     if (!hasOwnPages(KEY_BYTES, bytes)) return;
     const pages = Math.ceil((bytes + PAGE_HEADER_BYTES) / LMDB_PAGE_BYTES);
     this.#addedPages += pages;
@@ -66,29 +109,27 @@ export class SizeMeter {
     this.#leafHasLarge = false;
   }
 
-  /**
-   * Whether a file has so many pages of large values that the lengths of its values must be
-   * measured.
-   */
-  static isNeeded(pages: number, allocated: number): boolean {
-    return pages * MAX_EXCESS_OF_PAGE > allocated / 100;
-  }
-
   /** Returns the converted size after a commit. */
-  measure(pages: number, { allocated, inUse }: BackendSize): BackendSize {
+  measure(
+    { overflowPages: pages, treeLeafPageCount: leaves }: KeyTableStats,
+    { allocated, inUse }: BackendSize,
+  ): BackendSize {
     const isFirst = this.#pages === 0 && this.#subtracted === 0;
     const kept = this.#pages === 0 ? 0 : (pages - this.#addedPages) / this.#pages;
     this.#excess = Math.max(0, this.#excess * Math.min(1, Math.max(0, kept)) + this.#addedExcess);
     this.#pages = pages;
     this.#addedPages = 0;
     this.#addedExcess = 0;
+    // Each leaf page that was freed may have taken a page of gaps with it.
+    this.#gaps = Math.max(0, Math.min(this.#gaps, leaves * LMDB_PAGE_BYTES - this.#packedBytes));
+    const excess = this.#excess + this.#gaps;
     // Assume that the free pages of a newly opened file held the same kind of values.
     const ofFreePages = isFirst ? this.#excess * (allocated / inUse - 1) : 0;
-    const most = this.#excess + allocated - inUse;
-    this.#subtracted = Math.min(most, Math.max(this.#subtracted, this.#excess + ofFreePages));
+    const most = excess + allocated - inUse;
+    this.#subtracted = Math.min(most, Math.max(this.#subtracted, excess + ofFreePages));
     return {
       allocated: Math.round(allocated - this.#subtracted),
-      inUse: Math.round(inUse - this.#excess),
+      inUse: Math.round(inUse - excess),
     };
   }
 }

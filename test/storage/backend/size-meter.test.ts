@@ -82,6 +82,26 @@ describe('the size of an LMDB backend', () => {
     expect(inUse / (3 * 4 * 51) / 2048).toBeLessThan(1.1);
   });
 
+  it('does not count the gaps that a compaction left once it is defragmented', async () => {
+    const backend = await LmdbBackend.open({
+      directory: await tempDir(),
+      clock: nodeClock,
+      noSync: true,
+    });
+    const empty = backend.size().inUse;
+    await fill(backend, 780);
+    const full = backend.size().inUse - empty;
+    for (let row = 0; row < ROWS; row += 2) backend.delete('key', encodeRevisionKey(row + 2, 0));
+    await backend.commit();
+    await backend.defragment();
+    expect((backend.size().allocated - empty) / full).toBeCloseTo(0.5, 1);
+    for (let row = 1; row < ROWS; row += 2) backend.delete('key', encodeRevisionKey(row + 2, 0));
+    await backend.commit();
+    expect(backend.size().inUse).toBeGreaterThan(0);
+    expect(backend.size().inUse).toBeLessThanOrEqual(2 * empty);
+    await backend.close();
+  });
+
   it('does not grow when keys are deleted, and shrinks when it is defragmented', async () => {
     const directory = await tempDir();
     const backend = await LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
