@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { freeAddressSpace } from '../../platform/address-space.js';
+import { setBackgroundPeriodic } from '../../platform/background-timer.js';
 import type { Fs } from '../../platform/fs.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { canMapForReading } from './lmdb-map.js';
@@ -40,16 +41,16 @@ export async function pinLmdbFile(
   let idleFrom: number | undefined;
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
-    clearInterval(timer);
+    timer.cancel();
     released ??= end();
     return released;
   };
-  const timer = setInterval(() => {
+  const timer = setBackgroundPeriodic(idleMillis, () => {
     const bytes = lengthOf(path);
     idleFrom ??= bytes;
     // The owner's call of `release` reports a failure.
     if (bytes - idleFrom > MAX_IDLE_GROWTH_BYTES) release().catch(() => {});
-  }, idleMillis).unref();
+  });
   return {
     get isHeld() {
       return released === undefined;
