@@ -1,6 +1,6 @@
+import { assignFlag } from '../base/flags/flag-set.js';
 import { formatGoMillis } from '../base/go-format.js';
 import type { Logger } from '../base/logger.js';
-import { assignFlag } from './args/flag-set.js';
 import type { Flags } from './args/flags.js';
 import { CommandFailure, ExitCode } from './exit.js';
 

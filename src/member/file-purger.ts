@@ -7,15 +7,18 @@ import { purgeOldest, snapshotDatabaseIndex } from '../storage/wal/purge.js';
 /** Interval between two searches for files to delete, in ms. */
 const PURGE_INTERVAL_MILLIS = 30_000;
 
-export interface FilePurgerOptions {
+export interface PurgeSettings {
+  /** Number of files of each kind to keep; 0 keeps all files. */
+  readonly maxSnapshotFiles: number;
+  readonly maxWalFiles: number;
+}
+
+export interface FilePurgerOptions extends PurgeSettings {
   readonly fs: Fs;
   readonly clock: Pick<Clock, 'setPeriodic'>;
   readonly logger: Logger;
   readonly snapDirectory: string;
   readonly walDirectory: string;
-  /** Number of files of each kind to keep; 0 keeps all files. */
-  readonly maxSnapshots: number;
-  readonly maxWals: number;
   /** Whether the log still needs a segment. */
   readonly holdsSegment: (name: string) => boolean;
   /** Returns the index of the last applied entry. */
@@ -53,16 +56,22 @@ export class FilePurger {
   }
 
   async #purge(): Promise<void> {
-    const { fs, logger, snapDirectory, walDirectory, maxSnapshots, maxWals } = this.#options;
+    const { fs, logger, snapDirectory, walDirectory, maxSnapshotFiles, maxWalFiles } =
+      this.#options;
     // Keep databases of snapshots that are not installed yet. The log may already refer to such a
     // snapshot, and then the member could not restart without its database.
     const isHeld = (name: string): boolean =>
       (snapshotDatabaseIndex(name) ?? 0) > this.#options.appliedIndex();
-    await purgeOldest(fs, snapDirectory, { suffix: '.snap.db', max: maxSnapshots, isHeld, logger });
-    await purgeOldest(fs, snapDirectory, { suffix: '.snap', max: maxSnapshots, logger });
+    await purgeOldest(fs, snapDirectory, {
+      suffix: '.snap.db',
+      max: maxSnapshotFiles,
+      isHeld,
+      logger,
+    });
+    await purgeOldest(fs, snapDirectory, { suffix: '.snap', max: maxSnapshotFiles, logger });
     await purgeOldest(fs, walDirectory, {
       suffix: '.wal',
-      max: maxWals,
+      max: maxWalFiles,
       isHeld: this.#options.holdsSegment,
       logger,
     });

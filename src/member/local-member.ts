@@ -302,6 +302,7 @@ export class LocalMember extends MemberState {
     });
     return new RaftLoop(
       {
+        ...settings,
         node,
         storage,
         wal,
@@ -310,10 +311,8 @@ export class LocalMember extends MemberState {
         stateMachine,
         transport: this.#peers,
         requests: this.#proposals,
-        tickMillis: settings.heartbeatMillis,
         readTimeoutMillis: this.requestTimeoutMillis,
         readMetrics: metrics,
-        applySliceMillis: settings.applySliceMillis,
         onSoftState: (state) => this.#leadership.note(state, node.raft.core.term),
         onFatal: (error) => this.#fail(error),
       },
@@ -324,20 +323,18 @@ export class LocalMember extends MemberState {
   #newProposals(settings: MemberSettings): Proposals {
     const { clock, cluster, metrics } = this.#parts;
     return new Proposals({
+      ...settings,
       clock,
       cluster,
       leadership: this.#leadership,
       transport: this.transport,
       electionMillis: this.electionMillis,
       timeoutMillis: this.requestTimeoutMillis,
-      maxRequestBytes: settings.maxRequestBytes,
-      prioritizesLeaseRevoke: settings.prioritizesLeaseRevoke ?? false,
       member: this,
       log: {
         propose: (proposal) => this.#loop.propose(proposal),
       },
       metrics,
-      onProposed: settings.onProposed,
     });
   }
 
@@ -370,12 +367,12 @@ export class LocalMember extends MemberState {
     const { cluster, clock, logger, backend, createTransport, snapshotFiles, metrics } =
       this.#parts;
     return new MemberPeers({
+      ...settings,
       cluster,
       clock,
       logger,
       backend,
       createTransport,
-      ...settings,
       saveSnapshotDatabase: snapshotFiles.saveDatabase,
       applied: () => this.#snapshots.appliedPoint(),
       whenWhole: (look) => this.#loop.whenWhole(look),
@@ -399,11 +396,11 @@ export class LocalMember extends MemberState {
     const { cluster, node, logger, settings } = this.#parts;
     return new MembershipChanges(
       {
+        ...settings,
         cluster,
         node,
         logger,
         pending: this.#proposals.pending,
-        maxLearners: settings.maxLearners,
         nextId: () => this.#proposals.nextId(),
         propose: (id, change, onDropped) => this.#loop.proposeConfChange(id, change, onDropped),
         onChange: (change) => {

@@ -9,39 +9,27 @@ import type { WalWriter } from '../storage/wal/writer.js';
 import type { ReplicatedState } from './apply/applier.js';
 import type { ConsistentIndex } from './apply/consistent-index.js';
 import type { AppliedKind } from './apply/requests.js';
+import type { PeerSettings } from './member-peers.js';
 import type { PeerCalls } from './ports/peer-calls.js';
 import type { CreatePeerTransport } from './ports/peer-transport.js';
-import type { ProposalMetrics } from './proposals/proposals.js';
+import type { ProposalMetrics, ProposalSettings } from './proposals/proposals.js';
+import type { RaftLoopSettings } from './raft-loop/raft-loop.js';
 import type { ReadMetrics } from './raft-loop/read-rounds.js';
-import type { SnapshotPoint } from './snapshots/disk-snapshots.js';
+import type { SnapshotPoint, SnapshotSettings } from './snapshots/disk-snapshots.js';
 
-export interface MemberSettings {
-  /** Duration of a Raft tick, in ms. */
-  readonly heartbeatMillis: number;
-  /** Minimum number of ticks without a leader before a member starts an election. */
-  readonly electionTicks: number;
-  /**
-   * Whether a starting member shortens its first election timeout once it is connected to two
-   * peers.
-   */
-  readonly initialElectionTickAdvance: boolean;
-  /** Maximum size of an entry that may be proposed, in bytes. */
-  readonly maxRequestBytes: number;
-  readonly snapshotCount: number;
-  readonly snapshotCatchUpEntries: number;
-  /**
-   * Maximum time that one turn of the event loop spends on a large entry, in ms. Omit it to use the
-   * default.
-   */
-  readonly applySliceMillis?: number;
+/**
+ * The settings of a running member. Each part declares its own group and is passed the whole
+ * object, so a setting has one name from the server's configuration to the code that uses it.
+ */
+export interface MemberSettings
+  extends PeerSettings,
+    ProposalSettings,
+    RaftLoopSettings,
+    SnapshotSettings {
   /** A request is logged if applying it takes longer than this many milliseconds. */
   readonly warningApplyMillis: number;
   /** Maximum number of learners in the cluster. Must be the same on all members. */
   readonly maxLearners: number;
-  /** See `ProposalsOptions`; default: false. */
-  readonly prioritizesLeaseRevoke?: boolean | undefined;
-  /** Called with the result of each request that is proposed. */
-  readonly onProposed?: ((result: Promise<unknown>) => void) | undefined;
 }
 
 export interface MemberMetrics extends ReadMetrics, ProposalMetrics {

@@ -21,16 +21,24 @@ export interface PeerMessageSink {
   advanceTicks(ticks: number): void;
 }
 
-export interface MemberPeersOptions {
+export interface PeerSettings {
+  /** Duration of a Raft tick, in ms. */
+  readonly heartbeatMillis: number;
+  /** Minimum number of ticks without a leader before a member starts an election. */
+  readonly electionTicks: number;
+  /**
+   * Whether a starting member shortens its first election timeout once it is connected to two
+   * peers.
+   */
+  readonly initialElectionTickAdvance: boolean;
+}
+
+export interface MemberPeersOptions extends PeerSettings {
   readonly cluster: Cluster;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly backend: Pick<Backend, 'snapshot'>;
   readonly createTransport: CreatePeerTransport;
-  /** Duration of a Raft tick, in ms. */
-  readonly heartbeatMillis: number;
-  readonly electionTicks: number;
-  readonly initialElectionTickAdvance: boolean;
   readonly saveSnapshotDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
   /** Returns the applied index and the state at that index. */
   readonly applied: () => AppliedPoint;

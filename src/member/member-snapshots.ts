@@ -46,13 +46,12 @@ export class MemberSnapshots {
     const { backend, wal, storage, logger, snapshotFiles, settings } = parts;
     this.#disk = new DiskSnapshots(
       {
+        ...settings,
         backend,
         wal,
         localMemberId: parts.cluster.localMemberId,
         storage,
         logger,
-        snapshotCount: settings.snapshotCount,
-        catchUpEntries: settings.snapshotCatchUpEntries,
         confState: () => options.changes.confState,
         needsLog,
         captureFile: snapshotFiles.capture,

@@ -39,13 +39,12 @@ export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] 
   const { fs, clock, onFullCollection } = platform;
   const jobs: BackgroundJob[] = [
     new FilePurger({
+      ...config,
       fs,
       clock,
       logger,
       snapDirectory: directories.snap,
       walDirectory: directories.wal,
-      maxSnapshots: config.maxSnapshotFiles,
-      maxWals: config.maxWalFiles,
       holdsSegment: (name) => member.holdsLogSegment(name),
       appliedIndex: () => member.appliedIndex,
     }),

@@ -63,14 +63,12 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const requestClock = new BatchClock(clock);
   const { member, watches } = opened;
   const services = clientServices({
+    ...config,
     member,
     membership: options.membership,
     watches,
     clock,
     random,
-    maxTxnOps: config.maxTxnOps,
-    maxRequestBytes: config.maxRequestBytes,
-    watchProgressMillis: config.watchProgressNotifyMillis,
     streams: options.streams,
     logger,
     readObserver: new ReadObserver({
@@ -83,7 +81,6 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     watchMetrics: metrics.watch,
     tokens: options.tokens,
     passwordHasher,
-    bcryptCost: config.bcryptCost,
     trustsCertificates: config.clientTls.clientCertAuth,
     suspendsOnDefragment: config.features.StopGRPCServiceOnDefrag,
     trace: tracing === undefined ? undefined : (methods) => tracing.traceRequests(methods),

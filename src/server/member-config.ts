@@ -1,5 +1,5 @@
 import type { InitialCluster } from '../member/bootstrap/new-member.js';
-import type { OpenMemberOptions } from '../member/bootstrap/open-member-options.js';
+import type { OpenMemberSettings } from '../member/bootstrap/open-member-options.js';
 import { memoryLimit } from '../platform/memory-limit.js';
 import { ROW_CACHE_BYTES } from '../storage/mvcc/row-cache.js';
 import type { ServerConfig } from './config/server-config.js';
@@ -20,23 +20,11 @@ export function defaultReadCacheBytes(memoryBytes: number): number {
   return Math.max(ROW_CACHE_BYTES, Math.min(share, MAX_DEFAULT_READ_CACHE_BYTES));
 }
 
-/** Returns the part of the configuration that the member uses. */
-export function memberSettings(config: ServerConfig): OpenMemberOptions['settings'] {
+/** Returns the configuration with the settings that depend on the machine or on feature gates. */
+export function memberSettings(config: ServerConfig): OpenMemberSettings {
   return {
-    heartbeatMillis: config.heartbeatMillis,
-    electionTicks: config.electionTicks,
-    initialElectionTickAdvance: config.initialElectionTickAdvance,
-    maxRequestBytes: config.maxRequestBytes,
-    snapshotCount: config.snapshotCount,
-    snapshotCatchUpEntries: config.snapshotCatchUpEntries,
-    preVote: config.preVote,
-    quotaBytes: config.quotaBackendBytes,
-    unsafeNoFsync: config.unsafeNoFsync,
-    warningApplyMillis: config.warningApplyMillis,
-    maxLearners: config.maxLearners,
-    rowCacheBytes: config.readCacheBytes ?? defaultReadCacheBytes(memoryLimit()),
-    compactionBatchLimit: config.compactionBatchLimit,
-    compactionSleepMillis: config.compactionSleepMillis,
+    ...config,
+    readCacheBytes: config.readCacheBytes ?? defaultReadCacheBytes(memoryLimit()),
     leaseCheckpointMillis: config.features.LeaseCheckpoint ? LEASE_CHECKPOINT_MILLIS : undefined,
     persistsLeaseCheckpoints: config.features.LeaseCheckpointPersist,
     prioritizesLeaseRevoke: config.features.PriorityRequest,

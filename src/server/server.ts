@@ -385,7 +385,7 @@ async function openOwnMember(
     logger,
     directories,
     initialCluster: initialCluster(config),
-    forcesNewCluster: config.forceNewCluster,
+    forceNewCluster: config.forceNewCluster,
     connectDiscovery: setup.connectDiscovery,
     settings: { ...memberSettings(config), onProposed: setup.tracing?.onProposed },
     auth: { tokens, hashPlainPassword: plainPasswordHasher(passwordHasher, config.bcryptCost) },

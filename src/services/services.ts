@@ -25,15 +25,20 @@ import { type WatchSendMetrics, watchService } from './watch-service.js';
 /** A gRPC message may exceed the maximum request size by this many bytes. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 
-export interface ServicesOptions {
+export interface ServiceSettings {
+  readonly maxTxnOps: number;
+  readonly maxRequestBytes: number;
+  readonly watchProgressNotifyMillis: number;
+  /** bcrypt cost of new password hashes, 4 to 31. */
+  readonly bcryptCost: number;
+}
+
+export interface ServicesOptions extends ServiceSettings {
   readonly member: LocalMember;
   readonly membership: MembershipAdmin;
   readonly watches: WatchHub;
   readonly clock: Clock;
   readonly random: Random;
-  readonly maxTxnOps: number;
-  readonly maxRequestBytes: number;
-  readonly watchProgressMillis: number;
   /** Tracks open streams, so that they can be ended when the server stops. */
   readonly streams: OpenStreams;
   readonly logger: Logger;
@@ -41,8 +46,6 @@ export interface ServicesOptions {
   readonly watchMetrics: WatchSendMetrics;
   readonly tokens: TokenProvider;
   readonly passwordHasher: PasswordHasher;
-  /** bcrypt cost of new password hashes, 4 to 31. */
-  readonly bcryptCost: number;
   /** Whether the common name of a verified client certificate is the user name. */
   readonly trustsCertificates: boolean;
   /** Whether the health service reports `NOT_SERVING` during a defragmentation. */
@@ -67,7 +70,7 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
       clock,
       random,
       encodeHeader: (revision) => member.encodeHeader(revision),
-      progressIntervalMillis: options.watchProgressMillis,
+      progressIntervalMillis: options.watchProgressNotifyMillis,
       fragmentLimitBytes: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
       metrics: options.watchMetrics,
     }),

@@ -16,7 +16,7 @@ import { Client } from '../../src/client/client.js';
 import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
 import { METHODS_BY_PATH, type RpcKind } from '../../src/proto/services.js';
 import { FEATURE_GATES } from '../../src/server/config/feature-gates.js';
-import { FLAG_SPECS } from '../../src/server/config/flag-table.js';
+import { SECTIONS, SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { type Feature, features, compatibilityRows as rows, SERVER_SECTIONS } from './features.js';
 import { ROOT, readDocument } from './markdown.js';
@@ -49,13 +49,19 @@ it('the column "state" contains only the four known values', () => {
 
 describe('the rows of server flags', () => {
   it('list every flag once', () => {
-    expect(names(flags)).toEqual(FLAG_SPECS.map(({ name }) => `--${name}`).sort());
+    expect(names(flags)).toEqual(
+      Object.keys(SERVER_FLAGS)
+        .map((name) => `--${name}`)
+        .sort(),
+    );
   });
 
   it('are in the same sections as in the help', () => {
-    for (const { name, section } of FLAG_SPECS) {
+    for (const [section, declared] of Object.entries(SECTIONS)) {
       const own = features('flag', new RegExp(`^${section}$`));
-      expect(names(own), `section ${section}`).toContain(`--${name}`);
+      for (const name of Object.keys(declared)) {
+        expect(names(own), `section ${section}`).toContain(`--${name}`);
+      }
     }
   });
 

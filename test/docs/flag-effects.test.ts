@@ -1,10 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import type { FlagKind, FlagSpec } from '../../src/server/config/flag-spec.js';
-import { FLAG_SPECS } from '../../src/server/config/flag-table.js';
+import type { Flag } from '../../src/base/flags/declaration.js';
+import { SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import type { ServerConfig } from '../../src/server/config/server-config.js';
+import { GATES, ORIGINS, URLS } from '../../src/server/config/value-types.js';
 import { sourceFiles } from '../repository/sources.js';
 import { type Feature, features, SERVER_SECTIONS } from './features.js';
+
+type FlagSpec = Flag & { readonly name: string };
+
+const FLAG_SPECS = Object.entries<Flag>(SERVER_FLAGS).map(
+  ([name, flag]): FlagSpec => ({ ...flag, name }),
+);
 
 /** Flags that change no field of {@link ServerConfig}. */
 const WITHOUT_SETTING = new Set([
@@ -54,20 +61,20 @@ function withContext(names: RegExp, context: readonly string[]) {
   return Object.fromEntries(matching.map(({ name }) => [name, context]));
 }
 
-const KIND_VALUES: Partial<Record<FlagKind, string>> = {
-  string: 'other',
-  duration: '90s',
-  urls: 'http://127.0.0.1:7',
-  origins: 'http://127.0.0.1:7',
-  list: 'other',
-  uniqueList: 'other',
-  featureGates: 'AllAlpha=true',
-};
+const KIND_VALUES = new Map<unknown, string>([
+  ['string', 'other'],
+  ['strings', 'other'],
+  ['duration', '90s'],
+  [URLS, 'http://127.0.0.1:7'],
+  [ORIGINS, 'http://127.0.0.1:7'],
+  [GATES, 'AllAlpha=true'],
+]);
 
 /** Returns a valid, non-default value for the flag. */
-function otherValue({ name, kind, defaultText, choices }: FlagSpec): string {
+function otherValue({ name, kind, defaultText, valueType }: FlagSpec): string {
   if (kind === 'bool') return defaultText === 'true' ? 'false' : 'true';
-  return VALUES[name] ?? choices.at(-1) ?? KIND_VALUES[kind] ?? '7';
+  const ofType = valueType?.values?.at(-1) ?? KIND_VALUES.get(valueType) ?? KIND_VALUES.get(kind);
+  return VALUES[name] ?? ofType ?? '7';
 }
 
 function configOf(argv: readonly string[]): ServerConfig {
@@ -97,8 +104,15 @@ const serverCode = sourceFiles()
   .map(({ code }) => code)
   .join('\n');
 
-/** Whether any server code other than the configuration parser reads a field. */
+/** The groups of settings that the parts of the server declare and the configuration extends. */
+const groups = sourceFiles()
+  .filter(({ path }) => /^src\/(member|services|storage|server\/(?!config))/.test(path))
+  .flatMap(({ code }) => code.match(/^export interface \w+(Settings|Limits)\b[^}]*/gm) ?? [])
+  .join('\n');
+
+/** Whether the server reads a field outside the configuration parser, or passes it to a part. */
 function isRead(field: string): boolean {
+  if (new RegExp(`readonly ${field}\\b`).test(groups)) return true;
   return new RegExp(`[cC]onfig\\.${field}\\b`).test(serverCode);
 }
 
@@ -111,7 +125,7 @@ const settings = new Map(
 
 describe('a flag has the effect that docs/compatibility.md says', () => {
   const specs = FLAG_SPECS.filter(
-    ({ name, kind }) => kind !== 'ignored' && !WITHOUT_SETTING.has(name),
+    ({ name, hidden }) => hidden !== true && !WITHOUT_SETTING.has(name),
   );
   it.each(specs.map((spec): [string, FlagSpec] => [spec.name, spec]))('--%s', (name, spec) => {
     const note = settings.get(name)?.note ?? '';

@@ -19,8 +19,8 @@ it('keeps only the databases of snapshots that are not installed yet', async () 
     logger: silentLogger,
     snapDirectory: '/snap',
     walDirectory: '/wal',
-    maxSnapshots: 1,
-    maxWals: 1,
+    maxSnapshotFiles: 1,
+    maxWalFiles: 1,
     holdsSegment: () => true,
     appliedIndex: () => 100,
   });

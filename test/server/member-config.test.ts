@@ -12,5 +12,5 @@ it('gives the read cache a sixteenth of the memory, from 64 MiB to 1 GiB', () =>
 it('takes the size of the read cache from --read-cache-bytes', () => {
   const parsed = parseServerConfig(['--read-cache-bytes=5000000'], {}, () => '');
   if (parsed.kind === 'exit') throw new Error(parsed.stderr);
-  expect(memberSettings(parsed.config).rowCacheBytes).toBe(5_000_000);
+  expect(memberSettings(parsed.config).readCacheBytes).toBe(5_000_000);
 });

@@ -32,7 +32,7 @@ export const MEMBER_SETTINGS: OpenMemberOptions['settings'] = {
   warningApplyMillis: 1000,
   maxLearners: 1,
   preVote: true,
-  quotaBytes: 0,
+  quotaBackendBytes: 0,
   unsafeNoFsync: false,
   compactionBatchLimit: 1000,
   compactionSleepMillis: 1,
@@ -52,7 +52,7 @@ export type MemberOverrides = Partial<
     | 'createTransport'
     | 'calls'
     | 'initialCluster'
-    | 'forcesNewCluster'
+    | 'forceNewCluster'
   >
 >;
 

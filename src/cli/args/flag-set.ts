@@ -1,8 +1,8 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { errorMessage } from '../../base/errors.js';
+import { type Flags, type FlagValues, standsAlone } from '../../base/flags/declaration.js';
+import { FlagSet, type NamedFlag } from '../../base/flags/flag-set.js';
 import { quoteGo } from '../../base/go-format.js';
-import { argumentBytes } from './argument-bytes.js';
-import { parseFlagValue } from './flag-values.js';
-import type { Flag, Flags, FlagValues } from './flags.js';
 
 /** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
 export class ParseError extends Error {
@@ -21,18 +21,13 @@ export interface ParsedArguments<Declared extends Flags> {
   readonly beforeDash: number | undefined;
 }
 
-/** Returns the default values of flags. */
-export function defaultValues<Declared extends Flags>(flags: Declared): FlagValues<Declared> {
-  const entries = Object.entries(flags).map(([name, flag]) => [
-    name,
-    parseFlagValue[flag.kind](flag.defaultText),
-  ]);
-  return Object.fromEntries(entries);
-}
-
-/** Returns whether a flag needs no value: `--prefix` needs none, `--rev` needs one. */
-export function standsAlone(flag: Flag | undefined): boolean {
-  return flag?.kind === 'bool';
+/** Returns what a parser has found. */
+export function parsedArguments<Declared extends Flags>(
+  { values, given, givenEmpty }: FlagSet<Declared>,
+  positionals: readonly string[],
+  beforeDash: number | undefined,
+): ParsedArguments<Declared> {
+  return { flags: values as FlagValues<Declared>, given, givenEmpty, positionals, beforeDash };
 }
 
 /**
@@ -48,59 +43,22 @@ export function parseArguments<Declared extends Flags>(
   argv: readonly string[],
   hasFlagsFirst = false,
 ): ParsedArguments<Declared> {
-  const parser = new Parser(flags, hasFlagsFirst);
+  const set = new FlagSet(flags);
+  const parser = new Parser(set, hasFlagsFirst);
   parser.parse(argv);
-  return {
-    flags: parser.values as FlagValues<Declared>,
-    given: parser.given,
-    givenEmpty: parser.givenEmpty,
-    positionals: parser.positionals,
-    beforeDash: parser.beforeDash,
-  };
-}
-
-/**
- * Parses a flag's value and stores it in `values`. A list is appended to the earlier values if the
- * flag is already in `given`; otherwise it replaces the default.
- */
-export function assignFlag(
-  values: Record<string, unknown>,
-  given: Set<string>,
-  name: string,
-  flag: Flag,
-  text: string,
-): void {
-  const value = parseFlagValue[flag.kind](text);
-  const earlier = values[name];
-  const append = Array.isArray(value) && Array.isArray(earlier) && given.has(name);
-  values[name] = append ? [...earlier, ...value] : value;
-  given.add(name);
-}
-
-/** Returns whether a valid value is empty, or is a list with a blank item. */
-export function isEmptyValue(flag: Flag, text: string): boolean {
-  if (text === '') return true;
-  return flag.kind === 'strings' && parseFlagValue.strings(text).some((item) => item.trim() === '');
+  return parsedArguments(set, parser.positionals, parser.beforeDash);
 }
 
 class Parser {
-  readonly values: Record<string, unknown>;
-  readonly given = new Set<string>();
-  readonly givenEmpty = new Set<string>();
   readonly positionals: string[] = [];
   beforeDash: number | undefined;
-  readonly #flags: Flags;
+  readonly #flags: FlagSet<Flags>;
   readonly #hasFlagsFirst: boolean;
-  readonly #shorts = new Map<string, string>();
   #rest: string[] = [];
 
-  constructor(flags: Flags, hasFlagsFirst: boolean) {
+  constructor(flags: FlagSet<Flags>, hasFlagsFirst: boolean) {
     this.#flags = flags;
     this.#hasFlagsFirst = hasFlagsFirst;
-    this.values = { ...defaultValues(flags) };
-    for (const [name, flag] of Object.entries(flags)) {
-      if (flag.char !== undefined) this.#shorts.set(flag.char, name);
-    }
   }
 
   parse(argv: readonly string[]): void {
@@ -129,40 +87,35 @@ class Parser {
     }
     const equals = body.indexOf('=');
     const name = equals < 0 ? body : body.slice(0, equals);
-    const flag = this.#find(name);
-    if (flag === undefined) throw new ParseError(`unknown flag: --${name}`);
-    if (equals >= 0) this.#assign(name, flag, body.slice(equals + 1));
-    else if (standsAlone(flag)) this.#assign(name, flag, 'true');
-    else this.#assign(name, flag, this.#next(`--${name}`));
+    const named = this.#flags.find(name);
+    if (named === undefined) throw new ParseError(`unknown flag: --${name}`);
+    if (equals >= 0) this.#assign(named, body.slice(equals + 1));
+    else if (standsAlone(named.flag)) this.#assign(named, 'true');
+    else this.#assign(named, this.#next(`--${name}`));
   }
 
   #shortGroup(word: string): void {
     let group = word.slice(1);
     while (group !== '') {
       const letter = group.charAt(0);
-      const name = this.#shorts.get(letter);
-      const flag = name === undefined ? undefined : this.#find(name);
-      if (name === undefined || flag === undefined) {
+      const named = this.#flags.findShort(letter);
+      if (named === undefined) {
         throw new ParseError(`unknown shorthand flag: ${quoteLetter(letter)} in -${group}`);
       }
       if (group.length > 2 && group[1] === '=') {
-        this.#assign(name, flag, group.slice(2));
+        this.#assign(named, group.slice(2));
         return;
       }
-      if (standsAlone(flag)) {
-        this.#assign(name, flag, 'true');
+      if (standsAlone(named.flag)) {
+        this.#assign(named, 'true');
         group = group.slice(1);
         continue;
       }
       const attached = group.slice(1);
       const value = attached === '' ? this.#next(`${quoteLetter(letter)} in -${group}`) : attached;
-      this.#assign(name, flag, value);
+      this.#assign(named, value);
       return;
     }
-  }
-
-  #find(name: string): Flag | undefined {
-    return Object.hasOwn(this.#flags, name) ? this.#flags[name] : undefined;
   }
 
   #next(shown: string): string {
@@ -171,13 +124,13 @@ class Parser {
     return value;
   }
 
-  #assign(name: string, flag: Flag, text: string): void {
+  #assign(named: NamedFlag, text: string): void {
     try {
-      assignFlag(this.values, this.given, name, flag, text);
-      if (isEmptyValue(flag, text)) this.givenEmpty.add(name);
+      this.#flags.set(named, text);
     } catch (error) {
       const cause = errorMessage(error);
-      const shown = flag.char === undefined ? `--${name}` : `-${flag.char}, --${name}`;
+      const { spelling, flag } = named;
+      const shown = flag.char === undefined ? `--${spelling}` : `-${flag.char}, --${spelling}`;
       const value = quoteGo(argumentBytes(text));
       throw new ParseError(`invalid argument ${value} for "${shown}" flag: ${cause}`);
     }

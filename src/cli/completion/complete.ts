@@ -111,7 +111,7 @@ function cursorPlace(hasGoFlags: boolean, flags: Flags, argv: readonly string[])
   const lenient: Flags = Object.fromEntries(
     Object.entries(flags).map(([name, flag]) => [
       name,
-      flag.kind === 'bool' ? flag : { ...flag, kind: 'string' as const },
+      flag.kind === 'bool' ? flag : { ...flag, kind: 'string' as const, valueType: undefined },
     ]),
   );
   const parse = hasGoFlags ? parseGoArguments : parseArguments;

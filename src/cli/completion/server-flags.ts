@@ -1,16 +1,7 @@
-import { boolFlag, type Flags, valueFlag } from '../args/flags.js';
+import type { Flags } from '../args/flags.js';
 
-/**
- * Returns the server's flags in the form in which commands declare their flags. Flags that the
- * server ignores are omitted.
- */
+/** Returns the server's flags, without those that it ignores. Loads them only when it is called. */
 export async function serverFlags(): Promise<Flags> {
-  const { FLAG_SPECS } = await import('../../server/config/flag-table.js');
-  const specs = FLAG_SPECS.filter(({ kind }) => kind !== 'ignored');
-  return Object.fromEntries(
-    specs.map(({ name, kind, help, choices }) => {
-      if (kind === 'bool') return [name, boolFlag(help)];
-      return [name, valueFlag('string', '', help, choices.length === 0 ? {} : { values: choices })];
-    }),
-  );
+  const { SERVER_FLAGS } = await import('../../server/config/flag-table.js');
+  return Object.fromEntries(Object.entries(SERVER_FLAGS).filter(([, { hidden }]) => !hidden));
 }

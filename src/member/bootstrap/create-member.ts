@@ -58,7 +58,7 @@ export function createMember(
     logger,
     node,
     authorizer: new Authorizer(auth, lessor),
-    quota: new Quota(settings.quotaBytes, () => backend.size().allocated),
+    quota: new Quota(settings.quotaBackendBytes, () => backend.size().allocated),
     snapshotIndex: source.start.index,
     snapshotFiles: snapshotFiles(
       { fs, clock, logger, directory: directories.snap, metrics },

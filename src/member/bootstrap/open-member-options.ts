@@ -4,10 +4,12 @@ import type { Fs } from '../../platform/fs.js';
 import type { Random } from '../../platform/random.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import type { MvccMetrics } from '../../storage/mvcc/metrics.js';
+import type { StoreSettings } from '../../storage/mvcc/store.js';
 import type { SnapshotDatabaseMetrics } from '../../storage/snap/snapshot-database.js';
 import type { SnapshotterMetrics } from '../../storage/snap/snapshotter.js';
 import type { WalMetrics } from '../../storage/wal/writer.js';
 import type { AuthStoreOptions } from '../auth/auth-store.js';
+import type { LeaseSettings } from '../lease/lease-expiry.js';
 import type { LessorMetrics } from '../lease/lessor.js';
 import type { MemberMetrics, MemberSettings } from '../member-parts.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
@@ -29,6 +31,16 @@ export interface PartMetrics {
   readonly member: MemberMetrics;
 }
 
+/** All settings of a member: those of {@link MemberSettings}, and those needed to open it. */
+export interface OpenMemberSettings extends MemberSettings, LeaseSettings, StoreSettings {
+  readonly preVote: boolean;
+  /** The value as given: 0 means the default of 2 GiB, a negative number means no quota. */
+  readonly quotaBackendBytes: number;
+  readonly unsafeNoFsync: boolean;
+  readonly persistsLeaseCheckpoints: boolean;
+  readonly walSegmentBytes?: number | undefined;
+}
+
 export interface OpenMemberOptions {
   readonly fs: Fs;
   readonly clock: Clock;
@@ -37,28 +49,12 @@ export interface OpenMemberOptions {
   readonly directories: MemberDirectories;
   readonly initialCluster: InitialCluster;
   /** Whether a member that ran before becomes the only member of its cluster. */
-  readonly forcesNewCluster?: boolean | undefined;
+  readonly forceNewCluster?: boolean | undefined;
   /** Default: the system's resolver. */
   readonly resolver?: HostResolver | undefined;
   /** Connects to the discovery service. If absent, discovery through a service fails. */
   readonly connectDiscovery?: ConnectDiscovery | undefined;
-  readonly settings: MemberSettings & {
-    readonly preVote: boolean;
-    /** The configured quota: 0 for the default, a negative number for no quota. */
-    readonly quotaBytes: number;
-    readonly unsafeNoFsync: boolean;
-    /** Maximum size of the row cache, in bytes. If undefined, the cache uses its default size. */
-    readonly rowCacheBytes?: number | undefined;
-    readonly compactionBatchLimit: number;
-    readonly compactionSleepMillis: number;
-    /**
-     * Interval at which the remaining time of leases is written to the log, in ms. Undefined
-     * disables these checkpoints.
-     */
-    readonly leaseCheckpointMillis: number | undefined;
-    readonly persistsLeaseCheckpoints: boolean;
-    readonly walSegmentBytes?: number | undefined;
-  };
+  readonly settings: OpenMemberSettings;
   readonly auth: Omit<AuthStoreOptions, 'backend'>;
   /** Opens the backend in the snap directory. */
   readonly openBackend: (onFatal: (error: unknown) => void) => Promise<Backend>;

@@ -101,15 +101,15 @@ async function openLog(
   { cluster, consistentIndex }: RestoredState,
   cleanups: CleanupStack,
 ): Promise<OpenedLog> {
-  const { logger, forcesNewCluster = false } = options;
+  const { logger } = options;
   // With --force-new-cluster, this member becomes the only voter, so ignore the stored
   // configuration.
-  const stored = forcesNewCluster ? undefined : consistentIndex.storedConfState();
+  const stored = options.forceNewCluster ? undefined : consistentIndex.storedConfState();
   const confState = startingConfiguration(cluster, stored, logger);
   const storage = source.createStorage(confState);
   const wal = await source.openWriter();
   cleanups.add(() => wal.close());
-  if (forcesNewCluster) {
+  if (options.forceNewCluster) {
     const { index } = consistentIndex;
     await forceNewCluster({ logger, storage, wal, cluster, consistentIndex: index });
   }

@@ -48,14 +48,12 @@ export async function restoreState(
   const lessor = createLessor(options, backend, cluster);
   lessor.restore();
   const store = await MvccStore.open({
+    ...settings,
     backend,
     leases: lessor,
     clock,
     logger: logger.at('mvcc/store.ts'),
     onFatal,
-    rowCacheBytes: settings.rowCacheBytes,
-    compactionBatchLimit: settings.compactionBatchLimit,
-    compactionSleepMillis: settings.compactionSleepMillis,
     metrics: metrics?.mvcc,
   });
   // The store must be closed on failure, because it may already have resumed a compaction that the
@@ -72,6 +70,7 @@ function createLessor(options: OpenMemberOptions, backend: Backend, cluster: Clu
   const { clock, settings, metrics } = options;
   const { electionTicks, heartbeatMillis } = settings;
   return new Lessor({
+    ...settings,
     backend,
     clock,
     minimumTtlSeconds: minimumLeaseTtlSeconds(electionTicks, heartbeatMillis),
@@ -79,7 +78,6 @@ function createLessor(options: OpenMemberOptions, backend: Backend, cluster: Clu
     // out.
     retryMillis: requestMillis(settings),
     persistsCheckpoints: () => settings.persistsLeaseCheckpoints || cluster.isAtLeast(3, 6),
-    checkpointIntervalMillis: settings.leaseCheckpointMillis,
     metrics: metrics?.lessor,
   });
 }

@@ -10,15 +10,18 @@ export interface DueCheckpoint {
   readonly remainingTtlSeconds: number;
 }
 
-export interface LeaseExpiryOptions {
+export interface LeaseSettings {
+  /** Interval between checkpoints of one lease, in ms. If undefined, no checkpoints are written. */
+  readonly leaseCheckpointMillis?: number | undefined;
+}
+
+export interface LeaseExpiryOptions extends LeaseSettings {
   readonly clock: Pick<Clock, 'monotonicMillis'>;
   /**
    * If an expired lease is not revoked within this many ms, {@link LeaseExpiry.takeExpired} returns
    * it again.
    */
   readonly retryMillis: number;
-  /** Interval between checkpoints of one lease, in ms. If undefined, no checkpoints are written. */
-  readonly checkpointIntervalMillis?: number | undefined;
   /**
    * Number of revocations per second that the server can carry out. After an election, the expiry
    * times of leases are spread accordingly. Default: 1000.
@@ -212,7 +215,7 @@ export class LeaseExpiry {
    */
   scheduleCheckpoint(lease: Lease): void {
     if (!this.#primary) return;
-    const interval = this.#options.checkpointIntervalMillis;
+    const interval = this.#options.leaseCheckpointMillis;
     if (interval === undefined || refreshSeconds(lease) * 1000 <= interval) return;
     const queued = lease.checkpointDueMillis !== undefined;
     lease.checkpointDueMillis = this.#options.clock.monotonicMillis() + interval;

@@ -44,22 +44,25 @@ export interface RequestTimeoutParts {
   readonly electionMillis: number;
 }
 
-export interface ProposalsOptions extends RequestTimeoutParts {
-  readonly clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic' | 'wallMillis'>;
-  /** How long a request may take, in ms. */
-  readonly timeoutMillis: number;
-  readonly member: ProposingMember;
-  readonly log: ProposalLog;
+export interface ProposalSettings {
   /** Maximum size of an entry that may be proposed, in bytes. */
   readonly maxRequestBytes: number;
   /**
    * Whether LeaseRevoke, which frees resources, is still accepted when other requests are refused
    * because too many committed entries are waiting to be applied.
    */
-  readonly prioritizesLeaseRevoke: boolean;
-  readonly metrics: ProposalMetrics | undefined;
+  readonly prioritizesLeaseRevoke?: boolean | undefined;
   /** Called with the result of each request that is proposed. */
-  readonly onProposed: ((result: Promise<unknown>) => void) | undefined;
+  readonly onProposed?: ((result: Promise<unknown>) => void) | undefined;
+}
+
+export interface ProposalsOptions extends RequestTimeoutParts, ProposalSettings {
+  readonly clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic' | 'wallMillis'>;
+  /** How long a request may take, in ms. */
+  readonly timeoutMillis: number;
+  readonly member: ProposingMember;
+  readonly log: ProposalLog;
+  readonly metrics: ProposalMetrics | undefined;
 }
 
 export interface ProposalMetrics {
@@ -148,7 +151,7 @@ export class Proposals {
   #refusalOf(entry: Buffer, kind: AppliedKind | undefined): EtcdError | undefined {
     const { member, maxRequestBytes, prioritizesLeaseRevoke } = this.#options;
     if (member.stopError !== undefined) return member.stopError;
-    const hasPriority = prioritizesLeaseRevoke && kind === 'leaseRevoke';
+    const hasPriority = prioritizesLeaseRevoke === true && kind === 'leaseRevoke';
     const maxLag = hasPriority ? MAX_PRIORITY_APPLY_LAG : MAX_APPLY_LAG;
     if (member.committedIndex - member.appliedIndex > maxLag || this.pending.isFull) {
       return etcdError('RequestTooManyRequests');

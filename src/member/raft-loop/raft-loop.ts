@@ -29,24 +29,27 @@ export interface MessageSender {
   send(messages: readonly Message[]): void;
 }
 
-export interface RaftLoopOptions {
-  readonly node: RawNode;
-  readonly storage: MemoryStorage;
-  readonly wal: WalWriter;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface RaftLoopSettings {
   /** Duration of a Raft tick, in ms. */
-  readonly tickMillis: number;
-  /** Timeout of a linearizable read, in ms. */
-  readonly readTimeoutMillis: number;
-  readonly readMetrics?: ReadMetrics | undefined;
-  readonly requests: RequestRegistry;
-  readonly stateMachine: StateMachine;
+  readonly heartbeatMillis: number;
   /**
    * Time that one turn of the event loop may spend on a large entry, in ms. If undefined, the
    * default applies.
    */
   readonly applySliceMillis?: number | undefined;
+}
+
+export interface RaftLoopOptions extends RaftLoopSettings {
+  readonly node: RawNode;
+  readonly storage: MemoryStorage;
+  readonly wal: WalWriter;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Timeout of a linearizable read, in ms. */
+  readonly readTimeoutMillis: number;
+  readonly readMetrics?: ReadMetrics | undefined;
+  readonly requests: RequestRegistry;
+  readonly stateMachine: StateMachine;
   readonly transport: MessageSender;
   readonly onSoftState: (state: SoftState) => void;
   /**
@@ -93,7 +96,7 @@ export class RaftLoop {
   /** @param applied the initial applied index, which is the index of the latest snapshot */
   constructor(options: RaftLoopOptions, applied: number) {
     this.#options = options;
-    this.ticks = new TickWatch(options.tickMillis, options.clock.monotonicMillis());
+    this.ticks = new TickWatch(options.heartbeatMillis, options.clock.monotonicMillis());
     this.#appliedWaits = new IndexWaits(options.clock);
     this.#commitWaits = new IndexWaits(options.clock);
     this.#proposals = new ProposalQueue(options);
@@ -139,8 +142,8 @@ export class RaftLoop {
   }
 
   start(): void {
-    const { clock, node, tickMillis } = this.#options;
-    this.#ticker = clock.setPeriodic(tickMillis, () => {
+    const { clock, node, heartbeatMillis } = this.#options;
+    this.#ticker = clock.setPeriodic(heartbeatMillis, () => {
       this.ticks.tick(clock.monotonicMillis());
       this.#guard(() => node.tick());
       if (!node.takesProposals) this.#proposals.forgetLate();

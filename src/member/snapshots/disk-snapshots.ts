@@ -3,7 +3,11 @@ import type { ConfState } from '../../raft/types.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import { formatId } from '../membership/member.js';
-import { LogCompactor, type LogCompactorOptions } from './log-compactor.js';
+import {
+  LogCompactor,
+  type LogCompactorOptions,
+  type LogCompactorSettings,
+} from './log-compactor.js';
 
 /** The position in the log at which a snapshot is taken. */
 export interface SnapshotPoint {
@@ -12,12 +16,15 @@ export interface SnapshotPoint {
   readonly confState: ConfState;
 }
 
-export interface DiskSnapshotsOptions extends LogCompactorOptions {
+export interface SnapshotSettings extends LogCompactorSettings {
+  /** A snapshot is due when more than this many entries were applied since the last snapshot. */
+  readonly snapshotCount: number;
+}
+
+export interface DiskSnapshotsOptions extends LogCompactorOptions, SnapshotSettings {
   readonly backend: Backend;
   readonly wal: WalWriter;
   readonly localMemberId: bigint;
-  /** A snapshot is due when more than this many entries were applied since the last snapshot. */
-  readonly snapshotCount: number;
   /**
    * Records the current membership. The returned function writes the membership to the `.snap` file
    * and resolves once the file is durable.

@@ -20,11 +20,14 @@ const MAX_BYTES_WHEN_ALONE = 16 * 1024 * 1024;
  */
 export const MAX_KEPT_LOG_BYTES = 1024 * 1024 * 1024;
 
-export interface LogCompactorOptions {
+export interface LogCompactorSettings {
+  /** Number of applied entries that stay in memory for members that lag behind. */
+  readonly snapshotCatchUpEntries: number;
+}
+
+export interface LogCompactorOptions extends LogCompactorSettings {
   readonly storage: MemoryStorage;
   readonly logger: Logger;
-  /** Number of applied entries that stay in memory for members that lag behind. */
-  readonly catchUpEntries: number;
   /** Whether a member that is receiving a snapshot may still need entries that would be removed. */
   readonly needsLog: () => boolean;
   /** The configuration after the last applied change. */
@@ -46,11 +49,11 @@ export class LogCompactor {
 
   /** Must be called whenever the applied index advances. */
   onApplied(index: number): void {
-    const { storage, catchUpEntries, confState } = this.#options;
+    const { storage, snapshotCatchUpEntries, confState } = this.#options;
     const isTooLarge = storage.bytes > MAX_BYTES_WHEN_ALONE && this.#isAlone();
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;
-    const latest = index - catchUpEntries;
+    const latest = index - snapshotCatchUpEntries;
     // Keep the whole log as long as it is short, so that a second member can catch up from it.
     if (latest < 1 && !isTooLarge) return;
     const least = this.#isAlone() ? Math.max(latest, index - ENTRIES_WHEN_ALONE) : latest;

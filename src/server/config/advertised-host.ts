@@ -2,9 +2,7 @@ import { errorMessage } from '../../base/errors.js';
 import { joinHostPort, splitHostPort } from '../../net/address.js';
 import { parseUrlList } from '../../net/urls.js';
 import type { DeferredLog } from './deferred-log.js';
-import type { FlagSet } from './flag-parser.js';
-import { defaultFlagValue } from './flag-values.js';
-import type { Settings } from './settings.js';
+import type { FlagName, Settings } from './settings.js';
 
 /** The flags for listening and advertised URLs, for peers and for clients. */
 const URL_FLAGS = [
@@ -18,14 +16,13 @@ const URL_FLAGS = [
  * @param detectHost returns the address; throws if it finds none
  */
 export function advertiseDefaultHost(
-  flags: FlagSet,
   settings: Settings,
   detectHost: () => string,
   logs: DeferredLog[],
 ): void {
   const wrong = URL_FLAGS.filter(([listen, advertise]) => {
     const [listened] = settings.urls(listen);
-    return listened?.host.startsWith('0.0.0.0:') === true && isDefault(flags, advertise);
+    return listened?.host.startsWith('0.0.0.0:') === true && hasDefaultUrls(settings, advertise);
   });
   if (wrong.length === 0) return;
   let host: string;
@@ -38,21 +35,22 @@ export function advertiseDefaultHost(
   }
   // If the member does not have the default name, the initial cluster is derived from the
   // advertised URLs later, so it needs no update here.
-  const isCluster = settings.text('name') === 'default' && isDefault(flags, 'initial-cluster');
+  const isCluster =
+    settings.get('name') === 'default' &&
+    settings.get('initial-cluster') === settings.declared['initial-cluster'].defaultText;
   for (const [listen, advertise] of wrong) {
     const port = splitHostPort(settings.urls(listen)[0]?.host ?? '').port;
     const scheme = settings.urls(advertise)[0]?.scheme ?? 'http';
     const url = `${scheme}://${joinHostPort(host, port)}`;
-    flags.values.set(advertise, parseUrlList(url));
+    settings.values[advertise] = url;
     if (isCluster && advertise === 'initial-advertise-peer-urls') {
-      flags.values.set('initial-cluster', `default=${url}`);
+      settings.values['initial-cluster'] = `default=${url}`;
     }
   }
   logs.push({ level: 'info', message: 'detected default host for advertise', fields: { host } });
 }
 
-function isDefault(flags: FlagSet, name: string): boolean {
-  const spec = flags.specs.get(name);
-  if (spec === undefined) throw new TypeError(`there is no flag --${name}`);
-  return JSON.stringify(flags.values.get(name)) === JSON.stringify(defaultFlagValue(spec));
+function hasDefaultUrls(settings: Settings, name: FlagName<'string'>): boolean {
+  const defaults = parseUrlList(settings.declared[name].defaultText);
+  return JSON.stringify(settings.urls(name)) === JSON.stringify(defaults);
 }

@@ -17,14 +17,14 @@ export interface AuditConfig {
  * @throws Error if rotation is configured without a file, or if the rotation parameters are invalid
  */
 export function parseAudit(settings: Settings): AuditConfig {
-  const output = settings.text('audit-log') || undefined;
-  const rotation = settings.text('audit-log-rotation-config-json');
+  const output = settings.get('audit-log') || undefined;
+  const rotation = settings.get('audit-log-rotation-config-json');
   if (rotation !== '' && (output === undefined || output === STDOUT)) {
     throw new Error('--audit-log-rotation-config-json requires a file path as --audit-log');
   }
   return {
     output,
-    reads: settings.on('audit-log-reads'),
+    reads: settings.get('audit-log-reads'),
     rotation: rotation === '' ? undefined : parseRotation(rotation),
   };
 }

@@ -16,13 +16,13 @@ export interface BackupConfig {
 
 /** Returns undefined if the member makes no backups. */
 export function parseBackup(settings: Settings): BackupConfig | undefined {
-  const to = settings.text('backup-to');
+  const to = settings.get('backup-to');
   if (to === '') return undefined;
   return {
     to,
-    schedule: settings.text('backup-schedule'),
-    keep: settings.text('backup-keep'),
-    recipientsFile: settings.text('backup-recipients-file'),
-    passphraseFile: settings.text('backup-passphrase-file'),
+    schedule: settings.get('backup-schedule'),
+    keep: settings.get('backup-keep'),
+    recipientsFile: settings.get('backup-recipients-file'),
+    passphraseFile: settings.get('backup-passphrase-file'),
   };
 }

@@ -1,294 +1,275 @@
-import type { FlagRows } from './flag-spec.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { INT64, oneOf, someOf, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
 
 const DISCOVERY = 'discovery-config.client';
 const LOCAL_PEER = 'http://localhost:2380';
 const LOCAL_CLIENT = 'http://localhost:2379';
 
-export const MEMBER: FlagRows = {
-  name: ['string', 'default', '=', '2', 'Name of this member, unique in the cluster.'],
-  'data-dir': ['string', '', '=', '2', 'Data directory; empty: the member name followed by .etcd.'],
-  'wal-dir': ['string', '', '=', '2', 'Separate directory of the write-ahead log.'],
-  'snapshot-count': ['uint64', '10000', '=', '2', 'Applied entries between snapshots on disk.'],
-  'snapshot-catchup-entries': [
-    'uint64',
+export const MEMBER = {
+  name: valueFlag('string', 'default', 'Name of this member, unique in the cluster.', {
+    field: 'name',
+    since: '2',
+  }),
+  'data-dir': valueFlag('string', '', 'Data directory; empty: the member name followed by .etcd.', {
+    since: '2',
+  }),
+  'wal-dir': valueFlag('string', '', 'Separate directory of the write-ahead log.', { since: '2' }),
+  'snapshot-count': valueFlag(UINT64, '10000', 'Applied entries between snapshots on disk.', {
+    since: '2',
+  }),
+  'snapshot-catchup-entries': valueFlag(
+    UINT64,
     '5000',
-    '=',
-    '3.6',
     'Entries kept for slow followers after the log is compacted.',
-  ],
-  'heartbeat-interval': ['uint', '100', '=', '2', 'Heartbeat interval in milliseconds.'],
-  'election-timeout': ['uint', '1000', '=', '2', 'Election timeout in milliseconds.'],
-  'initial-election-tick-advance': [
-    'bool',
-    'true',
-    '=',
-    '3.4,3.3.4,3.2.19,3.1.14',
+    { since: '3.6' },
+  ),
+  'heartbeat-interval': valueFlag('uint', '100', 'Heartbeat interval in milliseconds.', {
+    field: 'heartbeatMillis',
+    since: '2',
+  }),
+  'election-timeout': valueFlag('uint', '1000', 'Election timeout in milliseconds.', {
+    field: 'electionMillis',
+    since: '2',
+  }),
+  'initial-election-tick-advance': boolFlag(
     'Shorten the wait before the first election after a start.',
-  ],
-  'listen-peer-urls': ['urls', LOCAL_PEER, '=', '2', 'URLs to listen on for other members.'],
-  'listen-client-urls': ['urls', LOCAL_CLIENT, '=', '2', 'URLs to listen on for clients.'],
-  'listen-client-http-urls': [
-    'urls',
+    { defaultOn: true, field: 'initialElectionTickAdvance', since: '3.4,3.3.4,3.2.19,3.1.14' },
+  ),
+  'listen-peer-urls': valueFlag(
+    URLS,
+    LOCAL_PEER,
+    'URLs on which this member accepts other members.',
+    { since: '2' },
+  ),
+  'listen-client-urls': valueFlag(
+    URLS,
+    LOCAL_CLIENT,
+    'URLs on which this member accepts clients.',
+    { since: '2' },
+  ),
+  'listen-client-http-urls': valueFlag(
+    URLS,
     '',
-    '=',
-    '3.6,3.5.8,3.4.25',
     'URLs that serve only HTTP; the other client URLs then serve only gRPC.',
-  ],
-  'listen-metrics-urls': [
-    'urls',
+    { since: '3.6,3.5.8,3.4.25' },
+  ),
+  'listen-metrics-urls': valueFlag(
+    URLS,
     '',
-    '=',
-    '3.3',
     'Additional URLs that serve only metrics and health.',
-  ],
-  'max-snapshots': ['uint', '5', '=', '2', 'Snapshot files to keep, 0 for all. Deprecated.'],
-  'max-wals': ['uint', '5', '=', '2', 'Log files to keep, 0 for all.'],
-  'quota-backend-bytes': [
-    'int64',
+    { since: '3.3' },
+  ),
+  'max-snapshots': valueFlag('uint', '5', 'Snapshot files to keep, 0 for all. Deprecated.', {
+    field: 'maxSnapshotFiles',
+    since: '2',
+  }),
+  'max-wals': valueFlag('uint', '5', 'Log files to keep, 0 for all.', {
+    field: 'maxWalFiles',
+    since: '2',
+  }),
+  'quota-backend-bytes': valueFlag(
+    INT64,
     '0',
-    '=',
-    '3.0',
     'Database size that raises the space alarm; 0: 2 GiB, below 0: none.',
-  ],
-  'backend-bbolt-freelist-type': ['string', '', '=', '3.5', 'Has no effect.'],
-  'backend-batch-interval': [
+    { field: 'quotaBackendBytes', since: '3.0' },
+  ),
+  'backend-bbolt-freelist-type': valueFlag('string', '', 'Has no effect.', { since: '3.5' }),
+  'backend-batch-interval': valueFlag(
     'duration',
     '0s',
-    '=',
-    '3.4',
     'Longest time between backend commits; 0: 100ms.',
-  ],
-  'backend-batch-limit': [
+    { since: '3.4' },
+  ),
+  'backend-batch-limit': valueFlag(
     'int',
     '0',
-    '=',
-    '3.4',
     'Maximum number of operations between backend commits; 0: 10000.',
-  ],
-  'max-txn-ops': [
-    'uint',
-    '128',
-    '=',
-    '3.3',
-    'Maximum number of operations in a branch of a transaction.',
-  ],
-  'max-request-bytes': ['uint', '1572864', '=', '3.3,3.2.10', 'Largest request in bytes.'],
-  'max-concurrent-streams': [
-    'uint32',
+    { since: '3.4' },
+  ),
+  'max-txn-ops': valueFlag('uint', '128', 'Operations that one branch of a transaction may have.', {
+    field: 'maxTxnOps',
+    since: '3.3',
+  }),
+  'max-request-bytes': valueFlag('uint', '1572864', 'Largest request in bytes.', {
+    field: 'maxRequestBytes',
+    since: '3.3,3.2.10',
+  }),
+  'max-concurrent-streams': valueFlag(
+    UINT32,
     '4294967295',
-    '=',
-    '3.6,3.5.5,3.4.20',
-    'Maximum number of concurrent streams per client connection.',
-  ],
-  'grpc-keepalive-min-time': [
+    'Calls and streams that one connection may have open.',
+    { field: 'maxConcurrentStreams', since: '3.6,3.5.5,3.4.20' },
+  ),
+  'grpc-keepalive-min-time': valueFlag(
     'duration',
     '5s',
-    '=',
-    '3.3,3.2.10',
     'Shortest allowed interval between the pings of a client.',
-  ],
-  'grpc-keepalive-interval': [
+    { since: '3.3,3.2.10' },
+  ),
+  'grpc-keepalive-interval': valueFlag(
     'duration',
     '2h0m0s',
-    '=',
-    '3.3,3.2.10',
     'Interval between pings to a client; 0: no pings.',
-  ],
-  'grpc-keepalive-timeout': [
+    { since: '3.3,3.2.10' },
+  ),
+  'grpc-keepalive-timeout': valueFlag(
     'duration',
     '20s',
-    '=',
-    '3.3,3.2.10',
     'Time in which a client must answer a ping; 0: no pings.',
-  ],
-  threads: [
+    { since: '3.3,3.2.10' },
+  ),
+  threads: valueFlag(
     'uint',
     '0',
-    '=',
-    '',
     'Threads for the connections of clients; 0: none. If not set: 2 to 4 with 4 or more cores.',
-  ],
-  'grpc-transport': [
-    'choice',
+  ),
+  'grpc-transport': valueFlag(
+    oneOf('builtin', 'grpc-js'),
     'builtin',
-    '=',
-    '',
     'Code that serves gRPC to clients: builtin, or the slower library grpc-js.',
-    ['builtin', 'grpc-js'],
-  ],
-  'socket-reuse-port': [
-    'bool',
-    'false',
-    'socket-options.reuse-port',
-    '3.5',
-    'Set SO_REUSEPORT on listeners.',
-  ],
-  'socket-reuse-address': [
-    'bool',
-    'false',
-    'socket-options.reuse-address',
-    '3.5',
-    'Has no effect: SO_REUSEADDR is always set.',
-  ],
-  'raft-read-timeout': ['duration', '5s', '', '3.5', 'Read timeout of peer connections.'],
-  'raft-write-timeout': ['duration', '5s', '', '3.5', 'Write timeout of peer connections.'],
-  'memory-mlock': ['bool', 'false', '=', '3.6', 'Lock backend pages in memory.'],
+  ),
+  'socket-reuse-port': boolFlag('Set SO_REUSEPORT on listeners.', {
+    field: 'socketReusePort',
+    since: '3.5',
+    yaml: 'socket-options.reuse-port',
+  }),
+  'socket-reuse-address': boolFlag('Has no effect: SO_REUSEADDR is always set.', {
+    since: '3.5',
+    yaml: 'socket-options.reuse-address',
+  }),
+  'raft-read-timeout': valueFlag('duration', '5s', 'Read timeout of peer connections.', {
+    since: '3.5',
+    yaml: false,
+  }),
+  'raft-write-timeout': valueFlag('duration', '5s', 'Write timeout of peer connections.', {
+    since: '3.5',
+    yaml: false,
+  }),
+  'memory-mlock': boolFlag('Lock backend pages in memory.', { field: 'memoryMlock', since: '3.6' }),
 };
 
-export const CLUSTERING: FlagRows = {
-  'initial-advertise-peer-urls': [
-    'urls',
+export const CLUSTERING = {
+  'initial-advertise-peer-urls': valueFlag(
+    URLS,
     LOCAL_PEER,
-    '=',
-    '2',
     'URLs at which the other members reach this one.',
-  ],
-  'advertise-client-urls': [
-    'urls',
+    { since: '2' },
+  ),
+  'advertise-client-urls': valueFlag(
+    URLS,
     LOCAL_CLIENT,
-    '=',
-    '2',
     'URLs at which clients reach this member.',
-  ],
-  'initial-cluster': [
+    { since: '2' },
+  ),
+  'initial-cluster': valueFlag(
     'string',
     `default=${LOCAL_PEER}`,
-    '=',
-    '2',
     'Members at bootstrap: name=url,name=url.',
-  ],
-  'initial-cluster-state': [
-    'choice',
+    { since: '2' },
+  ),
+  'initial-cluster-state': valueFlag(
+    oneOf('new', 'existing'),
     'new',
-    '=',
-    '2',
     'Start a new cluster or join an existing one.',
-    ['new', 'existing'],
-  ],
-  'initial-cluster-token': [
+    { since: '2' },
+  ),
+  'initial-cluster-token': valueFlag(
     'string',
     'etcd-cluster',
-    '=',
-    '2',
     'Text that is hashed into the ids of members; unique for each cluster.',
-  ],
-  'strict-reconfig-check': [
-    'bool',
-    'true',
-    '=',
-    '2',
-    'Reject member changes that would lose quorum.',
-  ],
-  'pre-vote': ['bool', 'true', '=', '3.4', 'Check that an election can be won before starting it.'],
-  'discovery-token': [
-    'string',
-    '',
-    'discovery-config.token',
-    '3.6',
-    'Token of the new cluster at the discovery service.',
-  ],
-  'discovery-endpoints': [
-    'uniqueList',
-    '',
-    `${DISCOVERY}.endpoints`,
-    '3.6',
-    'Endpoints of the discovery service.',
-  ],
-  'discovery-dial-timeout': [
+    { field: 'initialClusterToken', since: '2' },
+  ),
+  'strict-reconfig-check': boolFlag('Reject member changes that would lose quorum.', {
+    defaultOn: true,
+    field: 'strictReconfigCheck',
+    since: '2',
+  }),
+  'pre-vote': boolFlag('Check that an election can be won before starting it.', {
+    defaultOn: true,
+    field: 'preVote',
+    since: '3.4',
+  }),
+  'discovery-token': valueFlag('string', '', 'Token of the new cluster at the discovery service.', {
+    since: '3.6',
+    yaml: 'discovery-config.token',
+  }),
+  'discovery-endpoints': valueFlag(UNIQUE_LIST, '', 'Endpoints of the discovery service.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.endpoints`,
+  }),
+  'discovery-dial-timeout': valueFlag('duration', '2s', 'Dial timeout of discovery.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.dial-timeout`,
+  }),
+  'discovery-request-timeout': valueFlag('duration', '5s', 'Request timeout of discovery.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.request-timeout`,
+  }),
+  'discovery-keepalive-time': valueFlag(
     'duration',
     '2s',
-    `${DISCOVERY}.dial-timeout`,
-    '3.6',
-    'Dial timeout of discovery.',
-  ],
-  'discovery-request-timeout': [
-    'duration',
-    '5s',
-    `${DISCOVERY}.request-timeout`,
-    '3.6',
-    'Request timeout of discovery.',
-  ],
-  'discovery-keepalive-time': [
-    'duration',
-    '2s',
-    `${DISCOVERY}.keepalive-time`,
-    '3.6',
     'Interval between pings on discovery connections.',
-  ],
-  'discovery-keepalive-timeout': [
+    { since: '3.6', yaml: `${DISCOVERY}.keepalive-time` },
+  ),
+  'discovery-keepalive-timeout': valueFlag(
     'duration',
     '6s',
-    `${DISCOVERY}.keepalive-timeout`,
-    '3.6',
     'Ping timeout of discovery connections.',
-  ],
-  'discovery-insecure-transport': [
-    'bool',
-    'true',
-    `${DISCOVERY}.secure.insecure-transport`,
-    '3.6',
-    'Connect to the discovery service without TLS.',
-  ],
-  'discovery-insecure-skip-tls-verify': [
-    'bool',
-    'false',
-    `${DISCOVERY}.secure.insecure-skip-tls-verify`,
-    '3.6',
+    { since: '3.6', yaml: `${DISCOVERY}.keepalive-timeout` },
+  ),
+  'discovery-insecure-transport': boolFlag('Connect to the discovery service without TLS.', {
+    defaultOn: true,
+    since: '3.6',
+    yaml: `${DISCOVERY}.secure.insecure-transport`,
+  }),
+  'discovery-insecure-skip-tls-verify': boolFlag(
     'Do not verify the certificate of the discovery service.',
-  ],
-  'discovery-cert': [
-    'string',
-    '',
-    `${DISCOVERY}.secure.cert`,
-    '3.6',
-    'Client certificate for the discovery service.',
-  ],
-  'discovery-key': ['string', '', `${DISCOVERY}.secure.key`, '3.6', 'Key of --discovery-cert.'],
-  'discovery-cacert': [
-    'string',
-    '',
-    `${DISCOVERY}.secure.cacert`,
-    '3.6',
-    'Trusted CAs of the discovery service.',
-  ],
-  'discovery-user': [
-    'string',
-    '',
-    `${DISCOVERY}.auth.username`,
-    '3.6',
-    'User name at the discovery service.',
-  ],
-  'discovery-password': [
-    'string',
-    '',
-    `${DISCOVERY}.auth.password`,
-    '3.6',
-    'Password of the discovery user.',
-  ],
-  'discovery-srv': ['string', '', '=', '2', 'DNS domain whose SRV records list the members.'],
-  'discovery-srv-name': ['string', '', '=', '3.4', 'Suffix of the SRV service name.'],
-  'discovery-fallback': [
-    'choice',
+    { since: '3.6', yaml: `${DISCOVERY}.secure.insecure-skip-tls-verify` },
+  ),
+  'discovery-cert': valueFlag('string', '', 'Client certificate for the discovery service.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.secure.cert`,
+  }),
+  'discovery-key': valueFlag('string', '', 'Key of --discovery-cert.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.secure.key`,
+  }),
+  'discovery-cacert': valueFlag('string', '', 'Trusted CAs of the discovery service.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.secure.cacert`,
+  }),
+  'discovery-user': valueFlag('string', '', 'User name at the discovery service.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.auth.username`,
+  }),
+  'discovery-password': valueFlag('string', '', 'Password of the discovery user.', {
+    since: '3.6',
+    yaml: `${DISCOVERY}.auth.password`,
+  }),
+  'discovery-srv': valueFlag('string', '', 'DNS domain whose SRV records list the members.', {
+    since: '2',
+  }),
+  'discovery-srv-name': valueFlag('string', '', 'Suffix of the SRV service name.', {
+    since: '3.4',
+  }),
+  'discovery-fallback': valueFlag(
+    oneOf('exit', 'proxy'),
     'exit',
-    '',
-    '2',
     'What to do when discovery fails; only exit is supported.',
-    ['exit', 'proxy'],
-  ],
-  'max-learners': ['int', '1', '=', '3.6', 'Maximum number of learners in the cluster.'],
-  'force-new-cluster': [
-    'bool',
-    'false',
-    '=',
-    '2',
+    { since: '2', yaml: false },
+  ),
+  'max-learners': valueFlag('int', '1', 'Maximum number of learners in the cluster.', {
+    field: 'maxLearners',
+    since: '3.6',
+  }),
+  'force-new-cluster': boolFlag(
     'Start a new cluster that consists of this member, with its data.',
-  ],
-  'v2-deprecation': [
-    'choices',
+    { field: 'forceNewCluster', since: '2' },
+  ),
+  'v2-deprecation': valueFlag(
+    someOf('write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'),
     '',
-    '',
-    '3.5',
     'Has no effect. Deprecated.',
-    ['write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'],
-  ],
+    { since: '3.5', yaml: false },
+  ),
 };

@@ -1,13 +1,28 @@
+import type { Flag, Flags } from '../../base/flags/declaration.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
-import { EMPTY_REFUSAL, type FlagSpec, refusesEmpty } from './flag-spec.js';
+import { EMPTY_REFUSAL, refusesEmpty } from './settings.js';
 import type { YamlDocument, YamlMap, YamlValue } from './yaml-document.js';
 
+/** A flag that the configuration file can set. */
+export interface FileKey {
+  readonly name: string;
+  readonly flag: Flag;
+  /** The keys from the top of the file, with dots between them. */
+  readonly path: string;
+}
+
+export function fileKeys(flags: Flags): FileKey[] {
+  return Object.entries(flags).flatMap(([name, flag]) =>
+    flag.yaml === false ? [] : [{ name, flag, path: flag.yaml ?? name }],
+  );
+}
+
 /** Maps each key to a flag or to a nested section. */
-type Section = Map<string, FlagSpec | Section>;
+type Section = Map<string, FileKey | Section>;
 
 export interface FileSettings {
-  readonly found: ReadonlyMap<FlagSpec, YamlValue>;
+  readonly found: ReadonlyMap<FileKey, YamlValue>;
   /** Unknown keys, with the path of their sections. */
   readonly unknown: readonly { readonly path: string; readonly value: YamlValue }[];
 }
@@ -18,15 +33,15 @@ export interface FileSettings {
  * @throws ConfigFileError if a section has a value that is not a map; Error if a setting is empty
  *   that must not be
  */
-export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSettings {
-  const found = new Map<FlagSpec, YamlValue>();
+export function findSettings(keys: readonly FileKey[], root: YamlMap): FileSettings {
+  const found = new Map<FileKey, YamlValue>();
   const unknown: { path: string; value: YamlValue }[] = [];
   const visit = (map: YamlMap, section: Section, before: string): void => {
     for (const [key, value] of [...map.entries].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
       const path = before + key;
       const meant = section.get(key.toLowerCase());
       if (meant === undefined) unknown.push({ path, value });
-      else if (!(meant instanceof Map) && refusesEmpty(meant) && isEmpty(value)) {
+      else if (!(meant instanceof Map) && refusesEmpty(meant.flag) && isEmpty(value)) {
         throw new Error(`invalid value for ${path} in line ${value.line}: ${EMPTY_REFUSAL}`);
       } else if (isNull(value)) continue;
       else if (!(meant instanceof Map)) found.set(meant, value);
@@ -41,7 +56,7 @@ export function findSettings(specs: readonly FlagSpec[], root: YamlMap): FileSet
       }
     }
   };
-  visit(root, sectionsOf(specs), '');
+  visit(root, sectionsOf(keys), '');
   return { found, unknown };
 }
 
@@ -49,11 +64,10 @@ function isEmpty(value: YamlValue): boolean {
   return isNull(value) || (value.kind === 'scalar' && value.text === '');
 }
 
-function sectionsOf(specs: readonly FlagSpec[]): Section {
+function sectionsOf(keys: readonly FileKey[]): Section {
   const root: Section = new Map();
-  for (const spec of specs) {
-    if (spec.yaml === undefined) continue;
-    const path = spec.yaml.split('.');
+  for (const key of keys) {
+    const path = key.path.split('.');
     const last = path.pop() ?? '';
     let section = root;
     for (const name of path) {
@@ -62,7 +76,7 @@ function sectionsOf(specs: readonly FlagSpec[]): Section {
       section.set(name, inner);
       section = inner;
     }
-    section.set(last, spec);
+    section.set(last, key);
   }
   return root;
 }
@@ -71,7 +85,7 @@ function sectionsOf(specs: readonly FlagSpec[]): Section {
 export function warnIgnored(
   document: YamlDocument,
   { unknown }: FileSettings,
-  specs: readonly FlagSpec[],
+  keys: readonly FileKey[],
   logs: DeferredLog[],
 ): void {
   for (const { key, line } of document.repeatedKeys) {
@@ -92,8 +106,8 @@ export function warnIgnored(
   const ignored = unknown.filter(({ value }) => !document.referenced.has(value));
   if (ignored.length === 0) return;
   const places = ignored.flatMap(({ path }) => {
-    const spec = specs.find(({ name, yaml }) => name === path.toLowerCase() && yaml !== undefined);
-    return spec === undefined ? [] : [`${path} is ${spec.yaml}`];
+    const key = keys.find(({ name }) => name === path.toLowerCase());
+    return key === undefined ? [] : [`${path} is ${key.path}`];
   });
   logs.push({
     level: 'warn',

@@ -1,19 +1,12 @@
 import { errorMessage } from '../../base/errors.js';
+import type { Flag } from '../../base/flags/declaration.js';
+import { NANOS_PER_MILLI, parseFlagValue } from '../../base/flags/flag-values.js';
 import { parseGoDuration } from '../../base/go-format.js';
-import { parseUrlList } from '../../net/urls.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
-import { findSettings, warnIgnored } from './config-file-keys.js';
+import { type FileKey, fileKeys, findSettings, warnIgnored } from './config-file-keys.js';
 import type { DeferredLog } from './deferred-log.js';
-import { parseFeatureGates } from './feature-gates.js';
-import type { FlagSet } from './flag-parser.js';
-import type { FlagSpec } from './flag-spec.js';
-import {
-  type FlagValue,
-  INTEGER_BOUNDS,
-  type IntegerKind,
-  parseOrigins,
-  uniqueList,
-} from './flag-values.js';
+import type { Settings } from './settings.js';
+import { INT64, MAX_UINT32, ORIGINS, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
 import { parseYamlDocument, type YamlDocument, type YamlValue } from './yaml-document.js';
 import { decodeYaml } from './yaml-text.js';
 
@@ -32,7 +25,7 @@ export class ConfigFileFatal extends Error {}
  * @throws ConfigFileFatal, ConfigFileError, or Error with etcd's text
  */
 export function applyConfigFile(
-  flags: FlagSet,
+  settings: Settings,
   file: string | Uint8Array,
   logs: DeferredLog[],
 ): void {
@@ -49,20 +42,20 @@ export function applyConfigFile(
     const type = jsonType(root);
     throw decodeError(`cannot unmarshal ${type} into Go value of type embed.configYAML`, root);
   }
-  const specs = [...flags.specs.values()];
-  const settings = findSettings(specs, root);
-  warnIgnored(document, settings, specs, logs);
-  for (const [spec, value] of settings.found) {
-    const read = readValue(spec, value);
+  const keys = fileKeys(settings.declared);
+  const inFile = findSettings(keys, root);
+  warnIgnored(document, inFile, keys, logs);
+  for (const [key, value] of inFile.found) {
+    const read = readValue(key, value);
     if (read === undefined) continue;
-    flags.values.set(spec.name, read);
-    flags.explicit.add(spec.name);
+    settings.values[key.name] = read;
+    settings.given.add(key.name);
   }
   const peerSection = root.entries.get(PEER_SECTION);
   // etcd rejects an empty peer section, although it ignores all other empty sections.
   if (peerSection !== undefined && isNull(peerSection)) throw new Error(`invalid ${PEER_SECTION}`);
-  if (flags.values.get('self-signed-cert-validity') === 0) {
-    flags.values.set('self-signed-cert-validity', 1);
+  if (settings.get('self-signed-cert-validity') === 0n) {
+    settings.values['self-signed-cert-validity'] = 1n;
   }
 }
 
@@ -76,38 +69,29 @@ function readDocument(file: string | Uint8Array): YamlDocument {
 }
 
 /** Returns the value of a setting, or undefined if the flag keeps its default. */
-function readValue(spec: FlagSpec, value: YamlValue): FlagValue | undefined {
-  switch (spec.kind) {
+function readValue(key: FileKey, value: YamlValue): unknown {
+  const { name, flag } = key;
+  const { kind, valueType } = flag;
+  const read = valueType?.read ?? parseFlagValue[kind];
+  switch (kind) {
     case 'bool':
       if (value.kind !== 'scalar' || typeof value.value !== 'boolean') {
-        throw mismatch(spec, value, 'bool', 'true or false');
+        throw mismatch(key, value, 'bool', 'true or false');
       }
       return value.value;
-    case 'urls':
-      return urls(spec, text(spec, value));
-    case 'origins':
-      return origins(text(spec, value));
-    case 'uniqueList':
-      // `host-whitelist` is a comma-separated string. All other settings of this kind are YAML
-      // lists.
-      return spec.name === 'host-whitelist'
-        ? uniqueList(text(spec, value))
-        : [...new Set(sequence(spec, value))].sort();
-    case 'list':
-      return sequence(spec, value);
-    case 'featureGates':
-      parseFeatureGates(text(spec, value));
-      return text(spec, value);
     case 'string':
-    case 'choice':
-      return text(spec, value);
-    case 'choices':
-    case 'ignored':
-      return undefined;
+      if (valueType === URLS) return urls(key, text(key, value));
+      // As in etcd, the cluster state is checked later, with another error text.
+      return name === 'initial-cluster-state' ? text(key, value) : read(text(key, value));
+    case 'strings':
+      // These two are comma-separated strings. All other lists are YAML lists.
+      if (valueType === ORIGINS || name === 'host-whitelist') return read(text(key, value));
+      if (valueType === UNIQUE_LIST) return [...new Set(sequence(key, value))].sort();
+      return sequence(key, value);
     case 'duration':
-      return integer(spec, value, 'int64', 'time.Duration');
+      return Number(integer(key, value)) / NANOS_PER_MILLI;
     default:
-      return integer(spec, value, spec.kind, spec.kind);
+      return read(String(integer(key, value)));
   }
 }
 
@@ -115,23 +99,29 @@ function readValue(spec: FlagSpec, value: YamlValue): FlagValue | undefined {
  * Returns the value of a string setting. Numbers and booleans are accepted as they are written:
  * `0123` stays `0123`.
  */
-function text(spec: FlagSpec, value: YamlValue): string {
+function text(key: FileKey, value: YamlValue): string {
   if (value.kind === 'scalar') return value.text;
   const hint = value.kind === 'list' ? 'a comma-separated string, not a list' : 'a string';
-  throw mismatch(spec, value, 'string', hint);
+  throw mismatch(key, value, 'string', hint);
 }
 
-function integer(spec: FlagSpec, value: YamlValue, kind: IntegerKind, type: string): number {
+function integer(key: FileKey, value: YamlValue): bigint {
   const number = value.kind === 'scalar' ? value.value : undefined;
-  const [lowest, highest] = INTEGER_BOUNDS[kind];
-  if (typeof number !== 'bigint' || number < lowest || number > highest) {
-    throw mismatch(spec, value, type, integerHint(spec, value));
-  }
-  return Number(number);
+  const [type, lowest, highest] = integerType(key.flag);
+  if (typeof number === 'bigint' && number >= lowest && number <= highest) return number;
+  throw mismatch(key, value, type, integerHint(key, value));
 }
 
-function integerHint(spec: FlagSpec, value: YamlValue): string {
-  if (spec.kind !== 'duration') return 'a whole number';
+/** Returns Go's name of the type, and its lowest and highest value. */
+function integerType({ kind, valueType }: Flag): readonly [string, bigint, bigint] {
+  if (valueType === UINT32) return ['uint32', 0n, MAX_UINT32];
+  if (kind === 'uint') return [valueType === UINT64 ? 'uint64' : 'uint', 0n, 2n ** 64n - 1n];
+  const name = valueType === INT64 ? 'int64' : 'int';
+  return [kind === 'duration' ? 'time.Duration' : name, -(2n ** 63n), 2n ** 63n - 1n];
+}
+
+function integerHint(key: FileKey, value: YamlValue): string {
+  if (key.flag.kind !== 'duration') return 'a whole number';
   try {
     if (value.kind === 'scalar') return `nanoseconds: ${parseGoDuration(value.text)}`;
   } catch {
@@ -140,38 +130,33 @@ function integerHint(spec: FlagSpec, value: YamlValue): string {
   return 'a number of nanoseconds';
 }
 
-function sequence(spec: FlagSpec, value: YamlValue): string[] {
+function sequence(key: FileKey, value: YamlValue): string[] {
   if (value.kind !== 'list') {
     throw mismatch(
-      spec,
+      key,
       value,
       '[]string',
       `a list: [${value.kind === 'scalar' ? value.text : ''}]`,
     );
   }
-  return value.items.map((item) => (isNull(item) ? '' : text(spec, item)));
+  return value.items.map((item) => (isNull(item) ? '' : text(key, item)));
 }
 
-function urls(spec: FlagSpec, text: string): FlagValue | undefined {
-  if (text === '') return undefined;
+function urls(key: FileKey, text: string): string | undefined {
   try {
-    return parseUrlList(text);
+    return URLS.read(text);
   } catch (error) {
     // etcd prints the wrong flag name here.
-    const name = spec.name === 'advertise-client-urls' ? 'advertise-peer-urls' : spec.name;
+    const name = key.name === 'advertise-client-urls' ? 'advertise-peer-urls' : key.name;
     throw new ConfigFileFatal(`unexpected error setting up ${name}: ${errorMessage(error)}`);
   }
 }
 
-function origins(list: string): FlagValue | undefined {
-  return list === '' ? undefined : parseOrigins(list);
-}
-
-function mismatch(spec: FlagSpec, value: YamlValue, type: string, hint: string): Error {
+function mismatch(key: FileKey, value: YamlValue, type: string, hint: string): Error {
   const isNumber = jsonType(value) === 'number' && value.kind === 'scalar';
   const shown = isNumber ? `number ${value.value}` : jsonType(value);
   return decodeError(
-    `cannot unmarshal ${shown} into Go struct field configYAML.${spec.yaml} of type ${type}`,
+    `cannot unmarshal ${shown} into Go struct field configYAML.${key.path} of type ${type}`,
     value,
     hint,
   );

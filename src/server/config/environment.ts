@@ -1,9 +1,9 @@
 import { errorMessage } from '../../base/errors.js';
+import type { Flag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { withoutPassword } from '../../platform/command-line.js';
 import type { DeferredLog } from './deferred-log.js';
-import { type FlagSet, setFlag } from './flag-parser.js';
-import { refusesEmpty } from './flag-spec.js';
+import { refusesEmpty, type Settings } from './settings.js';
 
 const PREFIX = 'ETCD_';
 
@@ -36,11 +36,11 @@ function environmentName(flag: string): string {
  * @throws EnvironmentConflict if the command line sets the same flag, or Error for an invalid value
  */
 export function applyEnvironment(
-  flags: FlagSet,
+  settings: Settings,
   environment: Readonly<Record<string, string | undefined>>,
   logs: DeferredLog[],
 ): void {
-  const onCommandLine = new Set([...flags.explicit].map(environmentName));
+  const onCommandLine = new Set([...settings.given].map(environmentName));
   const used = new Set(['ETCD_VERSION', ARCHITECTURE_VARIABLE]);
   const version = environment.ETCD_VERSION;
   if (version !== undefined && version !== '') {
@@ -50,22 +50,22 @@ export function applyEnvironment(
       fields: { key: 'ETCD_VERSION', value: version },
     });
   }
-  for (const spec of flags.specs.values()) {
-    const variable = environmentName(spec.name);
+  for (const [name, flag] of Object.entries<Flag>(settings.declared)) {
+    const variable = environmentName(name);
     const value = environment[variable];
     if (value === undefined || onCommandLine.has(variable) || used.has(variable)) continue;
-    if (value === '' && !refusesEmpty(spec)) continue;
+    if (value === '' && !refusesEmpty(flag)) continue;
     used.add(variable);
     logs.push({
       level: 'info',
       message: 'recognized and used environment variable',
       fields: {
         'variable-name': variable,
-        'variable-value': withoutPassword(spec.name, value),
+        'variable-value': withoutPassword(name, value),
       },
     });
     try {
-      setFlag(flags, spec, value);
+      settings.set({ name, spelling: name, flag }, value);
     } catch (error) {
       const reason = errorMessage(error);
       throw new Error(`invalid value ${quoteGo(value)} for ${variable}: ${reason}`);

@@ -1,38 +1,29 @@
+import { boolFlag, type Flag, type Flags } from '../../base/flags/declaration.js';
 import { CLUSTERING, MEMBER } from './cluster-flags.js';
-import type { FlagRows, FlagSection, FlagSpec } from './flag-spec.js';
 import { FEATURES, IGNORED, OBSERVING, OTHER, SECURITY } from './service-flags.js';
+import { ANYTHING } from './value-types.js';
 
-function section(name: FlagSection, rows: FlagRows): FlagSpec[] {
-  return Object.entries(rows).map(([flag, [kind, defaultText, yaml, since, help, choices]]) => ({
-    name: flag,
-    kind,
-    section: name,
-    defaultText,
-    yaml: yaml === '=' ? flag : yaml === '' ? undefined : yaml,
-    since,
-    help,
-    choices: choices ?? [],
-  }));
-}
+const IGNORED_FLAG: Flag = {
+  ...boolFlag('', { hidden: true, since: '2', yaml: false }),
+  valueType: ANYTHING,
+};
+
+/** The flags of the server under the headings of the help text. */
+export const SECTIONS: Readonly<Record<string, Flags>> = {
+  Member: MEMBER,
+  Clustering: CLUSTERING,
+  Security: SECURITY,
+  'Logging, monitoring and tracing': OBSERVING,
+  Features: FEATURES,
+  Other: { ...OTHER, ...Object.fromEntries(IGNORED.map((name) => [name, IGNORED_FLAG])) },
+};
+
+export type ServerFlags = typeof MEMBER &
+  typeof CLUSTERING &
+  typeof SECURITY &
+  typeof OBSERVING &
+  typeof FEATURES &
+  typeof OTHER;
 
 /** All flags of the server, in the order of the help text. */
-export const FLAG_SPECS: readonly FlagSpec[] = [
-  ...section('Member', MEMBER),
-  ...section('Clustering', CLUSTERING),
-  ...section('Security', SECURITY),
-  ...section('Logging, monitoring and tracing', OBSERVING),
-  ...section('Features', FEATURES),
-  ...section('Other', OTHER),
-  ...IGNORED.map(
-    (name): FlagSpec => ({
-      name,
-      kind: 'ignored',
-      section: 'Other',
-      defaultText: '',
-      yaml: undefined,
-      since: '2',
-      help: '',
-      choices: [],
-    }),
-  ),
-];
+export const SERVER_FLAGS: ServerFlags = Object.assign({}, ...Object.values(SECTIONS));

@@ -9,8 +9,6 @@ import { applyConfigFile, ConfigFileFatal } from './config-file.js';
 import { ConfigFileError } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
 import { applyEnvironment, EnvironmentConflict } from './environment.js';
-import { type FlagSet, newFlagSet, parseCommandLine } from './flag-parser.js';
-import { FLAG_SPECS } from './flag-table.js';
 import { buildServerConfig, type ServerConfig } from './server-config.js';
 import { Settings } from './settings.js';
 import { flagHelp, USAGE } from './usage.js';
@@ -66,17 +64,16 @@ export function parseServerConfig(
   detectHost: () => string = defaultHost,
 ): ParsedServerConfig {
   const logs: DeferredLog[] = [];
-  const flags = newFlagSet(FLAG_SPECS);
+  const flags = new Settings();
   try {
-    const words = parseCommandLine(flags, argv);
-    if (words[0] === undefined && flags.values.get('version') === true) {
+    const words = flags.parse(argv);
+    if (words[0] === undefined && flags.get('version')) {
       return exit(0, logs, { stdout: versionText(build) });
     }
     if (words[0] !== undefined) throw new Error(`${quoteGo(words[0])} is not a valid flag`);
-    const source = readFlags(flags, environment, readFile, logs);
-    const settings = new Settings(source);
+    const settings = readFlags(flags, environment, readFile, logs);
     logs.push(running(argv));
-    advertiseDefaultHost(source, settings, detectHost, logs);
+    advertiseDefaultHost(settings, detectHost, logs);
     return { kind: 'config', config: buildServerConfig(settings, logs), logs };
   } catch (error) {
     return explain(error, argv, logs);
@@ -85,19 +82,18 @@ export function parseServerConfig(
 
 /** Returns the values of all flags, taken from the configuration file if one is given. */
 function readFlags(
-  flags: FlagSet,
+  flags: Settings,
   environment: Environment,
   readFile: ReadConfigFile,
   logs: DeferredLog[],
-): FlagSet {
-  const path = String(flags.values.get('config-file')) || environment.ETCD_CONFIG_FILE || '';
+): Settings {
+  const path = flags.get('config-file') || environment.ETCD_CONFIG_FILE || '';
   const fromFile = path !== '';
   // As in etcd, flags have no effect if there is a configuration file; only their syntax is
   // checked.
-  const source = fromFile ? newFlagSet(FLAG_SPECS) : flags;
-  const settings = new Settings(source);
+  const settings = fromFile ? new Settings() : flags;
   if (fromFile) {
-    applyConfigFile(source, readConfigFile(readFile, path), logs);
+    applyConfigFile(settings, readConfigFile(readFile, path), logs);
     logs.push({
       level: 'info',
       message:
@@ -105,12 +101,12 @@ function readFlags(
       fields: { path },
     });
   } else {
-    applyEnvironment(source, environment, logs);
+    applyEnvironment(settings, environment, logs);
   }
-  leaveBootstrapToDiscovery(source, settings, fromFile);
+  leaveBootstrapToDiscovery(settings, fromFile);
   validate(settings, fromFile, logs);
   warnDeprecated(settings, logs);
-  return source;
+  return settings;
 }
 
 function readConfigFile(readFile: ReadConfigFile, path: string): string | Uint8Array {
@@ -126,12 +122,12 @@ function readConfigFile(readFile: ReadConfigFile, path: string): string | Uint8A
 }
 
 /** Clears the default of `--initial-cluster` if the members are found by discovery. */
-function leaveBootstrapToDiscovery(flags: FlagSet, settings: Settings, fromFile: boolean): void {
+function leaveBootstrapToDiscovery(settings: Settings, fromFile: boolean): void {
   const discovered =
-    settings.text('discovery-srv') !== '' ||
-    settings.list('discovery-endpoints').length > 0 ||
-    (!fromFile && settings.text('discovery-srv-name') !== '');
-  if (discovered && !settings.isSet('initial-cluster')) flags.values.set('initial-cluster', '');
+    settings.get('discovery-srv') !== '' ||
+    settings.get('discovery-endpoints').length > 0 ||
+    (!fromFile && settings.get('discovery-srv-name') !== '');
+  if (discovered && !settings.isSet('initial-cluster')) settings.values['initial-cluster'] = '';
 }
 
 function warnDeprecated(settings: Settings, logs: DeferredLog[]): void {

@@ -2,8 +2,11 @@ import { errorMessage } from '../../base/errors.js';
 import { formatGoDuration, parseGoDuration, quoteGo } from '../../base/go-format.js';
 import type { LogLevel } from '../../base/logger.js';
 import type { ClusterDiscovery } from '../../member/bootstrap/cluster-discovery.js';
+import type { OpenMemberSettings } from '../../member/bootstrap/open-member-options.js';
+import type { PurgeSettings } from '../../member/file-purger.js';
 import type { MemberUrl } from '../../net/address.js';
 import { parseInitialCluster } from '../../net/urls.js';
+import type { ServiceSettings } from '../../services/services.js';
 import type { TlsConfig } from '../../tls/tls-config.js';
 import { type AuditConfig, parseAudit } from './audit-config.js';
 import { type BackupConfig, parseBackup } from './backup-config.js';
@@ -15,11 +18,11 @@ import {
   parseFeatureGates,
   resolveFeatureGates,
 } from './feature-gates.js';
-import { ANY_ORIGIN } from './flag-values.js';
 import { type LogRotation, parseLogRotation } from './log-rotation.js';
-import type { Settings } from './settings.js';
+import type { FlagName, Settings } from './settings.js';
 import { clientTls, peerTls } from './tls-settings.js';
 import { parseTracing, type TracingConfig } from './tracing-config.js';
+import { ANY_ORIGIN } from './value-types.js';
 
 /** How much history automatic compaction keeps. */
 export type AutoCompaction =
@@ -39,27 +42,28 @@ export interface LogConfig {
   readonly rotation: LogRotation | undefined;
 }
 
+/** Settings of a member that no flag sets directly. */
+type NotConfigured =
+  | 'applySliceMillis'
+  | 'leaseCheckpointMillis'
+  | 'onProposed'
+  | 'persistsLeaseCheckpoints'
+  | 'prioritizesLeaseRevoke'
+  | 'walSegmentBytes';
+
 /**
  * The configuration of one member. Durations are in milliseconds and sizes in bytes. Where 0 means
  * "default" in etcd's flags, the default is filled in, unless a field says otherwise.
  */
-export interface ServerConfig {
+export interface ServerConfig
+  extends Omit<OpenMemberSettings, NotConfigured>,
+    PurgeSettings,
+    ServiceSettings {
   readonly name: string;
   readonly dataDir: string;
   /** Undefined: inside the data directory. */
   readonly walDir: string | undefined;
-  readonly snapshotCount: number;
-  readonly snapshotCatchUpEntries: number;
-  /** Number of files to keep; 0: all. */
-  readonly maxSnapshotFiles: number;
-  /** Number of files to keep; 0: all. */
-  readonly maxWalFiles: number;
-  readonly heartbeatMillis: number;
   readonly electionMillis: number;
-  /** Number of heartbeat intervals in an election timeout. */
-  readonly electionTicks: number;
-  readonly initialElectionTickAdvance: boolean;
-  readonly preVote: boolean;
 
   readonly listenPeerUrls: readonly MemberUrl[];
   readonly listenClientUrls: readonly MemberUrl[];
@@ -96,28 +100,21 @@ export interface ServerConfig {
   /** Where to find the members if they are not given by `--initial-cluster`. */
   readonly discovery: ClusterDiscovery | undefined;
   readonly strictReconfigCheck: boolean;
-  readonly maxLearners: number;
   readonly forceNewCluster: boolean;
 
-  /** The value as given: 0 means the default of 2 GiB, a negative number means no quota. */
-  readonly quotaBackendBytes: number;
   readonly backendBatchMillis: number;
   readonly backendBatchLimit: number;
   readonly backendFreelistType: 'array' | 'map';
   readonly bootstrapDefragThresholdMegabytes: number;
-  readonly unsafeNoFsync: boolean;
   /** Whether the database stays in memory instead of being swapped out. */
   readonly memoryMlock: boolean;
 
-  readonly maxTxnOps: number;
-  readonly maxRequestBytes: number;
   readonly maxConcurrentStreams: number;
   readonly keepAlive: {
     readonly minTimeMillis: number;
     readonly intervalMillis: number;
     readonly timeoutMillis: number;
   };
-  readonly warningApplyMillis: number;
   readonly warningUnaryRequestMillis: number;
   /** Time limit of a request: 5 s plus two election timeouts. */
   readonly requestTimeoutMillis: number;
@@ -128,7 +125,6 @@ export interface ServerConfig {
   /** 0: no check. */
   readonly corruptCheckMillis: number;
   readonly compactHashCheckMillis: number;
-  readonly watchProgressNotifyMillis: number;
   /** 0: no check. */
   readonly downgradeCheckMillis: number;
 
@@ -136,7 +132,6 @@ export interface ServerConfig {
   readonly peerTls: TlsConfig;
   readonly authToken: string;
   readonly authTokenTtlSeconds: number;
-  readonly bcryptCost: number;
   /** Allowed origins; `*` as the only entry allows all. */
   readonly cors: readonly string[];
   /** Allowed host names. If the list contains `*`, all host names are allowed. */
@@ -166,7 +161,8 @@ const DEFAULT_INITIAL_CLUSTER = 'default=http://localhost:2380';
 type Note = (level: LogLevel, message: string, fields?: DeferredLog['fields']) => void;
 
 /**
- * Builds the configuration from validated settings.
+ * Builds the configuration from validated settings. A flag that declares a `field` needs no code
+ * here.
  * @throws Error with etcd's text, for errors that etcd reports only at start
  */
 export function buildServerConfig(settings: Settings, logs: DeferredLog[]): ServerConfig {
@@ -175,6 +171,7 @@ export function buildServerConfig(settings: Settings, logs: DeferredLog[]): Serv
   };
   refuseSharedHttpUrl(settings);
   return Object.freeze({
+    ...settings.fields(),
     ...identity(settings, note),
     ...raft(settings, note),
     ...addresses(settings),
@@ -190,10 +187,10 @@ export function buildServerConfig(settings: Settings, logs: DeferredLog[]): Serv
     backup: parseBackup(settings),
     tracing: parseTracing(settings),
     // As in etcd, the log level debug enables the profiles, too.
-    enablePprof: settings.on('enable-pprof') || logLevel(settings.text('log-level')) === 'debug',
-    metrics: settings.text('metrics') === 'extensive' ? 'extensive' : 'basic',
-    features: resolveFeatureGates(parseFeatureGates(settings.text('feature-gates'))),
-    explicitFeatures: parseFeatureGates(settings.text('feature-gates')),
+    enablePprof: settings.get('enable-pprof') || logLevel(settings.get('log-level')) === 'debug',
+    metrics: settings.get('metrics') === 'extensive' ? 'extensive' : 'basic',
+    features: resolveFeatureGates(parseFeatureGates(settings.get('feature-gates'))),
+    explicitFeatures: parseFeatureGates(settings.get('feature-gates')),
   } satisfies ServerConfig);
 }
 
@@ -209,13 +206,13 @@ function refuseSharedHttpUrl(settings: Settings): void {
 }
 
 function identity(settings: Settings, note: Note) {
-  const name = settings.text('name');
-  let dataDir = settings.text('data-dir');
+  const name = settings.get('name');
+  let dataDir = settings.get('data-dir');
   if (dataDir === '') {
     dataDir = `${name}.etcd`;
     note('warn', "'data-dir' was empty; using default", { 'data-dir': dataDir });
   }
-  return { name, dataDir, walDir: settings.text('wal-dir') || undefined };
+  return { dataDir, walDir: settings.get('wal-dir') || undefined };
 }
 
 function raft(settings: Settings, note: Note) {
@@ -224,27 +221,21 @@ function raft(settings: Settings, note: Note) {
   return {
     snapshotCount: orDefault(settings, 'snapshot-count', 10_000, note),
     snapshotCatchUpEntries: orDefault(settings, 'snapshot-catchup-entries', 5000, note),
-    maxSnapshotFiles: settings.number('max-snapshots'),
-    maxWalFiles: settings.number('max-wals'),
-    heartbeatMillis,
-    electionMillis,
     electionTicks: Math.floor(electionMillis / heartbeatMillis),
-    initialElectionTickAdvance: settings.on('initial-election-tick-advance'),
-    preVote: settings.on('pre-vote'),
     raftReadTimeoutMillis: raftTimeout(settings, 'raft-read-timeout', note),
     raftWriteTimeoutMillis: raftTimeout(settings, 'raft-write-timeout', note),
   };
 }
 
-function orDefault(settings: Settings, flag: string, value: number, note: Note): number {
+function orDefault(settings: Settings, flag: FlagName<'uint'>, value: number, note: Note): number {
   const given = settings.number(flag);
   if (given !== 0) return given;
   note('info', `set ${flag} to default`, { 'given-value': given, 'default-value': value });
   return value;
 }
 
-function raftTimeout(settings: Settings, flag: string, note: Note): number {
-  const given = settings.millis(flag);
+function raftTimeout(settings: Settings, flag: FlagName<'duration'>, note: Note): number {
+  const given = settings.get(flag);
   if (given >= MIN_RAFT_TIMEOUT_MILLIS) return given;
   note('info', `${flag} increased to minimum value: 5s`);
   return MIN_RAFT_TIMEOUT_MILLIS;
@@ -258,15 +249,14 @@ function addresses(settings: Settings) {
     listenMetricsUrls: settings.urls('listen-metrics-urls'),
     advertisePeerUrls: settings.urls('initial-advertise-peer-urls'),
     advertiseClientUrls: settings.urls('advertise-client-urls'),
-    socketReusePort: settings.on('socket-reuse-port'),
     threads: settings.isSet('threads') ? settings.number('threads') : undefined,
-    grpcTransport: settings.isSet('grpc-transport') ? settings.text('grpc-transport') : undefined,
+    grpcTransport: settings.isSet('grpc-transport') ? settings.get('grpc-transport') : undefined,
   };
 }
 
 function cluster(settings: Settings) {
-  const name = settings.text('name');
-  let initialClusterText = settings.text('initial-cluster');
+  const name = settings.get('name');
+  let initialClusterText = settings.get('initial-cluster');
   // As in etcd, detect the default by comparing the text. A configuration file that spells out the
   // default value is therefore treated like a file without this setting.
   if (initialClusterText === DEFAULT_INITIAL_CLUSTER && name !== 'default') {
@@ -277,14 +267,10 @@ function cluster(settings: Settings) {
     initialClusterText,
     ...initialMembers(initialClusterText),
     initialClusterState:
-      settings.text('initial-cluster-state') === 'existing'
+      settings.get('initial-cluster-state') === 'existing'
         ? ('existing' as const)
         : ('new' as const),
-    initialClusterToken: settings.text('initial-cluster-token'),
     discovery: discovery(settings),
-    strictReconfigCheck: settings.on('strict-reconfig-check'),
-    maxLearners: settings.number('max-learners'),
-    forceNewCluster: settings.on('force-new-cluster'),
   };
 }
 
@@ -300,16 +286,12 @@ function initialMembers(
 
 function backend(settings: Settings) {
   return {
-    quotaBackendBytes: settings.number('quota-backend-bytes'),
-    backendBatchMillis: settings.millis('backend-batch-interval') || 100,
-    backendBatchLimit: settings.number('backend-batch-limit') || 10_000,
+    backendBatchMillis: settings.get('backend-batch-interval') || 100,
+    backendBatchLimit: settings.get('backend-batch-limit') || 10_000,
     backendFreelistType:
-      settings.text('backend-bbolt-freelist-type') === 'array'
+      settings.get('backend-bbolt-freelist-type') === 'array'
         ? ('array' as const)
         : ('map' as const),
-    bootstrapDefragThresholdMegabytes: settings.number('bootstrap-defrag-threshold-megabytes'),
-    unsafeNoFsync: settings.on('unsafe-no-fsync'),
-    memoryMlock: settings.on('memory-mlock'),
   };
 }
 
@@ -322,16 +304,12 @@ function requests(settings: Settings, note: Note) {
     });
   }
   return {
-    maxTxnOps: settings.number('max-txn-ops'),
-    maxRequestBytes,
-    maxConcurrentStreams: settings.number('max-concurrent-streams'),
     keepAlive: {
-      minTimeMillis: settings.millis('grpc-keepalive-min-time'),
-      intervalMillis: settings.millis('grpc-keepalive-interval'),
-      timeoutMillis: settings.millis('grpc-keepalive-timeout'),
+      minTimeMillis: settings.get('grpc-keepalive-min-time'),
+      intervalMillis: settings.get('grpc-keepalive-interval'),
+      timeoutMillis: settings.get('grpc-keepalive-timeout'),
     },
-    warningApplyMillis: settings.millis('warning-apply-duration'),
-    warningUnaryRequestMillis: settings.millis('warning-unary-request-duration') || 300,
+    warningUnaryRequestMillis: settings.get('warning-unary-request-duration') || 300,
     requestTimeoutMillis: 5000 + 2 * settings.number('election-timeout'),
   };
 }
@@ -340,17 +318,14 @@ function background(settings: Settings, note: Note) {
   return {
     autoCompaction: autoCompaction(settings),
     readCacheBytes: settings.number('read-cache-bytes') || undefined,
-    compactionBatchLimit: settings.number('compaction-batch-limit') || 1000,
-    compactionSleepMillis: settings.millis('compaction-sleep-interval') || 10,
-    corruptCheckMillis: settings.millis('corrupt-check-time'),
-    compactHashCheckMillis: settings.millis('compact-hash-check-time'),
+    compactionBatchLimit: settings.get('compaction-batch-limit') || 1000,
+    compactionSleepMillis: settings.get('compaction-sleep-interval') || 10,
     watchProgressNotifyMillis: watchProgress(settings, note),
-    downgradeCheckMillis: settings.millis('downgrade-check-time'),
   };
 }
 
 function watchProgress(settings: Settings, note: Note): number {
-  const given = settings.millis('watch-progress-notify-interval') || 10 * 60 * 1000;
+  const given = settings.get('watch-progress-notify-interval') || 10 * 60 * 1000;
   if (given >= MIN_WATCH_PROGRESS_MILLIS) return given;
   note('warn', 'adjusting watch progress notify interval to minimum period', {
     'min-watch-progress-notify-interval': formatGoDuration(MIN_WATCH_PROGRESS_MILLIS * 1e6),
@@ -363,8 +338,8 @@ function watchProgress(settings: Settings, note: Note): number {
  * else must be a duration.
  */
 function autoCompaction(settings: Settings): AutoCompaction | undefined {
-  const revisions = settings.text('auto-compaction-mode') === 'revision';
-  const text = settings.text('auto-compaction-retention');
+  const revisions = settings.get('auto-compaction-mode') === 'revision';
+  const text = settings.get('auto-compaction-retention');
   const count = /^\+?\d+$/.test(text) ? Number(text) : undefined;
   let nanoseconds: number;
   try {
@@ -381,14 +356,10 @@ function autoCompaction(settings: Settings): AutoCompaction | undefined {
 }
 
 function access(settings: Settings, note: Note) {
-  const origins = settings.list('cors');
+  const origins = settings.get('cors');
   return {
-    authToken: settings.text('auth-token'),
-    authTokenTtlSeconds: settings.number('auth-token-ttl'),
     bcryptCost: bcryptCost(settings, note),
     cors: origins.length === 0 ? [ANY_ORIGIN] : origins,
-    hostWhitelist: settings.list('host-whitelist'),
-    enableGrpcGateway: settings.on('enable-grpc-gateway'),
   };
 }
 
@@ -405,15 +376,15 @@ function bcryptCost(settings: Settings, note: Note): number {
 }
 
 function logging(settings: Settings): LogConfig {
-  const outputs = [...new Set(settings.list('log-outputs'))];
+  const outputs = [...new Set(settings.get('log-outputs'))];
   const discarded = outputs.includes('/dev/null');
   return {
-    level: logLevel(settings.text('log-level')),
-    format: settings.text('log-format') === 'console' ? 'console' : 'json',
+    level: logLevel(settings.get('log-level')),
+    format: settings.get('log-format') === 'console' ? 'console' : 'json',
     formatIsSet: settings.isSet('log-format'),
     outputs: discarded ? ['/dev/null'] : outputs,
-    rotation: settings.on('enable-log-rotation')
-      ? parseLogRotation(settings.text('log-rotation-config-json'), outputs)
+    rotation: settings.get('enable-log-rotation')
+      ? parseLogRotation(settings.get('log-rotation-config-json'), outputs)
       : undefined,
   };
 }

@@ -1,315 +1,290 @@
-import type { FlagRows } from './flag-spec.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { GATES, LIST, ORIGINS, UNIQUE_LIST } from './value-types.js';
 
 const CTS = 'client-transport-security';
 const PTS = 'peer-transport-security';
 const DEFAULT_ROTATION =
   '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}';
 
-export const SECURITY: FlagRows = {
-  'cert-file': ['string', '', `${CTS}.cert-file`, '2', 'Certificate of client listeners.'],
-  'key-file': ['string', '', `${CTS}.key-file`, '2', 'Key of client listeners.'],
-  'client-cert-file': [
+export const SECURITY = {
+  'cert-file': valueFlag('string', '', 'Certificate of client listeners.', {
+    since: '2',
+    yaml: `${CTS}.cert-file`,
+  }),
+  'key-file': valueFlag('string', '', 'Key of client listeners.', {
+    since: '2',
+    yaml: `${CTS}.key-file`,
+  }),
+  'client-cert-file': valueFlag(
     'string',
     '',
-    `${CTS}.client-cert-file`,
-    '3.5',
     'Certificate for connections of the member to itself; checked, but not used.',
-  ],
-  'client-key-file': ['string', '', `${CTS}.client-key-file`, '3.5', 'Key of --client-cert-file.'],
-  'trusted-ca-file': [
-    'string',
+    { since: '3.5', yaml: `${CTS}.client-cert-file` },
+  ),
+  'client-key-file': valueFlag('string', '', 'Key of --client-cert-file.', {
+    since: '3.5',
+    yaml: `${CTS}.client-key-file`,
+  }),
+  'trusted-ca-file': valueFlag('string', '', 'Trusted CAs of client certificates.', {
+    since: '2',
+    yaml: `${CTS}.trusted-ca-file`,
+  }),
+  'client-cert-auth': boolFlag('Require client certificates.', {
+    since: '2',
+    yaml: `${CTS}.client-cert-auth`,
+  }),
+  'client-crl-file': valueFlag('string', '', 'Revocation list of client certificates.', {
+    since: '3.3',
+    yaml: false,
+  }),
+  'client-cert-allowed-hostname': valueFlag(
+    LIST,
     '',
-    `${CTS}.trusted-ca-file`,
-    '2',
-    'Trusted CAs of client certificates.',
-  ],
-  'client-cert-auth': [
-    'bool',
-    'false',
-    `${CTS}.client-cert-auth`,
-    '2',
-    'Require client certificates.',
-  ],
-  'client-crl-file': ['string', '', '', '3.3', 'Revocation list of client certificates.'],
-  'client-cert-allowed-hostname': [
-    'list',
-    '',
-    `${CTS}.allowed-hostname`,
-    '3.4',
     'Host names allowed in client certificates.',
-  ],
-  'auto-tls': [
-    'bool',
-    'false',
-    `${CTS}.auto-tls`,
-    '2',
-    'Use a generated, self-signed certificate for clients.',
-  ],
-  'peer-cert-file': ['string', '', `${PTS}.cert-file`, '2', 'Certificate of peer listeners.'],
-  'peer-key-file': ['string', '', `${PTS}.key-file`, '2', 'Key of peer listeners.'],
-  'peer-client-cert-file': [
+    { since: '3.4', yaml: `${CTS}.allowed-hostname` },
+  ),
+  'auto-tls': boolFlag('Use a generated, self-signed certificate for clients.', {
+    since: '2',
+    yaml: `${CTS}.auto-tls`,
+  }),
+  'peer-cert-file': valueFlag('string', '', 'Certificate of peer listeners.', {
+    since: '2',
+    yaml: `${PTS}.cert-file`,
+  }),
+  'peer-key-file': valueFlag('string', '', 'Key of peer listeners.', {
+    since: '2',
+    yaml: `${PTS}.key-file`,
+  }),
+  'peer-client-cert-file': valueFlag(
     'string',
     '',
-    `${PTS}.client-cert-file`,
-    '3.5',
     'Certificate that the member presents on connections to peers.',
-  ],
-  'peer-client-key-file': [
-    'string',
-    '',
-    `${PTS}.client-key-file`,
-    '3.5',
-    'Key of --peer-client-cert-file.',
-  ],
-  'peer-trusted-ca-file': [
-    'string',
-    '',
-    `${PTS}.trusted-ca-file`,
-    '2',
-    'Trusted CAs of peer certificates.',
-  ],
-  'peer-client-cert-auth': [
-    'bool',
-    'false',
-    `${PTS}.client-cert-auth`,
-    '2',
-    'Require certificates of peers.',
-  ],
-  'peer-crl-file': ['string', '', '', '3.3', 'Revocation list of peer certificates.'],
-  'peer-cert-allowed-cn': [
-    'list',
-    '',
-    `${PTS}.allowed-cn`,
-    '3.3',
-    'Common names allowed in peer certificates.',
-  ],
-  'peer-cert-allowed-hostname': [
-    'list',
-    '',
-    `${PTS}.allowed-hostname`,
-    '3.4',
-    'Host names allowed in peer certificates.',
-  ],
-  'peer-auto-tls': [
-    'bool',
-    'false',
-    `${PTS}.auto-tls`,
-    '2',
-    'Use a generated, self-signed certificate for peers.',
-  ],
-  'peer-skip-client-san-verification': [
-    'bool',
-    'false',
-    `${PTS}.skip-client-san-verification`,
-    '3.6',
+    { since: '3.5', yaml: `${PTS}.client-cert-file` },
+  ),
+  'peer-client-key-file': valueFlag('string', '', 'Key of --peer-client-cert-file.', {
+    since: '3.5',
+    yaml: `${PTS}.client-key-file`,
+  }),
+  'peer-trusted-ca-file': valueFlag('string', '', 'Trusted CAs of peer certificates.', {
+    since: '2',
+    yaml: `${PTS}.trusted-ca-file`,
+  }),
+  'peer-client-cert-auth': boolFlag('Require certificates of peers.', {
+    since: '2',
+    yaml: `${PTS}.client-cert-auth`,
+  }),
+  'peer-crl-file': valueFlag('string', '', 'Revocation list of peer certificates.', {
+    since: '3.3',
+    yaml: false,
+  }),
+  'peer-cert-allowed-cn': valueFlag(LIST, '', 'Common names allowed in peer certificates.', {
+    since: '3.3',
+    yaml: `${PTS}.allowed-cn`,
+  }),
+  'peer-cert-allowed-hostname': valueFlag(LIST, '', 'Host names allowed in peer certificates.', {
+    since: '3.4',
+    yaml: `${PTS}.allowed-hostname`,
+  }),
+  'peer-auto-tls': boolFlag('Use a generated, self-signed certificate for peers.', {
+    since: '2',
+    yaml: `${PTS}.auto-tls`,
+  }),
+  'peer-skip-client-san-verification': boolFlag(
     'Do not compare the names in peer certificates with addresses.',
-  ],
-  'self-signed-cert-validity': [
+    { since: '3.6', yaml: `${PTS}.skip-client-san-verification` },
+  ),
+  'self-signed-cert-validity': valueFlag(
     'uint',
     '1',
-    '=',
-    '3.5',
     'Validity of self-signed certificates in years.',
-  ],
-  'cipher-suites': ['list', '', '=', '3.4,3.3.7,3.2.22', 'Allowed cipher suites for TLS 1.2.'],
-  'tls-min-version': ['string', 'TLS1.2', '=', '3.6,3.5.8,3.4.25', 'Lowest TLS version.'],
-  'tls-max-version': ['string', '', '=', '3.6,3.5.8,3.4.25', 'Highest TLS version.'],
-  cors: ['origins', '*', '=', '2', 'Allowed origins of browsers, as URLs, or *.'],
-  'host-whitelist': [
-    'uniqueList',
+    { since: '3.5' },
+  ),
+  'cipher-suites': valueFlag(LIST, '', 'Allowed cipher suites for TLS 1.2.', {
+    since: '3.4,3.3.7,3.2.22',
+  }),
+  'tls-min-version': valueFlag('string', 'TLS1.2', 'Lowest TLS version.', {
+    since: '3.6,3.5.8,3.4.25',
+  }),
+  'tls-max-version': valueFlag('string', '', 'Highest TLS version.', { since: '3.6,3.5.8,3.4.25' }),
+  cors: valueFlag(ORIGINS, '*', 'Allowed origins of browsers, as URLs, or *.', { since: '2' }),
+  'host-whitelist': valueFlag(
+    UNIQUE_LIST,
     '*',
-    '=',
-    '3.4',
     'Host names that plaintext HTTP requests may use, or *.',
-  ],
-  'auth-token': [
+    { field: 'hostWhitelist', since: '3.4' },
+  ),
+  'auth-token': valueFlag(
     'string',
     'simple',
-    '=',
-    '3.2',
     'Type of authentication tokens, with options: simple or jwt,...',
-  ],
-  'auth-token-ttl': [
+    { field: 'authToken', since: '3.2' },
+  ),
+  'auth-token-ttl': valueFlag(
     'uint',
     '300',
-    '=',
-    '3.5,3.4.10,3.3.23',
     'Seconds after its last use until a simple token expires.',
-  ],
-  'bcrypt-cost': ['uint', '10', '=', '3.4', 'Cost of password hashes, 4 to 31.'],
+    { field: 'authTokenTtlSeconds', since: '3.5,3.4.10,3.3.23' },
+  ),
+  'bcrypt-cost': valueFlag('uint', '10', 'Cost of password hashes, 4 to 31.', { since: '3.4' }),
 };
 
-export const OBSERVING: FlagRows = {
-  logger: ['string', 'zap', '=', '3.4', 'Type of the logger; must be zap.'],
-  'log-outputs': [
-    'uniqueList',
+export const OBSERVING = {
+  logger: valueFlag('string', 'zap', 'Type of the logger; must be zap.', { since: '3.4' }),
+  'log-outputs': valueFlag(
+    UNIQUE_LIST,
     'default',
-    '=',
-    '3.4',
     'default, stderr, stdout, systemd/journal or files.',
-  ],
-  'log-level': ['string', 'info', '=', '3.4', 'debug, info, warn, error, panic or fatal.'],
-  'log-format': ['string', 'json', '=', '3.6', 'json or console.'],
-  'enable-log-rotation': [
-    'bool',
-    'false',
-    '=',
-    '3.5',
-    'Rotate the log file; --log-outputs must contain exactly one.',
-  ],
-  'log-rotation-config-json': [
+    { since: '3.4' },
+  ),
+  'log-level': valueFlag('string', 'info', 'debug, info, warn, error, panic or fatal.', {
+    since: '3.4',
+  }),
+  'log-format': valueFlag('string', 'json', 'json or console.', { since: '3.6' }),
+  'enable-log-rotation': boolFlag('Rotate the log file; --log-outputs must contain exactly one.', {
+    since: '3.5',
+  }),
+  'log-rotation-config-json': valueFlag(
     'string',
     DEFAULT_ROTATION,
-    '=',
-    '3.5',
     'Parameters of the rotation of the log file.',
-  ],
-  'audit-log': ['string', '', '=', '', 'File for a line about each request, or - for stdout.'],
-  'audit-log-reads': ['bool', 'true', '=', '', 'Write lines about reads, too.'],
-  'audit-log-rotation-config-json': [
+    { since: '3.5' },
+  ),
+  'audit-log': valueFlag('string', '', 'File for a line about each request, or - for stdout.'),
+  'audit-log-reads': boolFlag('Write lines about reads, too.', { defaultOn: true }),
+  'audit-log-rotation-config-json': valueFlag(
     'string',
-    '',
-    '=',
     '',
     'Parameters of the rotation of the audit log. If not set: none.',
-  ],
-  'enable-pprof': ['bool', 'false', '=', '2', 'Serve /debug/pprof on client listeners.'],
-  metrics: [
+  ),
+  'enable-pprof': boolFlag('Serve /debug/pprof on client listeners.', { since: '2' }),
+  metrics: valueFlag(
     'string',
     'basic',
-    '=',
-    '3.1',
     'basic or extensive, which adds latency histograms of gRPC calls.',
-  ],
-  'enable-distributed-tracing': ['bool', 'false', '=', '3.6', 'Send OpenTelemetry traces.'],
-  'distributed-tracing-address': ['string', 'localhost:4317', '=', '3.6', 'Trace collector.'],
-  'distributed-tracing-service-name': ['string', 'etcd', '=', '3.6', 'Service name in traces.'],
-  'distributed-tracing-instance-id': ['string', '', '=', '3.6', 'Instance id in traces.'],
-  'distributed-tracing-sampling-rate': ['int', '0', '=', '3.6', 'Traced requests per million.'],
-  'warning-apply-duration': [
+    { since: '3.1' },
+  ),
+  'enable-distributed-tracing': boolFlag('Send OpenTelemetry traces.', { since: '3.6' }),
+  'distributed-tracing-address': valueFlag('string', 'localhost:4317', 'Trace collector.', {
+    since: '3.6',
+  }),
+  'distributed-tracing-service-name': valueFlag('string', 'etcd', 'Service name in traces.', {
+    since: '3.6',
+  }),
+  'distributed-tracing-instance-id': valueFlag('string', '', 'Instance id in traces.', {
+    since: '3.6',
+  }),
+  'distributed-tracing-sampling-rate': valueFlag('int', '0', 'Traced requests per million.', {
+    since: '3.6',
+  }),
+  'warning-apply-duration': valueFlag(
     'duration',
     '100ms',
-    '=',
-    '3.6',
     'Log Raft entries and reads that take longer.',
-  ],
-  'warning-unary-request-duration': [
+    { field: 'warningApplyMillis', since: '3.6' },
+  ),
+  'warning-unary-request-duration': valueFlag(
     'duration',
     '300ms',
-    '=',
-    '3.6',
     'Log unary requests that take longer.',
-  ],
+    { since: '3.6' },
+  ),
 };
 
-export const FEATURES: FlagRows = {
-  'backup-to': [
+export const FEATURES = {
+  'backup-to': valueFlag(
     'string',
-    '',
-    '=',
     '',
     'Where the leader stores backups: a directory or s3://BUCKET/PREFIX. If not set: no backups.',
-  ],
-  'backup-schedule': [
+  ),
+  'backup-schedule': valueFlag(
     'string',
     '0 * * * *',
-    '=',
-    '',
     'When the leader makes a backup, as in a crontab.',
-  ],
-  'backup-keep': ['string', '', '=', '', 'Backups to keep, such as 1h:24,1d:14. If not set: all.'],
-  'backup-recipients-file': [
+  ),
+  'backup-keep': valueFlag('string', '', 'Backups to keep, such as 1h:24,1d:14. If not set: all.'),
+  'backup-recipients-file': valueFlag(
     'string',
-    '',
-    '=',
     '',
     'File with the age recipients that can read the backups.',
-  ],
-  'backup-passphrase-file': [
+  ),
+  'backup-passphrase-file': valueFlag(
     'string',
-    '',
-    '=',
     '',
     'File with the passphrase that encrypts the backups.',
-  ],
-  'auto-compaction-mode': ['string', 'periodic', '=', '3.3', 'periodic or revision.'],
-  'auto-compaction-retention': [
+  ),
+  'auto-compaction-mode': valueFlag('string', 'periodic', 'periodic or revision.', {
+    since: '3.3',
+  }),
+  'auto-compaction-retention': valueFlag(
     'string',
     '0',
-    '=',
-    '3.0',
     'History to keep: hours, a duration or a number of revisions; 0: all.',
-  ],
-  'read-cache-bytes': [
+    { since: '3.0' },
+  ),
+  'read-cache-bytes': valueFlag(
     'uint',
     '0',
-    '=',
-    '',
     'Memory for cached rows; 0: a sixteenth of the memory, from 64 MiB to 1 GiB.',
-  ],
-  'compaction-batch-limit': ['int', '0', '=', '3.6', 'Revisions per compaction batch; 0: 1000.'],
-  'compaction-sleep-interval': [
+  ),
+  'compaction-batch-limit': valueFlag('int', '0', 'Revisions per compaction batch; 0: 1000.', {
+    since: '3.6',
+  }),
+  'compaction-sleep-interval': valueFlag(
     'duration',
     '0s',
-    '=',
-    '3.6',
     'Pause between compaction batches; 0: 10ms.',
-  ],
-  'corrupt-check-time': [
+    { since: '3.6' },
+  ),
+  'corrupt-check-time': valueFlag(
     'duration',
     '0s',
-    '=',
-    '3.6',
     'Interval between corruption checks; 0: none.',
-  ],
-  'compact-hash-check-time': [
+    { field: 'corruptCheckMillis', since: '3.6' },
+  ),
+  'compact-hash-check-time': valueFlag(
     'duration',
     '1m0s',
-    '=',
-    '3.6',
     'Interval between the checks of the feature CompactHashCheck.',
-  ],
-  'watch-progress-notify-interval': [
+    { field: 'compactHashCheckMillis', since: '3.6' },
+  ),
+  'watch-progress-notify-interval': valueFlag(
     'duration',
     '0s',
-    '=',
-    '3.6',
     'Interval between progress notifications of watches; 0: 10m.',
-  ],
-  'downgrade-check-time': [
+    { since: '3.6' },
+  ),
+  'downgrade-check-time': valueFlag(
     'duration',
     '5s',
-    '=',
-    '3.6',
     'Interval between downgrade checks; 0: none.',
-  ],
-  'bootstrap-defrag-threshold-megabytes': [
+    { field: 'downgradeCheckMillis', since: '3.6' },
+  ),
+  'bootstrap-defrag-threshold-megabytes': valueFlag(
     'uint',
     '0',
-    '=',
-    '3.6',
     'Defragment at boot if that many MiB can be freed.',
-  ],
-  'enable-grpc-gateway': ['bool', 'true', '=', '3.4', 'Serve the JSON gateway.'],
-  'feature-gates': [
-    'featureGates',
-    '',
-    '=',
-    '3.6',
-    'Features to switch on or off: A=true,B=false.',
-  ],
-  'unsafe-no-fsync': [
-    'bool',
-    'false',
-    '=',
-    '3.5,3.4.10',
-    'Never sync files. A crash of the machine can lose data.',
-  ],
+    { field: 'bootstrapDefragThresholdMegabytes', since: '3.6' },
+  ),
+  'enable-grpc-gateway': boolFlag('Serve the JSON gateway.', {
+    defaultOn: true,
+    field: 'enableGrpcGateway',
+    since: '3.4',
+  }),
+  'feature-gates': valueFlag(GATES, '', 'Features to switch on or off: A=true,B=false.', {
+    since: '3.6',
+  }),
+  'unsafe-no-fsync': boolFlag('Never sync files. A crash of the machine can lose data.', {
+    field: 'unsafeNoFsync',
+    since: '3.5,3.4.10',
+  }),
 };
 
-export const OTHER: FlagRows = {
-  'config-file': ['string', '', '', '3.0', 'YAML file that replaces flags and environment.'],
-  version: ['bool', 'false', '', '2', 'Print the version and exit.'],
+export const OTHER = {
+  'config-file': valueFlag('string', '', 'YAML file that replaces flags and environment.', {
+    since: '3.0',
+    yaml: false,
+  }),
+  version: boolFlag('Print the version and exit.', { since: '2', yaml: false }),
 };
 
 export const IGNORED = [

@@ -1,56 +1,64 @@
+import type { Flag, FlagKindValues } from '../../base/flags/declaration.js';
+import type { NamedFlag } from '../../base/flags/flag-set.js';
+import { GoFlagSet } from '../../base/flags/go-flag-set.js';
 import type { MemberUrl } from '../../net/address.js';
-import type { FlagSet } from './flag-parser.js';
+import { parseUrlList } from '../../net/urls.js';
+import { SERVER_FLAGS, type ServerFlags } from './flag-table.js';
+
+/** The names of the server's flags of a kind. */
+export type FlagName<Kind = unknown> = {
+  [Name in keyof ServerFlags]: ServerFlags[Name]['kind'] extends Kind ? Name : never;
+}[keyof ServerFlags];
+
+type FieldValues = Omit<FlagKindValues, 'uint'> & { readonly uint: number };
+
+/** The values of the flags that declare a `field`, under that name. */
+type Fields = {
+  readonly [Name in keyof ServerFlags as NonNullable<
+    ServerFlags[Name]['field']
+  >]: FieldValues[ServerFlags[Name]['kind']];
+};
 
 /**
- * Typed access to the values of a flag set. Throws a TypeError if the flag table declares another
- * type for the flag.
+ * Returns whether a flag refuses an empty value. etcd's flags do not. For ours, a variable that is
+ * not set would silently turn off backups, their encryption or the audit log.
  */
-export class Settings {
-  readonly #flags: FlagSet;
+export function refusesEmpty({ mayBeEmpty, since, kind }: Flag): boolean {
+  return kind === 'string' && !(mayBeEmpty ?? since !== undefined);
+}
 
-  constructor(flags: FlagSet) {
-    this.#flags = flags;
+export const EMPTY_REFUSAL = 'it must not be empty; give it a value or leave it out';
+
+/** The values of the server's flags, from the command line, variables or the configuration file. */
+export class Settings extends GoFlagSet<ServerFlags> {
+  constructor() {
+    super(SERVER_FLAGS);
   }
 
-  /** Whether the command line, a variable or the configuration file sets a flag. */
-  isSet(name: string): boolean {
-    return this.#flags.explicit.has(name);
+  override set(named: NamedFlag, text: string): void {
+    if (text === '' && refusesEmpty(named.flag)) throw new Error(EMPTY_REFUSAL);
+    super.set(named, text);
   }
 
-  text(name: string): string {
-    const value = this.#flags.values.get(name);
-    if (typeof value !== 'string') throw new TypeError(`--${name} is not a string flag`);
-    return value;
+  isSet(name: FlagName): boolean {
+    return this.given.has(name);
   }
 
-  on(name: string): boolean {
-    const value = this.#flags.values.get(name);
-    if (typeof value !== 'boolean') throw new TypeError(`--${name} is not a boolean flag`);
-    return value;
+  number(name: FlagName<'uint'>): number {
+    return Number(this.get(name));
   }
 
-  number(name: string): number {
-    const value = this.#flags.values.get(name);
-    if (typeof value !== 'number') throw new TypeError(`--${name} is not a number flag`);
-    return value;
+  /** Returns the URLs of a flag, sorted and without duplicates. */
+  urls(name: FlagName<'string'>): MemberUrl[] {
+    const text = this.get(name);
+    return text === '' ? [] : parseUrlList(text);
   }
 
-  /** Returns a duration in milliseconds, possibly with a fraction. */
-  millis(name: string): number {
-    return this.number(name) / 1e6;
-  }
-
-  list(name: string): string[] {
-    return this.#array(name).map((item) => (typeof item === 'string' ? item : item.text));
-  }
-
-  urls(name: string): MemberUrl[] {
-    return this.#array(name).filter((item) => typeof item !== 'string');
-  }
-
-  #array(name: string): readonly (string | MemberUrl)[] {
-    const value = this.#flags.values.get(name);
-    if (typeof value !== 'object') throw new TypeError(`--${name} is not a list flag`);
-    return value;
+  fields(): Fields {
+    const entries = Object.entries<Flag>(this.declared).flatMap(([name, { field, kind }]) => {
+      const value = this.values[name];
+      return field === undefined ? [] : [[field, kind === 'uint' ? Number(value) : value]];
+    });
+    return Object.fromEntries(entries);
   }
 }

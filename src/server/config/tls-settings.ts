@@ -3,16 +3,16 @@ import type { Settings } from './settings.js';
 
 export function clientTls(settings: Settings): TlsConfig {
   return {
-    certFile: settings.text('cert-file'),
-    keyFile: settings.text('key-file'),
-    clientCertFile: settings.text('client-cert-file'),
-    clientKeyFile: settings.text('client-key-file'),
-    trustedCaFile: settings.text('trusted-ca-file'),
-    clientCertAuth: settings.on('client-cert-auth'),
-    crlFile: settings.text('client-crl-file'),
+    certFile: settings.get('cert-file'),
+    keyFile: settings.get('key-file'),
+    clientCertFile: settings.get('client-cert-file'),
+    clientKeyFile: settings.get('client-key-file'),
+    trustedCaFile: settings.get('trusted-ca-file'),
+    clientCertAuth: settings.get('client-cert-auth'),
+    crlFile: settings.get('client-crl-file'),
     allowedCommonNames: [],
-    allowedHostnames: settings.list('client-cert-allowed-hostname'),
-    isAutomatic: settings.on('auto-tls'),
+    allowedHostnames: settings.get('client-cert-allowed-hostname'),
+    isAutomatic: settings.get('auto-tls'),
     skipClientSanVerification: false,
     ...shared(settings),
   };
@@ -20,17 +20,17 @@ export function clientTls(settings: Settings): TlsConfig {
 
 export function peerTls(settings: Settings): TlsConfig {
   return {
-    certFile: settings.text('peer-cert-file'),
-    keyFile: settings.text('peer-key-file'),
-    clientCertFile: settings.text('peer-client-cert-file'),
-    clientKeyFile: settings.text('peer-client-key-file'),
-    trustedCaFile: settings.text('peer-trusted-ca-file'),
-    clientCertAuth: settings.on('peer-client-cert-auth'),
-    crlFile: settings.text('peer-crl-file'),
-    allowedCommonNames: settings.list('peer-cert-allowed-cn'),
-    allowedHostnames: settings.list('peer-cert-allowed-hostname'),
-    isAutomatic: settings.on('peer-auto-tls'),
-    skipClientSanVerification: settings.on('peer-skip-client-san-verification'),
+    certFile: settings.get('peer-cert-file'),
+    keyFile: settings.get('peer-key-file'),
+    clientCertFile: settings.get('peer-client-cert-file'),
+    clientKeyFile: settings.get('peer-client-key-file'),
+    trustedCaFile: settings.get('peer-trusted-ca-file'),
+    clientCertAuth: settings.get('peer-client-cert-auth'),
+    crlFile: settings.get('peer-crl-file'),
+    allowedCommonNames: settings.get('peer-cert-allowed-cn'),
+    allowedHostnames: settings.get('peer-cert-allowed-hostname'),
+    isAutomatic: settings.get('peer-auto-tls'),
+    skipClientSanVerification: settings.get('peer-skip-client-san-verification'),
     ...shared(settings),
   };
 }
@@ -38,9 +38,9 @@ export function peerTls(settings: Settings): TlsConfig {
 function shared(settings: Settings) {
   return {
     selfSignedYears: settings.number('self-signed-cert-validity'),
-    cipherSuites: settings.list('cipher-suites'),
-    minVersion: version(settings.text('tls-min-version'), 'TLSv1.2'),
-    maxVersion: version(settings.text('tls-max-version'), 'TLSv1.3'),
+    cipherSuites: settings.get('cipher-suites'),
+    minVersion: version(settings.get('tls-min-version'), 'TLSv1.2'),
+    maxVersion: version(settings.get('tls-max-version'), 'TLSv1.3'),
   };
 }
 

@@ -19,11 +19,11 @@ export interface TracingConfig {
 
 /** Returns undefined if tracing is disabled. */
 export function parseTracing(settings: Settings): TracingConfig | undefined {
-  if (!settings.on('enable-distributed-tracing')) return undefined;
+  if (!settings.get('enable-distributed-tracing')) return undefined;
   return {
-    address: settings.text('distributed-tracing-address'),
-    serviceName: settings.text('distributed-tracing-service-name'),
-    instanceId: settings.text('distributed-tracing-instance-id'),
-    samplingRatio: settings.number('distributed-tracing-sampling-rate') / MILLION,
+    address: settings.get('distributed-tracing-address'),
+    serviceName: settings.get('distributed-tracing-service-name'),
+    instanceId: settings.get('distributed-tracing-instance-id'),
+    samplingRatio: settings.get('distributed-tracing-sampling-rate') / MILLION,
   };
 }

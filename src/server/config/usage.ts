@@ -1,42 +1,37 @@
-import type { FlagSection, FlagSpec } from './flag-spec.js';
-import { FLAG_SPECS } from './flag-table.js';
+import { SECTIONS } from './flag-table.js';
 
 /** The usage text, printed on stderr with every syntax error. */
 export const USAGE = `Usage:
 
   etcd [flags]
-    Start an etcd server.
+    Run a member of a cluster.
 
   etcd --version
-    Show the version of etcd.
+    Print the version.
 
   etcd -h | --help
-    Show the help information about etcd.
+    List all flags with their defaults.
 
   etcd --config-file
-    Path to the server configuration file. Note that if a configuration file is provided, other command line flags and environment variables will be ignored.
+    Take all settings from this YAML file; flags and ETCD_* variables then have no effect.
 
   etcd gateway
-    Run the stateless pass-through etcd TCP connection forwarding proxy.
+    Forward TCP connections to the members of a cluster.
 
   etcd grpc-proxy
-    Run the stateless etcd v3 gRPC L7 reverse proxy.
+    Serve etcd's gRPC API in front of a cluster.
 
 `;
 
 /** Returns the help for all flags by section, printed on stdout for `--help`. */
 export function flagHelp(): string {
-  const sections = new Map<FlagSection, FlagSpec[]>();
-  for (const spec of FLAG_SPECS) {
-    if (spec.kind === 'ignored') continue;
-    sections.set(spec.section, [...(sections.get(spec.section) ?? []), spec]);
-  }
-  const texts = [...sections].map(
-    ([section, specs]) => `${section}:\n${specs.map(describe).join('')}`,
-  );
+  const texts = Object.entries(SECTIONS).map(([section, flags]) => {
+    const shown = Object.entries(flags).filter(([, { hidden }]) => hidden !== true);
+    const lines = shown.map(
+      ([name, { defaultText, description }]) =>
+        `  --${name} '${defaultText}'\n    ${description}\n`,
+    );
+    return `${section}:\n${lines.join('')}`;
+  });
   return `${texts.join('\n')}\n`;
-}
-
-function describe(spec: FlagSpec): string {
-  return `  --${spec.name} '${spec.defaultText}'\n    ${spec.help}\n`;
 }

@@ -1,11 +1,11 @@
-import { formatGoDuration, quoteGo } from '../../base/go-format.js';
+import { formatGoMillis, quoteGo } from '../../base/go-format.js';
 import { isIpAddress, type MemberUrl, splitHostPort } from '../../net/address.js';
 import { parseAudit } from './audit-config.js';
 import type { DeferredLog } from './deferred-log.js';
 import { parseFeatureGates, resolveFeatureGates } from './feature-gates.js';
 import { parseLogRotation } from './log-rotation.js';
 import { JOURNAL_OUTPUT } from './server-config.js';
-import type { Settings } from './settings.js';
+import type { FlagName, Settings } from './settings.js';
 
 /**
  * Thrown if `--listen-client-urls` is set without `--advertise-client-urls`. It has its own class
@@ -35,7 +35,7 @@ export function validate(settings: Settings, fromFile: boolean, logs: DeferredLo
 }
 
 function checkFallback(settings: Settings): void {
-  if (settings.text('discovery-fallback') === 'proxy') {
+  if (settings.get('discovery-fallback') === 'proxy') {
     throw new Error(
       'v2 proxy is deprecated, and --discovery-fallback can\'t be configured as "proxy"',
     );
@@ -64,10 +64,10 @@ const LOG_LEVELS = new Set([
 ]);
 
 const checkLogging: Check = (settings) => {
-  const logger = settings.text('logger');
+  const logger = settings.get('logger');
   if (logger === 'capnslog') throw new Error('--logger=capnslog is removed in v3.5');
   if (logger !== 'zap') throw new Error(`unknown logger option ${quoteGo(logger)}`);
-  const outputs = settings.list('log-outputs');
+  const outputs = settings.get('log-outputs');
   if (outputs.length > 1 && outputs.includes('default')) {
     throw new Error('multi logoutput for "default" is not supported yet');
   }
@@ -77,24 +77,24 @@ const checkLogging: Check = (settings) => {
       `running with systemd/journal but other '--log-outputs' values (${list}) are configured with 'default'; override 'default' value with something else`,
     );
   }
-  if (settings.on('enable-log-rotation')) {
-    parseLogRotation(settings.text('log-rotation-config-json'), outputs);
+  if (settings.get('enable-log-rotation')) {
+    parseLogRotation(settings.get('log-rotation-config-json'), outputs);
   }
   parseAudit(settings);
-  const level = settings.text('log-level');
+  const level = settings.get('log-level');
   if (!LOG_LEVELS.has(level.toLowerCase())) {
     throw new Error(
       `unrecognized level: ${quoteGo(level)} (--log-level must be debug, info, warn, error, panic or fatal)`,
     );
   }
-  const format = settings.text('log-format');
+  const format = settings.get('log-format');
   if (format !== 'json' && format !== 'console') {
     throw new Error(`unknown log format: ${format}, supported values json, console`);
   }
 };
 
 const checkBindUrls =
-  (...names: string[]): Check =>
+  (...names: FlagName<'string'>[]): Check =>
   (settings) => {
     for (const name of names) {
       for (const url of settings.urls(name)) checkBindUrl(url);
@@ -112,7 +112,7 @@ function checkBindUrl(url: MemberUrl): void {
 const MAX_THREADS = 64;
 
 const checkThreads: Check = (settings) => {
-  if (settings.number('threads') > 0 && settings.text('grpc-transport') === 'grpc-js') {
+  if (settings.number('threads') > 0 && settings.get('grpc-transport') === 'grpc-js') {
     throw new Error('--threads needs --grpc-transport=builtin');
   }
   if (settings.number('threads') <= MAX_THREADS) return;
@@ -145,7 +145,7 @@ function hasNoHost(url: MemberUrl): boolean {
 }
 
 const checkClusterState: Check = (settings) => {
-  const state = settings.text('initial-cluster-state');
+  const state = settings.get('initial-cluster-state');
   // An empty value means `new`. It can only come from a configuration file.
   if (!['', 'new', 'existing'].includes(state)) {
     throw new Error(`unexpected clusterState ${quoteGo(state)}`);
@@ -154,9 +154,9 @@ const checkClusterState: Check = (settings) => {
 
 const checkBootstrapSource: Check = (settings) => {
   const sources = [
-    settings.isSet('initial-cluster') && settings.text('initial-cluster') !== '',
-    settings.text('discovery-srv') !== '',
-    settings.list('discovery-endpoints').length > 0,
+    settings.isSet('initial-cluster') && settings.get('initial-cluster') !== '',
+    settings.get('discovery-srv') !== '',
+    settings.get('discovery-endpoints').length > 0,
   ];
   if (sources.filter(Boolean).length > 1) {
     throw new Error(
@@ -166,8 +166,8 @@ const checkBootstrapSource: Check = (settings) => {
 };
 
 const checkDiscovery: Check = (settings) => {
-  const endpoints = settings.list('discovery-endpoints');
-  const hasToken = settings.text('discovery-token') !== '';
+  const endpoints = settings.get('discovery-endpoints');
+  const hasToken = settings.get('discovery-token') !== '';
   if (hasToken !== endpoints.length > 0) {
     throw new Error('both --discovery-token and --discovery-endpoints must be set');
   }
@@ -194,7 +194,7 @@ const checkTicks: Check = (settings) => {
 };
 
 const checkAutoCompaction: Check = (settings) => {
-  const mode = settings.text('auto-compaction-mode');
+  const mode = settings.get('auto-compaction-mode');
   if (mode === '') throw new Error('undefined auto-compaction-mode');
   if (mode !== 'periodic' && mode !== 'revision') {
     throw new Error(`unknown auto-compaction-mode ${quoteGo(mode)}`);
@@ -202,8 +202,8 @@ const checkAutoCompaction: Check = (settings) => {
 };
 
 const checkTracing: Check = (settings) => {
-  if (!settings.on('enable-distributed-tracing')) return;
-  const rate = settings.number('distributed-tracing-sampling-rate');
+  if (!settings.get('enable-distributed-tracing')) return;
+  const rate = settings.get('distributed-tracing-sampling-rate');
   const fault =
     rate < 0
       ? 'tracing sampling rate must be positive'
@@ -217,7 +217,7 @@ const checkTracing: Check = (settings) => {
 };
 
 const checkLeaseGates: Check = (settings, warn) => {
-  const gates = resolveFeatureGates(parseFeatureGates(settings.text('feature-gates')));
+  const gates = resolveFeatureGates(parseFeatureGates(settings.get('feature-gates')));
   if (gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint) {
     throw new Error(
       'enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint',
@@ -231,14 +231,14 @@ const checkLeaseGates: Check = (settings, warn) => {
 };
 
 const checkHashTime: Check = (settings) => {
-  const time = settings.number('compact-hash-check-time');
+  const time = settings.get('compact-hash-check-time');
   if (time <= 0) {
-    throw new Error(`--compact-hash-check-time must be >0 (set to ${formatGoDuration(time)})`);
+    throw new Error(`--compact-hash-check-time must be >0 (set to ${formatGoMillis(time)})`);
   }
 };
 
 const checkName: Check = (settings, warn) => {
-  const name = settings.text('name');
+  const name = settings.get('name');
   if (name !== 'default') return;
   warn(
     "it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members have the same default name",
@@ -249,8 +249,8 @@ const checkName: Check = (settings, warn) => {
 const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'];
 
 const checkTlsVersions: Check = (settings) => {
-  const lowest = settings.text('tls-min-version');
-  const highest = settings.text('tls-max-version');
+  const lowest = settings.get('tls-min-version');
+  const highest = settings.get('tls-max-version');
   for (const version of [lowest, highest]) {
     if (version !== '' && !TLS_VERSIONS.includes(version)) {
       throw new Error(
@@ -261,7 +261,7 @@ const checkTlsVersions: Check = (settings) => {
   if (highest !== '' && lowest > highest) {
     throw new Error(`min version (${lowest}) is greater than max version (${highest})`);
   }
-  if (lowest === 'TLS1.3' && settings.list('cipher-suites').length > 0) {
+  if (lowest === 'TLS1.3' && settings.get('cipher-suites').length > 0) {
     throw new Error('cipher suites cannot be configured when only TLS1.3 is enabled');
   }
 };

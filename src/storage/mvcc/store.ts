@@ -26,7 +26,12 @@ import type {
 } from './types.js';
 import { type WriteContext, WriteTransaction } from './write-transaction.js';
 
-export interface MvccStoreOptions extends CompactionLimits {
+export interface StoreSettings extends CompactionLimits {
+  /** Maximum size of the row cache, in bytes. If undefined, the cache's default applies. */
+  readonly readCacheBytes?: number | undefined;
+}
+
+export interface MvccStoreOptions extends StoreSettings {
   readonly backend: Backend;
   /** The lessor, with its leases already restored: opening the store attaches keys to them. */
   readonly leases: LeaseAttachments;
@@ -34,8 +39,6 @@ export interface MvccStoreOptions extends CompactionLimits {
   readonly logger: Logger;
   /** Called once if the backend fails during a compaction. The owner must then stop the member. */
   readonly onFatal: (error: Error) => void;
-  /** Maximum size of the row cache, in bytes. If undefined, the cache's default applies. */
-  readonly rowCacheBytes?: number | undefined;
   readonly metrics?: MvccMetrics | undefined;
   /** Called with the number of rows read while the index is rebuilt. */
   readonly onRestoreProgress?: (rows: number) => void;
@@ -347,8 +350,8 @@ export class MvccStore implements MvccHistory {
   }
 
   #adopt(restored: RestoredState): void {
-    const { leases, logger, rowCacheBytes } = this.#options;
-    if (rowCacheBytes !== undefined) restored.state.index.rows.setCapacity(rowCacheBytes);
+    const { leases, logger, readCacheBytes } = this.#options;
+    if (readCacheBytes !== undefined) restored.state.index.rows.setCapacity(readCacheBytes);
     for (const [key, lease] of restored.leases) {
       if (leases.has(lease)) {
         leases.attach(lease, key);

@@ -166,7 +166,7 @@ describe('forcing a new cluster', () => {
 describe('a member that was forced into a new cluster', () => {
   const peerUrls = new Map(['one', 'two', 'three'].map((name) => [name, [`http://${name}:2380`]]));
 
-  async function open(disks: MemberDisks, forcesNewCluster: boolean): Promise<LocalMember> {
+  async function open(disks: MemberDisks, forceNewCluster: boolean): Promise<LocalMember> {
     const { member: opened } = await openInMemory(
       disks,
       {},
@@ -178,7 +178,7 @@ describe('a member that was forced into a new cluster', () => {
           token: 'etcd-cluster',
           state: 'new',
         },
-        forcesNewCluster,
+        forceNewCluster,
       },
     );
     running.push(opened);
@@ -214,7 +214,7 @@ describe('a member that was forced into a new cluster', () => {
     await first.whenApplied(5000);
     await first.stop();
     // The member is opened but never started, so only the log records the change.
-    const { member: killed } = await openInMemory(disks, {}, { forcesNewCluster: true });
+    const { member: killed } = await openInMemory(disks, {}, { forceNewCluster: true });
     await killed.stop();
     const again = await open(disks, false);
     await again.whenLeader();

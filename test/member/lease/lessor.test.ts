@@ -50,7 +50,7 @@ function revoke(lessor: Lessor, id: bigint, see: (keys: readonly string[]) => vo
 
 describe('Lessor queues', () => {
   it('forget leases that are revoked long before they expire', () => {
-    const { lessor } = bench({ checkpointIntervalMillis: 1000 });
+    const { lessor } = bench({ leaseCheckpointMillis: 1000 });
     lessor.promote(0);
     lessor.grant(1n, 10);
     for (let id = 2n; id < 20_000n; id++) {
@@ -247,7 +247,7 @@ describe('Lessor', () => {
   });
 
   it('creates one checkpoint in each interval', () => {
-    const { lessor, clock } = bench({ checkpointIntervalMillis: 1000 });
+    const { lessor, clock } = bench({ leaseCheckpointMillis: 1000 });
     lessor.promote(0);
     lessor.grant(1n, 2);
     clock.advance(999);
@@ -258,7 +258,7 @@ describe('Lessor', () => {
   });
 
   it('removes the checkpoint of a renewed lease', () => {
-    const { lessor } = bench({ checkpointIntervalMillis: 1000 });
+    const { lessor } = bench({ leaseCheckpointMillis: 1000 });
     lessor.promote(0);
     lessor.grant(1n, 100);
     lessor.checkpoint(1n, 40);

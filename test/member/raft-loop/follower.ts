@@ -68,7 +68,7 @@ export class Follower {
         wal,
         clock: nodeClock,
         logger: silentLogger,
-        tickMillis: 1_000_000,
+        heartbeatMillis: 1_000_000,
         readTimeoutMillis: 1000,
         requests: { nextId: () => 1n, isAwaited: () => false },
         stateMachine: {

@@ -15,7 +15,7 @@ function setUp(needsLog: boolean, confState = EMPTY_CONF_STATE) {
     {
       storage,
       logger: silentLogger,
-      catchUpEntries: CATCH_UP,
+      snapshotCatchUpEntries: CATCH_UP,
       needsLog: () => needsLog,
       confState: () => confState,
     },

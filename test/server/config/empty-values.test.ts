@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { FLAG_SPECS } from '../../../src/server/config/flag-table.js';
+import { SERVER_FLAGS } from '../../../src/server/config/flag-table.js';
 import { config, parse, parseFile, verifyError } from './support.js';
 
-const OWN_FLAGS = FLAG_SPECS.filter(({ since, kind }) => since === '' && kind === 'string').map(
-  ({ name }) => name,
-);
+const OWN_FLAGS = Object.entries(SERVER_FLAGS)
+  .filter(([, { since, kind }]) => since === undefined && kind === 'string')
+  .map(([name]) => name);
 
 describe('an empty value', () => {
   it('is checked for backups and the audit log', () => {

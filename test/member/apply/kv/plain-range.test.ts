@@ -83,7 +83,7 @@ it('returns nothing for ranges with more keys or bytes than allowed', async () =
 });
 
 it('does not change an unsent response when its keys are written and evicted', async () => {
-  const { store } = await openClosingStore({ rowCacheBytes: 1024 * 1024 });
+  const { store } = await openClosingStore({ readCacheBytes: 1024 * 1024 });
   const client = new Client(store);
   const request = range('\0', '\0', { limit: 499 });
   const encode = () => encodePlainRange(store.reader, request, AT_ONCE, () => HEADER)?.response;
