@@ -3,72 +3,75 @@ import { ETCD_FORMATS, OUTPUT_FORMATS } from './printers/output-format.js';
 
 /** Declares the flag for the output format. */
 function formatFlag(formats: readonly string[]) {
-  const text = `set the output format (${formats.join(', ')})`;
+  const text = `how to print the result (${formats.join(', ')})`;
   return valueFlag('string', 'simple', text, { short: 'w', values: formats });
 }
 
 /** Flags that every client command accepts, before or after the command word. */
 export const GLOBAL_FLAGS = {
-  endpoints: valueFlag('strings', '127.0.0.1:2379', 'gRPC endpoints'),
-  debug: boolFlag('enable client-side debug logging'),
+  endpoints: valueFlag('strings', '127.0.0.1:2379', 'addresses of the members to connect to'),
+  debug: boolFlag('write debug messages of the client to stderr'),
   'write-out': formatFlag(OUTPUT_FORMATS),
-  hex: boolFlag('print byte strings as hex encoded strings'),
-  'dial-timeout': valueFlag('duration', '2s', 'dial timeout for client connections'),
+  hex: boolFlag('show keys and values in hexadecimal'),
+  'dial-timeout': valueFlag('duration', '2s', 'how long to wait for a connection'),
   'command-timeout': valueFlag(
     'duration',
     '5s',
-    'timeout for short running command (excluding dial timeout)',
+    'how long a short command may take, not counting the time to connect',
   ),
-  'keepalive-time': valueFlag('duration', '2s', 'keepalive time for client connections'),
-  'keepalive-timeout': valueFlag('duration', '6s', 'keepalive timeout for client connections'),
+  'keepalive-time': valueFlag(
+    'duration',
+    '2s',
+    'how long a connection may be silent before the client pings the server',
+  ),
+  'keepalive-timeout': valueFlag(
+    'duration',
+    '6s',
+    'how long to wait for the answer to a ping before the connection is closed',
+  ),
   'max-request-bytes': valueFlag(
     'int',
     '0',
-    'client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)',
+    'largest request that the client sends, in bytes; 0 means 2 MiB',
   ),
   'max-recv-bytes': valueFlag(
     'int',
     '0',
-    'client-side response receive limit in bytes (if 0, it defaults to "math.MaxInt32")',
+    'largest response that the client accepts, in bytes; 0 means 2 GiB',
   ),
-  'insecure-transport': boolFlag('disable transport security for client connections', {
-    defaultOn: true,
-  }),
-  'insecure-discovery': boolFlag('accept insecure SRV records describing cluster endpoints', {
+  'insecure-transport': boolFlag(
+    'connect without TLS unless an endpoint or a certificate flag asks for it',
+    {
+      defaultOn: true,
+    },
+  ),
+  'insecure-discovery': boolFlag('also use endpoints without TLS that --discovery-srv finds', {
     defaultOn: true,
   }),
   'insecure-skip-tls-verify': boolFlag(
-    'skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)',
+    'accept any certificate of the server, even a forged one (only for tests)',
   ),
-  cert: valueFlag('string', '', 'identify secure client using this TLS certificate file'),
-  key: valueFlag('string', '', 'identify secure client using this TLS key file'),
-  cacert: valueFlag(
-    'string',
-    '',
-    'verify certificates of TLS-enabled secure servers using this CA bundle',
-  ),
+  cert: valueFlag('string', '', 'file with the certificate that the client shows to the server'),
+  key: valueFlag('string', '', 'file with the private key for --cert'),
+  cacert: valueFlag('string', '', "file with the CAs that may sign the server's certificate"),
   'auth-jwt-token': valueFlag(
     'string',
     '',
-    'JWT token used for authentication (if this option is used, --user and --password should not be set)',
+    'log in with this JSON Web Token instead of --user and --password',
   ),
   user: valueFlag(
     'string',
     '',
-    'username[:password] for authentication (prompt if password is not supplied)',
+    'log in as NAME or NAME:PASSWORD; asks for the password if none is given',
   ),
-  password: valueFlag(
-    'string',
-    '',
-    "password for authentication (if this option is used, --user option shouldn't include password)",
-  ),
+  password: valueFlag('string', '', 'password for --user, whose whole value is then the name'),
   'discovery-srv': valueFlag(
     'string',
     '',
-    'domain name to query for SRV records describing cluster endpoints',
+    'find the endpoints in the SRV records of this DNS domain',
     { short: 'd' },
   ),
-  'discovery-srv-name': valueFlag('string', '', 'service name to query when using DNS discovery'),
+  'discovery-srv-name': valueFlag('string', '', 'suffix of the service name in SRV records'),
 };
 
 /** Flags that every command of etcdutl accepts. */
@@ -77,7 +80,7 @@ export const UTILITY_GLOBAL_FLAGS = {
   timeout: valueFlag(
     'duration',
     '10s',
-    'time to wait to obtain a file lock on db file, 0 to wait indefinitely (files are read without a lock)',
+    'has no effect, because files are read without waiting for a lock',
   ),
 };
 

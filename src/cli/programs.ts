@@ -63,16 +63,16 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   },
   // This entry is used only for etcd's subcommands. The server parses its own command line.
   etcd: {
-    summary: 'etcd server',
+    summary: 'Runs a cluster member or a proxy.',
     globalFlags: {},
     listsGlobalFlags: true,
   },
   etcdctl: {
-    summary: 'A simple command line client for etcd3.',
+    summary: 'Reads and changes the keys of an etcd cluster, and manages the cluster.',
     globalFlags: GLOBAL_FLAGS,
   },
   etcdutl: {
-    summary: 'An administrative command line tool for etcd3.',
+    summary: 'Works on the files of etcd: snapshots and data directories.',
     globalFlags: UTILITY_GLOBAL_FLAGS,
     listsGlobalFlags: true,
     helpIsUsage: true,
@@ -86,7 +86,7 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
     logsLikeGo: true,
   },
   'etcd-dump-db': {
-    summary: 'etcd-dump-db inspects etcd db files.',
+    summary: 'Shows what a database file contains.',
     globalFlags: DUMP_DB_GLOBAL_FLAGS,
     listsGlobalFlags: true,
     root: 'dump-db',
@@ -104,7 +104,7 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
 
 /** Flags of `endpoint` that its subcommands inherit. */
 export const ENDPOINT_FLAGS = {
-  cluster: boolFlag('use all endpoints from the cluster member list', { inherited: true }),
+  cluster: boolFlag('ask every member of the cluster, not only --endpoints', { inherited: true }),
 };
 
 const maintenance = 'Cluster maintenance commands';
@@ -115,39 +115,39 @@ const authentication = 'Authentication commands';
  * one of the group's subcommands.
  */
 export const GROUPS: Readonly<Record<string, GroupCommand>> = {
-  alarm: { summary: 'Alarm related commands', usage: 'alarm <subcommand>', section: maintenance },
+  alarm: { summary: 'Shows and clears alarms', usage: 'alarm <subcommand>', section: maintenance },
   auth: {
-    summary: 'Enable or disable authentication',
+    summary: 'Turns logins on or off, and checks access',
     usage: 'auth <enable or disable>',
     section: authentication,
   },
   backup: {
-    summary: 'Backup related commands',
+    summary: 'Makes, checks and restores backups',
     usage: 'backup <subcommand>',
     section: maintenance,
   },
   bbolt: {
-    summary: 'A simple command line tool for inspecting bbolt databases',
+    summary: 'Examines and repairs database files page by page',
     usage: 'bbolt <subcommand>',
     section: 'Utility commands',
   },
   cert: {
-    summary: 'Certificate related commands',
+    summary: 'Examines TLS certificates',
     usage: 'cert <subcommand>',
     section: 'Utility commands',
   },
   check: {
-    summary: 'commands for checking properties of the etcd cluster',
+    summary: 'Measures a cluster under a test load',
     usage: 'check <subcommand>',
     section: 'Utility commands',
   },
   data: {
-    summary: 'Data usage related commands',
+    summary: 'Shows what takes up space',
     usage: 'data <subcommand>',
     section: 'Utility commands',
   },
   db: {
-    summary: 'Database file related commands',
+    summary: 'Checks database files',
     usage: 'db <subcommand>',
     section: 'Utility commands',
   },
@@ -157,33 +157,33 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     section: 'Utility commands',
   },
   downgrade: {
-    summary: 'Downgrade related commands',
+    summary: 'Moves a cluster to the previous minor version',
     usage: 'downgrade <subcommand>',
     section: maintenance,
   },
   endpoint: {
-    summary: 'Endpoint related commands',
+    summary: 'Asks single members about their state',
     usage: 'endpoint <subcommand>',
     section: maintenance,
     flags: ENDPOINT_FLAGS,
   },
   freelist: {
-    summary: 'freelist related surgery commands',
+    summary: 'Drops or rebuilds the list of free pages',
     usage: 'bbolt surgery freelist <subcommand>',
     section: 'Utility commands',
   },
   gateway: {
-    summary: 'gateway related command',
+    summary: 'Runs a TCP proxy for a cluster',
     usage: 'gateway <subcommand>',
     section: 'Server commands',
   },
   'grpc-proxy': {
-    summary: 'grpc-proxy related command',
+    summary: 'Runs a caching gRPC proxy for a cluster',
     usage: 'grpc-proxy <subcommand>',
     section: 'Server commands',
   },
   lease: {
-    summary: 'Lease related commands',
+    summary: 'Manages leases, which make keys expire',
     usage: 'lease <subcommand>',
     section: 'Key-value commands',
   },
@@ -193,29 +193,37 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     section: maintenance,
   },
   member: {
-    summary: 'Membership related commands',
+    summary: 'Lists and changes the members of a cluster',
     usage: 'member <subcommand>',
     section: maintenance,
   },
   meta: {
-    summary: 'meta page related surgery commands',
+    summary: 'Checks or edits the two meta pages',
     usage: 'bbolt surgery meta <subcommand>',
     section: 'Utility commands',
   },
-  role: { summary: 'Role related commands', usage: 'role <subcommand>', section: authentication },
+  role: {
+    summary: 'Manages roles and their permissions',
+    usage: 'role <subcommand>',
+    section: authentication,
+  },
   snapshot: {
-    summary: 'Manages etcd node snapshots',
+    summary: 'Works with snapshots, the copies of a database in one file',
     usage: 'snapshot <subcommand>',
     section: maintenance,
   },
   surgery: {
-    summary: 'surgery related commands',
+    summary: 'Writes a repaired copy of a damaged file',
     usage: 'bbolt surgery <subcommand>',
     section: 'Utility commands',
   },
-  user: { summary: 'User related commands', usage: 'user <subcommand>', section: authentication },
+  user: {
+    summary: 'Manages users and their roles',
+    usage: 'user <subcommand>',
+    section: authentication,
+  },
   wal: {
-    summary: 'Write-ahead log related commands',
+    summary: 'Checks, searches and replays write-ahead logs',
     usage: 'wal <subcommand>',
     section: 'Utility commands',
   },

@@ -22,35 +22,43 @@ const LOCAL_PEER = 'http://localhost:2380';
 
 /** Flags of the commands that create a data directory from a snapshot. */
 export const RESTORE_FLAGS = {
-  'data-dir': valueFlag('string', '', 'Path to the output data directory'),
-  'wal-dir': valueFlag('string', '', 'Path to the WAL directory (use --data-dir if none given)'),
+  'data-dir': valueFlag('string', '', 'data directory to create'),
+  'wal-dir': valueFlag(
+    'string',
+    '',
+    'directory for the write-ahead log, if it is to be outside --data-dir',
+  ),
   'initial-cluster': valueFlag(
     'string',
     `default=${LOCAL_PEER}`,
-    'Initial cluster configuration for restore bootstrap',
+    'all members of the new cluster, as NAME=PEER_URL,...',
   ),
   'initial-cluster-token': valueFlag(
     'string',
     'etcd-cluster',
-    'Initial cluster token for the etcd cluster during restore bootstrap',
+    'text that sets the new cluster apart from others; the same for all its members',
   ),
   'initial-advertise-peer-urls': valueFlag(
     'string',
     LOCAL_PEER,
-    "List of this member's peer URLs to advertise to the rest of the cluster",
+    'URLs at which the other members will reach this one',
   ),
-  name: valueFlag('string', 'default', 'Human-readable name for this member'),
+  name: valueFlag('string', 'default', 'name of this member in --initial-cluster'),
   'skip-hash-check': boolFlag(
-    'Ignore snapshot integrity hash value (required if copied from data directory)',
+    'do not check the hash at the end of the file; a database from a data directory has none',
   ),
   'initial-memory-map-size': valueFlag(
     'uint',
     '10737418240',
-    'Initial memory map size of the database in bytes. It uses the default value if not defined or defined to 0',
+    'has no effect, because the file is not mapped into memory',
   ),
-  'bump-revision': valueFlag('uint', '0', 'How much to increase the latest revision after restore'),
+  'bump-revision': valueFlag(
+    'uint',
+    '0',
+    'add this number to the revision, so that clients never see it go back',
+  ),
   'mark-compacted': boolFlag(
-    'Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)',
+    'count all revisions before the raised one as compacted, so that watchers start afresh; only with --bump-revision, which needs it',
   ),
   format: valueFlag(
     'string',

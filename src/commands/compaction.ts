@@ -6,12 +6,12 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { Section } from '../cli/programs.js';
 
 const FLAGS = {
-  physical: boolFlag("'true' to wait for compaction to physically remove all old revisions"),
+  physical: boolFlag('return only when the old revisions are gone from the database'),
 };
 
 /** `compaction` (etcd: etcdctl/ctlv3/command/compaction_command.go). */
 export default class Compaction extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Compacts the event history in etcd';
+  static override summary = 'Discards the history before a revision';
   static override usage = 'compaction [options] <revision>';
   static override examples = ['<%= config.bin %> compaction 1000 --physical'];
   static override section: Section = 'Key-value commands';

@@ -6,11 +6,11 @@ import { BaseCommand } from '../cli/base-command.js';
 import { completionScript, SHELLS } from '../cli/completion/scripts.js';
 import type { ProgramName } from '../cli/programs.js';
 
-const FLAGS = { 'no-descriptions': boolFlag('disable completion descriptions') };
+const FLAGS = { 'no-descriptions': boolFlag('offer only the words, without their explanations') };
 
 /** `completion` (etcd: etcdctl/ctlv3/command/completion_command.go). */
 export default class Completion extends BaseCommand<typeof FLAGS> {
-  static override summary = 'Generate completion script';
+  static override summary = 'Prints a script for tab completion in a shell';
   static override description =
     'Prints a script that lets a shell complete commands, flags and their values, and also keys, ids, users and roles from the server.';
   static override usage = 'completion [bash|zsh|fish|powershell]';

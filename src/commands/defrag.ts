@@ -9,12 +9,8 @@ import { errorText } from '../client/errors.js';
 import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
-  cluster: boolFlag('use all endpoints from the cluster member list'),
-  'data-dir': valueFlag(
-    'string',
-    '',
-    'Optional. If present, defragments a data directory not in use by etcd.',
-  ),
+  cluster: boolFlag('defragment every member of the cluster, not only --endpoints'),
+  'data-dir': valueFlag('string', '', 'defragment this data directory of a stopped member instead'),
 };
 
 /** Milliseconds to wait for a file lock if the program has no `--timeout` flag. */
@@ -26,9 +22,9 @@ const LOCK_TIMEOUT_MILLIS = 10_000;
  * etcdctl/ctlv3/command/defrag_command.go, etcdutl/etcdutl/defrag_command.go).
  */
 export default class Defrag extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Defragments the storage of the etcd members with given endpoints';
+  static override summary = 'Shrinks the database files of members by freeing unused space';
   static override description =
-    'Defragments the storage of the etcd members with given endpoints or, with --data-dir, a data directory that no server uses.';
+    'Rewrites the database of each member in --endpoints, so that its unused space goes back to the file system. With --data-dir, does so for a data directory that no server uses.';
   static override usage = 'defrag';
   static override examples = [
     '# A stopped member\n<%= config.bin %> defrag --data-dir default.etcd',

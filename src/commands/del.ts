@@ -18,7 +18,7 @@ const FLAGS = {
 
 /** `del` (etcd: etcdctl/ctlv3/command/del_command.go). */
 export default class Del extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Removes the specified key or range of keys [key, range_end)';
+  static override summary = 'Deletes a key, or the keys from key up to but not including range_end';
   static override usage = DEL_USAGE;
   static override examples = [
     '<%= config.bin %> del greeting',

@@ -25,22 +25,22 @@ const FLAGS = {
   'wal-dir': valueFlag(
     'string',
     '',
-    "If set, dumps WAL from the informed path, rather than following the standard 'data_dir/member/wal/' location",
+    'directory of the log, if it is not member/wal in the data directory',
   ),
-  'start-snap': valueFlag('string', '', 'The base name of snapshot file to start dumping'),
-  'start-index': valueFlag('uint', '0', 'The index to start dumping (inclusive)'),
-  'end-index': valueFlag('uint', String(MAX_INDEX), 'The index to stop dumping (exclusive)'),
+  'start-snap': valueFlag('string', '', 'begin at the snapshot with this file name in member/snap'),
+  'start-index': valueFlag('uint', '0', 'begin with the entry at this index'),
+  'end-index': valueFlag('uint', String(MAX_INDEX), 'stop before the entry at this index'),
   'entry-type': valueFlag(
     'string',
     DEFAULT_ENTRY_TYPES,
-    `Filters output by entry type. Must be one or more of: ${ENTRY_TYPES.join(', ')}`,
+    `print only entries of these types, separated by commas: ${ENTRY_TYPES.join(', ')}`,
   ),
   'stream-decoder': valueFlag(
     'string',
     '',
-    'The name of an executable decoding tool, the executable must process hex encoded lines of binary input and output a line for each input line',
+    'program that explains entries: it reads each as a line of hexadecimal digits, and answers with one line',
   ),
-  raw: boolFlag('Read the logs in the low-level form'),
+  raw: boolFlag('print the records as they are stored, not the entries'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
 };
 

@@ -12,10 +12,10 @@ const FLAGS = {
   addr: valueFlag(
     'string',
     '',
-    'etcd metrics URL to fetch from (empty to start an etcdkit server in memory and read its metrics)',
+    'URL of the metrics to list; without it, those of an etcdkit server in memory',
   ),
   'download-ver': valueFlag('string', '', 'not available: etcdkit downloads no releases of etcd'),
-  debug: boolFlag('true to enable debug logging'),
+  debug: boolFlag('write debug messages to the log'),
 };
 
 const TIMEOUT_MILLIS = 5_000;

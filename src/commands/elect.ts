@@ -17,7 +17,9 @@ import { Session } from '../client/concurrency/session.js';
 import { errorText } from '../client/errors.js';
 import { RangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
 
-const FLAGS = { listen: boolFlag('observation mode', { short: 'l' }) };
+const FLAGS = {
+  listen: boolFlag('do not stand for election; print each new leader', { short: 'l' }),
+};
 
 const EXPIRED = 'elect: session expired';
 
@@ -26,7 +28,7 @@ const EXPIRED = 'elect: session expired';
  * etcdctl/ctlv3/command/elect_command.go). It has no deadline.
  */
 export default class Elect extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Observes and participates in leader election';
+  static override summary = 'Stands for leader in an election, or follows who leads it';
   static override usage = 'elect <election-name> [proposal]';
   static override examples = [
     '<%= config.bin %> elect leader host-1',

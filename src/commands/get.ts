@@ -10,7 +10,7 @@ const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS };
 
 /** `get` (etcd: etcdctl/ctlv3/command/get_command.go). */
 export default class Get extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Gets the key or a range of keys';
+  static override summary = 'Prints keys and their values';
   static override usage = GET_USAGE;
   static override examples = [
     '<%= config.bin %> get greeting',

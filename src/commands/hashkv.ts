@@ -9,15 +9,15 @@ import { fileHashKv } from '../offline/file-hash-kv.js';
 import { nodeFs } from '../platform/node-fs.js';
 
 const FLAGS = {
-  rev: valueFlag('int', '0', 'maximum revision to hash (default: latest revision)'),
+  rev: valueFlag('int', '0', 'hash the history up to this revision; 0 means all of it'),
   ...UNPACK_FLAGS,
 };
 
 /** `hashkv` of a file (etcd: etcdutl/etcdutl/hashkv_command.go). */
 export default class HashKv extends DatabaseCommand<typeof FLAGS> {
-  static override summary = 'Prints the KV history hash of a given file';
+  static override summary = 'Shows a hash of the keys and history in a file';
   static override description =
-    'Prints the KV history hash of a database file, a snapshot or a data directory: the same hash that a member with this database returns. The file is only read, so a server may be using it.';
+    'Hashes the keys and history in a database file, a snapshot or a data directory. A member with this database returns the same hash. The file is only read, so a server may be using it.';
   static override usage = 'hashkv <filename>';
   static override examples = ['<%= config.bin %> hashkv backup.db'];
   static override section: Section = 'Cluster maintenance commands';

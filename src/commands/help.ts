@@ -8,9 +8,9 @@ import type { ProgramName } from '../cli/programs.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand<Record<string, never>> {
-  static override summary = 'Help about any command';
-  static override description = `Help provides help for any command in the application.
-Simply type help [path to command] for full details.`;
+  static override summary = 'Explains a command';
+  static override description =
+    'Shows what a command does, with its flags and examples. Name a subcommand after its group.';
   static override usage = 'help [command]';
   static override examples = ['<%= config.bin %> help'];
   static override programs: readonly ProgramName[] = [

@@ -11,14 +11,16 @@ import { ToolLogger } from '../cli/tool-log.js';
 import { Lock } from '../client/concurrency/lock.js';
 import { DEFAULT_SESSION_TTL_SECONDS, Session } from '../client/concurrency/session.js';
 
-const FLAGS = { ttl: valueFlag('int', '10', 'timeout for session') };
+const FLAGS = {
+  ttl: valueFlag('int', '10', 'seconds after which the lock is freed if this command dies'),
+};
 
 /**
  * `lock`: acquires a lock and holds it until a signal arrives or a program has ended (etcd:
  * etcdctl/ctlv3/command/lock_command.go). It has no deadline.
  */
 export default class LockCommand extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Acquires a named lock';
+  static override summary = 'Waits for a lock and holds it, or runs a program under it';
   static override usage = 'lock <lockname> [exec-command arg1 arg2 ...]';
   static override examples = ['<%= config.bin %> lock deployment ./deploy.sh'];
   static override section: Section = 'Concurrency commands';

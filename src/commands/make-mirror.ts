@@ -12,43 +12,19 @@ import { RollbackError } from '../client/errors.js';
 import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
-  prefix: valueFlag('string', '', 'Key-value prefix to mirror'),
-  rev: valueFlag('int', '0', 'Specify the kv revision to start to mirror'),
-  'max-txn-ops': valueFlag(
-    'uint',
-    '128',
-    'Maximum number of operations permitted in a transaction during syncing updates.',
-  ),
-  'dest-prefix': valueFlag(
-    'string',
-    '',
-    'destination prefix to mirror a prefix to a different prefix in the destination cluster',
-  ),
-  'no-dest-prefix': boolFlag('mirror key-values to the root of the destination cluster'),
-  'dest-cert': valueFlag(
-    'string',
-    '',
-    'Identify secure client using this TLS certificate file for the destination cluster',
-  ),
-  'dest-key': valueFlag('string', '', 'Identify secure client using this TLS key file'),
-  'dest-cacert': valueFlag(
-    'string',
-    '',
-    'Verify certificates of TLS enabled secure servers using this CA bundle',
-  ),
-  'dest-insecure-transport': boolFlag('Disable transport security for client connections', {
+  prefix: valueFlag('string', '', 'copy only the keys that start with this'),
+  rev: valueFlag('int', '0', 'copy only the changes from this revision on, not the existing keys'),
+  'max-txn-ops': valueFlag('uint', '128', 'write at most this many changes in one transaction'),
+  'dest-prefix': valueFlag('string', '', 'replace --prefix with this in the copied keys'),
+  'no-dest-prefix': boolFlag('remove --prefix from the copied keys'),
+  'dest-cert': valueFlag('string', '', 'like --cert, for the destination'),
+  'dest-key': valueFlag('string', '', 'like --key, for the destination'),
+  'dest-cacert': valueFlag('string', '', 'like --cacert, for the destination'),
+  'dest-insecure-transport': boolFlag('like --insecure-transport, for the destination', {
     defaultOn: true,
   }),
-  'dest-user': valueFlag(
-    'string',
-    '',
-    'Destination username[:password] for authentication (prompt if password is not supplied)',
-  ),
-  'dest-password': valueFlag(
-    'string',
-    '',
-    "Destination password for authentication (if this option is used, --user option shouldn't include password)",
-  ),
+  'dest-user': valueFlag('string', '', 'like --user, for the destination'),
+  'dest-password': valueFlag('string', '', 'like --password, for the destination'),
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -61,7 +37,7 @@ const COUNT_MILLIS = 30_000;
  * etcdctl/ctlv3/command/make_mirror_command.go). It has no deadline.
  */
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Makes a mirror at the destination etcd cluster';
+  static override summary = 'Copies keys to another cluster and keeps them up to date';
   static override usage = 'make-mirror [options] <destination>';
   static override examples = ['<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/'];
   static override flags = FLAGS;

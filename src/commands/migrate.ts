@@ -9,14 +9,14 @@ import { migrateDataDirectory, type TargetVersion, versionText } from '../offlin
 import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
-  'data-dir': valueFlag('string', '', 'Path to the etcd data dir'),
+  'data-dir': valueFlag('string', '', 'data directory of a stopped member'),
   'target-version': valueFlag(
     'string',
     '',
-    'Target etcd version to migrate contents of data dir. Minimal value 3.5. Format "X.Y" for example 3.6.',
+    'version of etcd that is to open the directory, as X.Y; 3.5 or later',
   ),
   force: boolFlag(
-    'Ignore migration failure and forcefully override storage version. Not recommended.',
+    'if the conversion fails, record the version anyway; etcd may then misread the data',
   ),
 };
 
@@ -26,8 +26,7 @@ const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /** `migrate` (etcd: etcdutl/etcdutl/migrate_command.go). */
 export default class Migrate extends DatabaseCommand<typeof FLAGS> {
-  static override summary =
-    'Migrates schema of etcd data dir files to make them compatible with different etcd version';
+  static override summary = 'Converts a data directory for another version of etcd';
   static override usage = 'migrate';
   static override examples = [
     '<%= config.bin %> migrate --data-dir default.etcd --target-version 3.6',

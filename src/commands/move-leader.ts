@@ -11,7 +11,7 @@ import type { Client } from '../client/client.js';
 
 /** `move-leader` (etcd: etcdctl/ctlv3/command/move_leader_command.go). */
 export default class MoveLeader extends ClientCommand<Record<string, never>> {
-  static override summary = 'Transfers leadership to another etcd cluster member.';
+  static override summary = 'Makes another member the leader';
   static override usage = 'move-leader <transferee-member-id>';
   static override examples = ['<%= config.bin %> move-leader 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';

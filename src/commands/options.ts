@@ -8,7 +8,7 @@ import { PROGRAMS, type ProgramName } from '../cli/programs.js';
  * etcdctl/ctlv3/command/options_command.go).
  */
 export default class Options extends BaseCommand<Record<string, never>> {
-  static override summary = 'Show the global command-line flags';
+  static override summary = 'Lists the flags that all commands accept';
   static override usage = 'options';
   static override examples = ['<%= config.bin %> options'];
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];

@@ -6,25 +6,17 @@ import type { Section } from '../cli/programs.js';
 
 /** `put` (etcd: etcdctl/ctlv3/command/put_command.go). */
 export default class Put extends ClientCommand<typeof PUT_FLAGS> {
-  static override summary = 'Puts the given key into the store';
+  static override summary = 'Sets the value of a key';
   static override description = `
-Puts the given key into the store.
+Sets the value of a key, and creates the key if it does not exist.
 
-When <value> begins with '-', <value> is interpreted as a flag.
-Insert '--' for workaround:
+Without <value>, the value is read from standard input, unless --ignore-value is given:
 
-$ put <key> -- <value>
-$ put -- <key> <value>
+$ put <key> < file
 
-If <value> isn't given as a command line argument and '--ignore-value' is not specified,
-this command tries to read the value from standard input.
+A key or value that starts with '-' would be taken for a flag. Write '--' before it:
 
-If <lease> isn't given as a command line argument and '--ignore-lease' is not specified,
-this command tries to read the value from standard input.
-
-For example,
-$ cat file | put <key>
-will store the content of the file to <key>.`;
+$ put <key> -- -1`;
   static override usage = PUT_USAGE;
   static override examples = [
     '<%= config.bin %> put greeting hello',

@@ -9,37 +9,31 @@ import type { Section } from '../cli/programs.js';
 import { readTxn } from '../cli/txn/read-txn.js';
 
 const FLAGS = {
-  interactive: boolFlag('Input transaction in interactive mode', { short: 'i' }),
+  interactive: boolFlag('prompt for each part of the transaction', { short: 'i' }),
   ...ENCODING_FLAGS,
 };
 
 /** `txn` (etcd: etcdctl/ctlv3/command/txn_command.go). */
 export default class Txn extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Txn processes all the requests in one transaction';
+  static override summary = 'Tests conditions and runs requests in one atomic step';
   static override description =
-    `Txn reads multiple etcd requests from standard input and applies them as a single atomic transaction.
+    `Reads a transaction from standard input and runs it in one atomic step.
 
-A transaction consists of three components:
-1) a list of conditions,
-2) a list of requests to apply if all the conditions are true,
-3) a list of requests to apply if any condition is false.
+The input has three parts, with one item per line and an empty line after each part:
+1. the conditions,
+2. the requests (get, put, del) to run if every condition holds,
+3. the requests to run otherwise.
 
-Example interactive stdin usage:
+This input takes a job if nobody has it, and otherwise prints who has it:
 
----
-etcdctl txn -i
-# compares:
-mod("key1") > "0"
+create("job") = "0"
 
-# success requests (get, put, delete):
-put key1 "overwrote-key1"
+put job "worker-1"
 
-# failure requests (get, put, delete):
-put key1 "created-key1"
-put key2 "some extra key"
----
+get job
 
-Refer to https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#txn-options.`;
+A condition compares the value, version, create (revision), mod (revision) or lease of a key
+using =, !=, < or >.`;
   static override usage = 'txn [options]';
   static override examples = [
     'printf \'version("greeting") = "1"\\n\\nput greeting again\\n\\nget greeting\\n\\n\' | <%= config.bin %> txn',

@@ -13,7 +13,7 @@ const FLAGS = {
   'wal-dir': valueFlag(
     'string',
     '',
-    'Path to the WAL directory, if it is outside the data directory.',
+    'directory of the write-ahead log, if it is outside the data directory',
   ),
 };
 

@@ -18,7 +18,7 @@ const FLAGS = { ...WATCH_FLAGS, ...ENCODING_FLAGS };
 
 /** `watch` (etcd: etcdctl/ctlv3/command/watch_command.go). */
 export default class Watch extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Watches events stream on keys or prefixes';
+  static override summary = 'Prints the changes of keys as they happen';
   static override usage =
     'watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]';
   static override examples = [

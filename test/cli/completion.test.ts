@@ -233,7 +233,7 @@ describe('the hidden command __complete', () => {
 
   it('prints descriptions, and __completeNoDesc prints none', async () => {
     expect(await complete('etcdctl', '__complete', 'lease', 'g')).toBe(
-      'grant\tCreates leases\n:4\n',
+      'grant\tMakes a lease that lasts a number of seconds\n:4\n',
     );
     expect(await complete('etcdctl', '__completeNoDesc', 'lease', 'g')).toBe('grant\n:4\n');
   });
@@ -269,7 +269,7 @@ describe('the hidden command __complete', () => {
 
 describe.skipIf(spawnSync('fish', ['--version']).status !== 0)('in fish', () => {
   it.each([
-    ['etcdctl comple', 'completion\tGenerate completion script\n'],
+    ['etcdctl comple', 'completion\tPrints a script for tab completion in a shell\n'],
     ['etcdctl get /ap', '/app/one\n/app/two\n'],
     ['etcdctl get k --write-out=pro', '--write-out=protobuf\n'],
     ['etcdctl get "$(touch executed)" --print-v', expect.stringMatching(/^--print-value-only\t/)],

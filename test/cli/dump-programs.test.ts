@@ -21,7 +21,7 @@ describe('etcd-dump-logs', () => {
     expect(help).toMatchObject({ stdout: '', exitCode: 0 });
     expect(help.stderr).toMatch(/^Usage of etcd-dump-logs:\n {2}-end-index uint\n {4}\t/);
     expect(help.stderr).toContain(
-      '\n  -raw\n    \tRead the logs in the low-level form\n  -show-secrets\n    \tprint the contents of Kubernetes Secrets\n  -start-index uint\n',
+      '\n  -raw\n    \tprint the records as they are stored, not the entries\n  -show-secrets\n    \tprint the contents of Kubernetes Secrets\n  -start-index uint\n',
     );
     expect(help.stderr).toContain(' (default 18446744073709551615)\n');
     for (const [argv, message] of [
@@ -57,7 +57,7 @@ describe('etcd-dump-db', () => {
   it('lists its commands', async () => {
     const { stdout, stderr, exitCode } = await run('etcd-dump-db');
     expect(stdout).toMatch(
-      /^etcd-dump-db inspects etcd db files\.\n\nUsage:\n {2}etcd-dump-db \[command\]\n\nAvailable Commands:\n/,
+      /^Shows what a database file contains\.\n\nUsage:\n {2}etcd-dump-db \[command\]\n\nAvailable Commands:\n/,
     );
     const names = stdout.match(/(?<=^ {2})[a-z-]+(?= .*\.$)/gm);
     expect(names).toEqual(['hash', 'iterate-bucket', 'list-bucket', 'scan-keys']);

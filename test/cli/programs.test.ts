@@ -42,10 +42,10 @@ describe('help', () => {
     async (argv) => {
       const { stdout, stderr, exitCode } = await output('etcdctl', ...argv);
       expect(stdout).toMatch(
-        /^A simple command line client for etcd3\.\n\nUsage:\n {2}etcdctl \[command\]\n\nKey-value commands\n/,
+        /^Reads and changes the keys of an etcd cluster, and manages the cluster\.\n\nUsage:\n {2}etcdctl \[command\]\n\nKey-value commands\n/,
       );
       expect(stdout).toContain(
-        '\n  lease       Lease related commands. Use `etcdctl lease --help` to see subcommands\n',
+        '\n  lease       Manages leases, which make keys expire. Use `etcdctl lease --help` to see subcommands\n',
       );
       expect(stdout).toMatch(
         /\n\nUse "etcdctl \[command\] --help" for more information about a command\.\nUse "etcdctl options" for a list of global command-line options \(applies to all commands\)\.\n$/,
@@ -59,8 +59,12 @@ describe('help', () => {
     'of a group is printed to stdout and exits with 0: %j',
     async (argv) => {
       const { stdout, stderr, exitCode } = await output('etcdctl', ...argv);
-      expect(stdout).toMatch(/^Lease related commands\n\nUsage:\n {2}etcdctl lease \[command\]\n/);
-      expect(stdout).toContain('\nAvailable Commands:\n  grant       Creates leases\n');
+      expect(stdout).toMatch(
+        /^Manages leases, which make keys expire\n\nUsage:\n {2}etcdctl lease \[command\]\n/,
+      );
+      expect(stdout).toContain(
+        '\nAvailable Commands:\n  grant       Makes a lease that lasts a number of seconds\n',
+      );
       expect(stderr).toBe('');
       expect(exitCode).toBe(0);
     },
@@ -68,7 +72,7 @@ describe('help', () => {
 
   it('of a command lists its flags without the global ones', async () => {
     const { stdout } = await output('etcdctl', 'endpoint', 'hashkv', '--help');
-    expect(stdout).toBe(`Prints the KV history hash for each endpoint in --endpoints
+    expect(stdout).toBe(`Shows a hash of each member's keys and history, to compare members
 
 Usage:
   etcdctl endpoint hashkv [flags]
@@ -78,10 +82,10 @@ Examples:
 
 Flags:
   -h, --help      help for hashkv
-      --rev int   maximum revision to hash (default: latest revision)
+      --rev int   hash the history up to this revision; 0 means all of it
 
 Global Flags:
-      --cluster   use all endpoints from the cluster member list
+      --cluster   ask every member of the cluster, not only --endpoints
 Use "etcdctl options" for a list of global command-line options (applies to all commands).
 `);
   });
@@ -96,11 +100,11 @@ Examples:
 
 Flags:
   -h, --help      help for hashkv
-      --rev int   maximum revision to hash (default: latest revision)
+      --rev int   hash the history up to this revision; 0 means all of it
 
 Global Flags:
-      --timeout duration   time to wait to obtain a file lock on db file, 0 to wait indefinitely (files are read without a lock) (default 10s)
-  -w, --write-out string   set the output format (fields, json, protobuf, simple, table) (default "simple")
+      --timeout duration   has no effect, because files are read without waiting for a lock (default 10s)
+  -w, --write-out string   how to print the result (fields, json, protobuf, simple, table) (default "simple")
 `);
     expect((await output('etcdutl')).stdout).toMatch(
       /^Usage:\n {2}etcdutl \[command\]\n\nAvailable Commands:\n {2}bbolt /,
@@ -125,10 +129,10 @@ Global Flags:
     const lines = stdout.split('\n');
     expect(lines[0]).toBe('The following options can be passed to any command:');
     expect(lines).toContain(
-      '  -w, --write-out string             set the output format (csv, fields, json, jsonl, junit, k8s, protobuf, raw, simple, table, yaml) (default "simple")',
+      '  -w, --write-out string             how to print the result (csv, fields, json, jsonl, junit, k8s, protobuf, raw, simple, table, yaml) (default "simple")',
     );
     expect(lines).toContain(
-      '      --endpoints strings            gRPC endpoints (default [127.0.0.1:2379])',
+      '      --endpoints strings            addresses of the members to connect to (default [127.0.0.1:2379])',
     );
   });
 });

@@ -1,5 +1,6 @@
 import type { Outcome } from './command-runner.js';
 import { DIAGNOSIS, statusTableRow, tableCells, withBoxes } from './old-layouts.js';
+import { DESCRIPTION } from './own-descriptions.js';
 
 /**
  * A known difference between etcd 3.7, which etcdkit follows, and etcd 3.4, which the tests can use
@@ -95,7 +96,7 @@ export const completionError: Difference = {
 
 export const rootHelp: Difference = {
   because: 'since 3.7 the commands are listed in groups, and they have changed since 3.4',
-  oracle: stdout(() => 'A simple command line client for etcd3.\n'),
+  oracle: stdout(() => `${DESCRIPTION}\n`),
   actual: stdout(firstLine),
 };
 

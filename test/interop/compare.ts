@@ -5,6 +5,7 @@ import { isRealBefore, isRealSince, REAL_ETCDCTL } from '../support/real-program
 import type { Difference } from './allowed-differences.js';
 import { CommandRunner, level, type Outcome, type Program } from './command-runner.js';
 import type { Invocation } from './invocation.js';
+import { withoutDescriptions } from './own-descriptions.js';
 import { withoutOwnFlags } from './own-flags.js';
 import { Pool } from './pool.js';
 
@@ -106,7 +107,10 @@ function expectSame(
   allowed: readonly Difference[] = [],
 ): void {
   const differences = isRealBefore(5) ? allowed : allowed.filter(({ isOurOwn }) => isOurOwn);
-  let { ours: comparable, oracle: expected } = withoutOwnFlags(actual, oracle);
+  let { ours: comparable, oracle: expected } = withoutOwnFlags(
+    withoutDescriptions(actual),
+    withoutDescriptions(oracle),
+  );
   for (const difference of differences) {
     expected = difference.oracle?.(expected) ?? expected;
     comparable = difference.actual?.(comparable) ?? comparable;

@@ -1,11 +1,10 @@
-import { ETCD_FORMATS, OUTPUT_FORMATS } from '../../src/cli/printers/output-format.js';
 import type { Outcome } from './command-runner.js';
 
 /** A flag in a help page or in a list of completions. */
 const FLAG_LINE = /^ *(?:-\w, )?--([a-z-]+)\b.*\n/gm;
 
 /**
- * Removes etcdkit's extra flags and output formats from the help pages and completions of our
+ * Removes etcdkit's extra flags from the help pages and completions of our
  * etcdctl. Column padding depends on the longest flag, so the padding is removed from both outputs.
  * test/docs/compatibility.test.ts checks that the added flags are documented.
  */
@@ -26,9 +25,7 @@ function withoutFlags(ours: string, oracle: string): { ours: string; oracle: str
   if (known.size === 0) return { ours, oracle };
   const unaligned = (line: string): string => line.replaceAll(/ {2,}/g, ' ');
   return {
-    ours: ours
-      .replace(FLAG_LINE, (line, name) => (known.has(name) ? unaligned(line) : ''))
-      .replace(OUTPUT_FORMATS.join(', '), ETCD_FORMATS.join(', ')),
+    ours: ours.replace(FLAG_LINE, (line, name) => (known.has(name) ? unaligned(line) : '')),
     oracle: oracle.replace(FLAG_LINE, unaligned),
   };
 }

@@ -6,12 +6,10 @@ import { keyRange } from './key-range.js';
 export const DEL_USAGE = 'del [options] <key> [range_end]';
 
 export const DEL_FLAGS = {
-  prefix: boolFlag('delete keys with matching prefix'),
-  'prev-kv': boolFlag('return deleted key-value pairs'),
-  'from-key': boolFlag(
-    'delete keys that are greater than or equal to the given key using byte compare',
-  ),
-  range: boolFlag('delete range of keys'),
+  prefix: boolFlag('delete every key that starts with <key>'),
+  'prev-kv': boolFlag('also print the deleted keys and their values'),
+  'from-key': boolFlag('delete <key> and every key after it in byte order'),
+  range: boolFlag('delete from <key> up to range_end at once, without the warning and its delay'),
 };
 
 export type DelFlags = FlagValues<typeof DEL_FLAGS>;

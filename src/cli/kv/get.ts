@@ -12,29 +12,37 @@ import { keyRange } from './key-range.js';
 export const GET_USAGE = 'get [options] <key> [range_end]';
 
 export const GET_FLAGS = {
-  consistency: valueFlag('string', 'l', 'Linearizable(l) or Serializable(s)', {
-    values: ['l', 's'],
-  }),
-  order: valueFlag('string', '', 'Order of results; ASCEND or DESCEND (ASCEND by default)', {
+  consistency: valueFlag(
+    'string',
+    'l',
+    "l (linearizable) reads the latest state; s (serializable) reads the member's own copy, which may be behind",
+    {
+      values: ['l', 's'],
+    },
+  ),
+  order: valueFlag('string', '', 'direction of sorting: ASCEND (if not given) or DESCEND', {
     values: ['ASCEND', 'DESCEND'],
   }),
-  'sort-by': valueFlag('string', '', 'Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION', {
-    values: ['CREATE', 'KEY', 'MODIFY', 'VALUE', 'VERSION'],
-  }),
-  limit: valueFlag('int', '0', 'Maximum number of results'),
-  prefix: boolFlag('Get keys with matching prefix'),
-  'from-key': boolFlag(
-    'Get keys that are greater than or equal to the given key using byte compare',
+  'sort-by': valueFlag(
+    'string',
+    '',
+    'what to sort by: KEY, VALUE, VERSION, CREATE or MODIFY (the revisions)',
+    {
+      values: ['CREATE', 'KEY', 'MODIFY', 'VALUE', 'VERSION'],
+    },
   ),
-  rev: valueFlag('int', '0', 'Specify the kv revision'),
-  'keys-only': boolFlag('Get only the keys'),
-  'count-only': boolFlag('Get only the count'),
-  'print-value-only': boolFlag('Only write values when using the "simple" output format'),
-  'min-create-rev': valueFlag('int', '0', 'Minimum create revision'),
-  'max-create-rev': valueFlag('int', '0', 'Maximum create revision'),
-  'min-mod-rev': valueFlag('int', '0', 'Minimum modification revision'),
-  'max-mod-rev': valueFlag('int', '0', 'Maximum modification revision'),
-  stream: boolFlag('Use the RangeStream RPC'),
+  limit: valueFlag('int', '0', 'print at most this many keys; 0 means all'),
+  prefix: boolFlag('read every key that starts with <key>'),
+  'from-key': boolFlag('read <key> and every key after it in byte order'),
+  rev: valueFlag('int', '0', 'read the keys as they were at this revision'),
+  'keys-only': boolFlag('leave out the values'),
+  'count-only': boolFlag('print only how many keys match'),
+  'print-value-only': boolFlag('leave out the keys; needs -w simple'),
+  'min-create-rev': valueFlag('int', '0', 'only keys created at this revision or later'),
+  'max-create-rev': valueFlag('int', '0', 'only keys created at this revision or earlier'),
+  'min-mod-rev': valueFlag('int', '0', 'only keys last changed at this revision or later'),
+  'max-mod-rev': valueFlag('int', '0', 'only keys last changed at this revision or earlier'),
+  stream: boolFlag('have the server send the result in pieces (RangeStream)'),
 };
 
 export type GetFlags = FlagValues<typeof GET_FLAGS>;

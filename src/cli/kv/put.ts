@@ -8,10 +8,10 @@ import { CommandFailure, ExitCode } from '../exit.js';
 export const PUT_USAGE = 'put [options] <key> <value> (<value> can also be given from stdin)';
 
 export const PUT_FLAGS = {
-  lease: valueFlag('string', '0', 'lease ID (in hexadecimal) to attach to the key'),
-  'prev-kv': boolFlag('return the previous key-value pair before modification'),
-  'ignore-value': boolFlag('updates the key using its current value'),
-  'ignore-lease': boolFlag('updates the key using its current lease'),
+  lease: valueFlag('string', '0', 'delete the key when the lease with this hexadecimal id ends'),
+  'prev-kv': boolFlag('also print the key with the value that it had before'),
+  'ignore-value': boolFlag('keep the value that the key has'),
+  'ignore-lease': boolFlag('keep the lease that the key has'),
 };
 
 const WRONG_COUNT = 'put command needs 1 argument and input from stdin or 2 arguments';

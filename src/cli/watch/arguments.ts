@@ -5,11 +5,13 @@ import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
 import { keyRange } from '../kv/key-range.js';
 
 export const WATCH_FLAGS = {
-  interactive: boolFlag('Interactive mode', { short: 'i' }),
-  prefix: boolFlag('Watch on a prefix if prefix is set'),
-  rev: valueFlag('int', '0', 'Revision to start watching'),
-  'prev-kv': boolFlag('get the previous key-value pair before the event happens'),
-  'progress-notify': boolFlag('get periodic watch progress notification from server'),
+  interactive: boolFlag('read watch commands from standard input', { short: 'i' }),
+  prefix: boolFlag('watch every key that starts with the given one'),
+  rev: valueFlag('int', '0', 'begin with the changes of this revision'),
+  'prev-kv': boolFlag('also print the value that a key had before each change'),
+  'progress-notify': boolFlag(
+    'have the server report its revision from time to time while nothing changes',
+  ),
 };
 
 export type WatchFlags = FlagValues<typeof WATCH_FLAGS>;

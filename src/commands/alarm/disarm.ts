@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `alarm disarm` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
 export default class AlarmDisarm extends ClientCommand<Record<string, never>> {
-  static override summary = 'Disarms all alarms';
+  static override summary = 'Clears every alarm of the cluster';
   static override usage = 'alarm disarm';
   static override examples = ['<%= config.bin %> alarm disarm'];
   static override section: Section = 'Cluster maintenance commands';

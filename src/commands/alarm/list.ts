@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `alarm list` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
 export default class AlarmList extends ClientCommand<Record<string, never>> {
-  static override summary = 'Lists all alarms';
+  static override summary = 'Shows which alarms are raised, and on which members';
   static override usage = 'alarm list';
   static override examples = ['<%= config.bin %> alarm list'];
   static override section: Section = 'Cluster maintenance commands';

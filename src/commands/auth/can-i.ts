@@ -16,10 +16,8 @@ import type { Section } from '../../cli/programs.js';
 import { RpcError } from '../../proto/errors.js';
 
 const FLAGS = {
-  prefix: boolFlag('ask about all keys with matching prefix'),
-  'from-key': boolFlag(
-    'ask about all keys that are greater than or equal to the given key using byte compare',
-  ),
+  prefix: boolFlag('ask about every key that starts with the given one'),
+  'from-key': boolFlag('ask about the given key and every key after it in byte order'),
 };
 
 const ROOT = 'root';

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `auth disable` (etcd: etcdctl/ctlv3/command/auth_command.go). */
 export default class AuthDisable extends ClientCommand<Record<string, never>> {
-  static override summary = 'Disables authentication';
+  static override summary = 'Lets every client do everything without a login';
   static override usage = 'auth disable';
   static override examples = ['<%= config.bin %> auth disable --user root'];
   static override section: Section = 'Authentication commands';

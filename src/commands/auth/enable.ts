@@ -10,7 +10,7 @@ const ROOT = 'root';
 
 /** `auth enable` (etcd: etcdctl/ctlv3/command/auth_command.go). */
 export default class AuthEnable extends ClientCommand<Record<string, never>> {
-  static override summary = 'Enables authentication';
+  static override summary = 'Makes clients log in, and enforces their permissions';
   static override usage = 'auth enable';
   static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];
   static override section: Section = 'Authentication commands';

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `auth status` (etcd: etcdctl/ctlv3/command/auth_command.go). */
 export default class AuthStatus extends ClientCommand<Record<string, never>> {
-  static override summary = 'Returns authentication status';
+  static override summary = 'Shows whether clients must log in';
   static override usage = 'auth status';
   static override examples = ['<%= config.bin %> auth status'];
   static override section: Section = 'Authentication commands';

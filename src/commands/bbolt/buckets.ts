@@ -5,7 +5,7 @@ type NoFlags = Record<string, never>;
 
 /** `bbolt buckets`. */
 export default class BboltBuckets extends BboltCommand<NoFlags> {
-  static override summary = 'print a list of buckets in bbolt database';
+  static override summary = 'Lists the top-level buckets of a file';
   static override usage = 'bbolt buckets <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt buckets backup.db'];
 

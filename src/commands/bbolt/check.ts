@@ -8,12 +8,12 @@ import { BboltError } from '../../offline/bbolt/read-bbolt.js';
 import { DatabaseChangedError } from '../../offline/database.js';
 
 const FLAGS = {
-  'from-page': valueFlag('uint', '0', 'check db integrity starting from the given page ID'),
+  'from-page': valueFlag('uint', '0', 'check only the tree below this page'),
 };
 
 /** `bbolt check`. Lists all damage that it finds. */
 export default class BboltCheck extends BboltCommand<typeof FLAGS> {
-  static override summary = 'verify integrity of bbolt database data';
+  static override summary = 'Looks for damage in the pages of a file';
   static override usage = 'bbolt check <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt check backup.db'];
   static override flags = FLAGS;

@@ -16,8 +16,7 @@ const FLAGS = {
  * one pass.
  */
 export default class BboltCompact extends BboltCommand<typeof FLAGS> {
-  static override summary =
-    'creates a compacted copy of the database from source path to the destination path, preserving the original.';
+  static override summary = 'Writes a copy of a file without its unused space';
   static override usage = 'bbolt compact [options] -o <dst-bbolt-file> <src-bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt compact -o smaller.db backup.db'];
   static override flags = FLAGS;

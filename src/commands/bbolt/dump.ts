@@ -8,7 +8,7 @@ const SEPARATOR = '===============================================\n';
 
 /** `bbolt dump`. */
 export default class BboltDump extends BboltCommand<NoFlags> {
-  static override summary = 'prints a hexadecimal dump of one or more pages of bbolt database.';
+  static override summary = 'Shows the bytes of pages in hexadecimal';
   static override usage = 'bbolt dump <bbolt-file> pageid [pageid...]';
   static override examples = ['<%= config.bin %> bbolt dump backup.db 0'];
 

@@ -7,13 +7,17 @@ import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 
 const FLAGS = {
-  'parse-format': valueFlag('string', 'ascii-encoded', 'Input format one of: ascii-encoded|hex'),
-  format: formatFlag('Output format one of: MODES (default: auto)'),
+  'parse-format': valueFlag(
+    'string',
+    'ascii-encoded',
+    'how the key is written on the command line: ascii-encoded|hex',
+  ),
+  format: formatFlag('how to print the value: MODES'),
 };
 
 /** `bbolt get`. */
 export default class BboltGet extends BboltCommand<typeof FLAGS> {
-  static override summary = 'get the value of a key from a (sub)bucket in a bbolt database';
+  static override summary = 'Prints the value that a bucket holds for a key';
   static override usage = 'bbolt get PATH [BUCKET..] KEY';
   static override examples = ['<%= config.bin %> bbolt get backup.db meta consistent_index'];
   static override flags = FLAGS;

@@ -5,7 +5,7 @@ type NoFlags = Record<string, never>;
 
 /** `bbolt info`. */
 export default class BboltInfo extends BboltCommand<NoFlags> {
-  static override summary = 'prints basic information about the bbolt database.';
+  static override summary = 'Shows the page size of a file';
   static override usage = 'bbolt info <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt info backup.db'];
 

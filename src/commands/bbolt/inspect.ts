@@ -5,7 +5,7 @@ type NoFlags = Record<string, never>;
 
 /** `bbolt inspect`. */
 export default class BboltInspect extends BboltCommand<NoFlags> {
-  static override summary = 'inspect the structure of the database';
+  static override summary = 'Shows the tree of buckets and how many keys each has';
   static override usage = 'bbolt inspect <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt inspect backup.db'];
 

@@ -2,12 +2,12 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 
-const FLAGS = { format: formatFlag('Output format one of: MODES', 'f') };
+const FLAGS = { format: formatFlag('how to print the keys: MODES', 'f') };
 const NEWLINE = Buffer.from('\n');
 
 /** `bbolt keys`. */
 export default class BboltKeys extends BboltCommand<typeof FLAGS> {
-  static override summary = 'print a list of keys in the given (sub)bucket in bbolt database';
+  static override summary = 'Lists the keys of a bucket';
   static override usage = 'bbolt keys <bbolt-file> <buckets>';
   static override examples = ['<%= config.bin %> bbolt keys backup.db meta'];
   static override flags = FLAGS;

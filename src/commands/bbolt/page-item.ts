@@ -7,14 +7,14 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { leafItem } from '../../offline/bbolt/leaf-item.js';
 
 const FLAGS = {
-  'key-only': boolFlag('Print only the key'),
-  'value-only': boolFlag('Print only the value'),
-  format: formatFlag('Output format one of: MODES'),
+  'key-only': boolFlag('leave out the value'),
+  'value-only': boolFlag('leave out the key'),
+  format: formatFlag('how to print the key and the value: MODES'),
 };
 
 /** `bbolt page-item`. */
 export default class BboltPageItem extends BboltCommand<typeof FLAGS> {
-  static override summary = 'print a page item key and value in a bbolt database';
+  static override summary = 'Prints one key of a leaf page and its value';
   static override usage = 'bbolt page-item [options] <bbolt-file> pageid itemid';
   static override examples = ['<%= config.bin %> bbolt page-item backup.db 3 0'];
   static override flags = FLAGS;

@@ -7,15 +7,15 @@ import { pageText } from '../../offline/bbolt/page-text.js';
 import { BboltError, type BboltFile } from '../../offline/bbolt/read-bbolt.js';
 
 const FLAGS = {
-  all: boolFlag('List all pages.'),
-  'format-value': formatFlag('Output format one of: MODES. Applies to values on the leaf page.'),
+  all: boolFlag('show every page of the file'),
+  'format-value': formatFlag('how to print the values of leaf pages: MODES'),
 };
 
 const SEPARATOR = '===============================================\n';
 
 /** `bbolt page`. A damaged page does not end the command. */
 export default class BboltPage extends BboltCommand<typeof FLAGS> {
-  static override summary = 'page prints one or more pages in human readable format.';
+  static override summary = 'Decodes pages and shows what they hold';
   static override usage = 'bbolt page <bbolt-file> [pageid...]';
   static override examples = ['<%= config.bin %> bbolt page backup.db 0'];
   static override flags = FLAGS;

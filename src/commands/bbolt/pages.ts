@@ -8,7 +8,7 @@ const HEADING = 'ID       TYPE       ITEMS  OVRFLW\n======== ========== ====== =
 
 /** `bbolt pages`. */
 export default class BboltPages extends BboltCommand<NoFlags> {
-  static override summary = 'print a list of pages in bbolt database';
+  static override summary = 'Lists the pages of a file with their types';
   static override description =
     'Prints a table of the pages with their types: meta, leaf, branch, freelist or free. For leaf and branch pages the column "items" contains the number of keys. For the freelist it contains the number of free pages. The last column contains the number of further pages that a page needs for large keys and values.';
   static override usage = 'bbolt pages <bbolt-file>';

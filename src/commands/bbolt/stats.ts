@@ -8,7 +8,7 @@ type NoFlags = Record<string, never>;
 
 /** `bbolt stats`. */
 export default class BboltStats extends BboltCommand<NoFlags> {
-  static override summary = 'print stats of bbolt database';
+  static override summary = 'Counts the pages, keys and bytes of buckets';
   static override description =
     'Reads all buckets, or those whose names start with a prefix, and prints how many pages and keys they have and how full the pages are.';
   static override usage = 'bbolt stats <bbolt-file> [prefix]';

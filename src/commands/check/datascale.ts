@@ -19,16 +19,12 @@ const FLAGS = {
   load: valueFlag(
     'string',
     's',
-    "The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+    'how many keys to write: s (small), m (medium), l (large) or xl (xLarge)',
     { values: LOAD_NAMES },
   ),
-  prefix: valueFlag(
-    'string',
-    '/etcdctl-check-datascale/',
-    "The prefix for writing the datascale check's keys.",
-  ),
-  'auto-compact': boolFlag('Compact storage with last revision after test is finished.'),
-  'auto-defrag': boolFlag('Defragment storage after test is finished.'),
+  prefix: valueFlag('string', '/etcdctl-check-datascale/', 'write the test keys under this prefix'),
+  'auto-compact': boolFlag('afterwards, discard the whole history of the cluster'),
+  'auto-defrag': boolFlag('afterwards, defragment the members to free disk space'),
 };
 
 interface DataLoad {
@@ -54,10 +50,9 @@ const MEMORY_METRIC = 'process_resident_memory_bytes';
  * etcdctl/ctlv3/command/check.go). It has no deadline.
  */
 export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
-  static override summary =
-    'Check the memory usage of holding data for different workloads on a given server endpoint.';
+  static override summary = 'Measures how much memory a member needs for a number of keys';
   static override description =
-    'If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first endpoint will be used.';
+    'Writes test keys and reports how much the memory of a member grew. Only the first of --endpoints is measured.';
   static override usage = 'check datascale [options]';
   static override examples = ['<%= config.bin %> check datascale --load s'];
   static override flags = FLAGS;

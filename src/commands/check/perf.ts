@@ -17,16 +17,12 @@ const FLAGS = {
   load: valueFlag(
     'string',
     's',
-    "The performance check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge). Different workload models use different configurations in terms of number of clients and expected throughput.",
+    'how many clients write, and how fast: s (small), m (medium), l (large) or xl (xLarge)',
     { values: LOAD_NAMES },
   ),
-  prefix: valueFlag(
-    'string',
-    '/etcdctl-check-perf/',
-    "The prefix for writing the performance check's keys.",
-  ),
-  'auto-compact': boolFlag('Compact storage with last revision after test is finished.'),
-  'auto-defrag': boolFlag('Defragment storage after test is finished.'),
+  prefix: valueFlag('string', '/etcdctl-check-perf/', 'write the test keys under this prefix'),
+  'auto-compact': boolFlag('afterwards, discard the whole history of the cluster'),
+  'auto-defrag': boolFlag('afterwards, defragment the members to free disk space'),
 };
 
 interface PerformanceLoad {
@@ -55,7 +51,7 @@ const MAX_DEVIATION_SECONDS = 0.1;
  * etcdctl/ctlv3/command/check.go). A signal ends the load early.
  */
 export default class CheckPerf extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Check the performance of the etcd cluster';
+  static override summary = 'Tests whether a cluster keeps up with a rate of writes';
   static override usage = 'check perf [options]';
   static override examples = ['<%= config.bin %> check perf --load s'];
   static override flags = FLAGS;

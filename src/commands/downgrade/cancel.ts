@@ -4,7 +4,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 
 /** `downgrade cancel` (etcd: etcdctl/ctlv3/command/downgrade_command.go). Arguments are ignored. */
 export default class DowngradeCancel extends ClientCommand<Record<string, never>> {
-  static override summary = 'Cancel the ongoing downgrade action to cluster';
+  static override summary = 'Calls off a downgrade that has begun';
   static override usage = 'downgrade cancel';
   static override examples = ['<%= config.bin %> downgrade cancel'];
   static override section: Section = 'Cluster maintenance commands';

@@ -6,7 +6,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 
 /** `downgrade enable` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
 export default class DowngradeEnable extends ClientCommand<Record<string, never>> {
-  static override summary = 'Start a downgrade action to cluster';
+  static override summary = 'Prepares the cluster for members of an older version';
   static override usage = 'downgrade enable <TARGET_VERSION>';
   static override examples = ['<%= config.bin %> downgrade enable 3.6'];
   static override section: Section = 'Cluster maintenance commands';

@@ -6,7 +6,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 
 /** `downgrade validate` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
 export default class DowngradeValidate extends ClientCommand<Record<string, never>> {
-  static override summary = 'Validate downgrade capability before starting downgrade';
+  static override summary = 'Says whether the cluster can go back to a version';
   static override usage = 'downgrade validate <TARGET_VERSION>';
   static override examples = ['<%= config.bin %> downgrade validate 3.6'];
   static override section: Section = 'Cluster maintenance commands';

@@ -10,7 +10,7 @@ type NoFlags = Record<string, never>;
 
 /** `dump-db hash` (etcd: tools/etcd-dump-db/main.go). */
 export default class Hash extends DumpCommand<NoFlags> {
-  static override summary = 'hash computes the hash of db file.';
+  static override summary = 'Prints a checksum of the contents of a database';
   static override usage = 'dump-db hash [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db hash default.etcd'];
   static override section: Section = 'Utility commands';

@@ -9,13 +9,13 @@ import { decodeRow } from '../../offline/decode-row.js';
 import { nodeFs } from '../../platform/node-fs.js';
 
 const FLAGS = {
-  limit: valueFlag('uint', '0', 'max number of key-value pairs to iterate (0< to iterate all)'),
-  decode: boolFlag('true to decode Protocol Buffer encoded data'),
+  limit: valueFlag('uint', '0', 'print at most this many rows; 0 means all'),
+  decode: boolFlag('show the fields of each row instead of its bytes'),
 };
 
 /** `dump-db iterate-bucket` (etcd: tools/etcd-dump-db/main.go). */
 export default class IterateBucket extends DumpCommand<typeof FLAGS> {
-  static override summary = 'iterate-bucket lists key-value pairs in reverse order.';
+  static override summary = 'Prints the rows of a bucket, from the last to the first';
   static override usage = 'dump-db iterate-bucket [data dir or db file path] [bucket name]';
   static override examples = [
     '<%= config.bin %> dump-db iterate-bucket default.etcd key --limit 10 --decode',

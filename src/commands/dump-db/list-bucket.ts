@@ -9,7 +9,7 @@ type NoFlags = Record<string, never>;
 
 /** `dump-db list-bucket` (etcd: tools/etcd-dump-db/main.go). */
 export default class ListBucket extends DumpCommand<NoFlags> {
-  static override summary = 'bucket lists all buckets.';
+  static override summary = 'Prints the names of the buckets';
   static override usage = 'dump-db list-bucket [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db list-bucket default.etcd'];
   static override section: Section = 'Utility commands';

@@ -25,8 +25,7 @@ interface Place {
 
 /** `dump-db scan-keys` (etcd: tools/etcd-dump-db/scan.go). */
 export default class ScanKeys extends DumpCommand<NoFlags> {
-  static override summary =
-    'scan-keys scans all the key-value pairs starting from a specific revision in the key space.';
+  static override summary = 'Searches the pages of a file for the changes from a revision on';
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
   static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];
   static override section: Section = 'Utility commands';

@@ -9,12 +9,12 @@ import { errorText } from '../../client/errors.js';
 
 const FLAGS = {
   ...ENDPOINT_FLAGS,
-  rev: valueFlag('int', '0', 'maximum revision to hash (default: latest revision)'),
+  rev: valueFlag('int', '0', 'hash the history up to this revision; 0 means all of it'),
 };
 
 /** `endpoint hashkv` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHashKv extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Prints the KV history hash for each endpoint in --endpoints';
+  static override summary = "Shows a hash of each member's keys and history, to compare members";
   static override usage = 'endpoint hashkv';
   static override examples = ['<%= config.bin %> endpoint hashkv --cluster'];
   static override section: Section = 'Cluster maintenance commands';

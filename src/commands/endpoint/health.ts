@@ -12,7 +12,7 @@ import { type AlarmMember, AlarmType } from '../../proto/gen/etcdserverpb/rpc.js
 
 /** `endpoint health` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS> {
-  static override summary = 'Checks the healthiness of endpoints specified in `--endpoints` flag';
+  static override summary = 'Tests whether each member can serve requests';
   static override usage = 'endpoint health';
   static override examples = ['<%= config.bin %> endpoint health --cluster'];
   static override section: Section = 'Cluster maintenance commands';

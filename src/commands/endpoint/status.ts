@@ -7,10 +7,10 @@ import { errorText } from '../../client/errors.js';
 
 /** `endpoint status` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointStatus extends ClientCommand<typeof ENDPOINT_FLAGS> {
-  static override summary = 'Prints out the status of endpoints specified in `--endpoints` flag';
+  static override summary = 'Shows the version, database size and Raft state of each member';
   static override description =
-    `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
-The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied index, errors.`;
+    `Shows the state of each member in --endpoints. The simple format has one line per member, with
+commas between the values; -w table shows the same values under headings.`;
   static override usage = 'endpoint status';
   static override examples = ['<%= config.bin %> endpoint status --cluster -w table'];
   static override section: Section = 'Cluster maintenance commands';

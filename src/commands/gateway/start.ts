@@ -3,26 +3,34 @@ import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { ProxyCommand } from '../../cli/proxy-command.js';
 
 const FLAGS = {
-  'listen-addr': valueFlag('string', '127.0.0.1:23790', 'listen address'),
-  'discovery-srv': valueFlag('string', '', 'DNS domain used to bootstrap initial cluster'),
-  'discovery-srv-name': valueFlag('string', '', 'service name to query when using DNS discovery'),
-  'insecure-discovery': boolFlag('accept insecure SRV records'),
+  'listen-addr': valueFlag('string', '127.0.0.1:23790', 'host and port on which to accept clients'),
+  'discovery-srv': valueFlag(
+    'string',
+    '',
+    'find the members in the SRV records of this DNS domain',
+  ),
+  'discovery-srv-name': valueFlag('string', '', 'suffix of the service name in SRV records'),
+  'insecure-discovery': boolFlag('also use members from SRV records that fail the TLS check'),
   'trusted-ca-file': valueFlag(
     'string',
     '',
     'file with the trusted CAs of the servers that --discovery-srv finds',
   ),
-  endpoints: valueFlag('strings', '127.0.0.1:2379', 'comma separated etcd cluster endpoints'),
+  endpoints: valueFlag(
+    'strings',
+    '127.0.0.1:2379',
+    'addresses of the members, separated by commas',
+  ),
   'retry-delay': valueFlag(
     'duration',
     '1m0s',
-    'duration of delay before retrying failed endpoints',
+    'how long to avoid a member that could not be reached',
   ),
 };
 
 /** `gateway start`: runs a TCP proxy in front of a cluster. */
 export default class GatewayStart extends ProxyCommand<typeof FLAGS> {
-  static override summary = 'start the gateway';
+  static override summary = 'Forwards TCP connections to the members of a cluster';
   static override usage = 'gateway start';
   static override examples = [
     '<%= config.bin %> gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379',

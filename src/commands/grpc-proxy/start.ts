@@ -3,7 +3,7 @@ import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { ProxyCommand } from '../../cli/proxy-command.js';
 
 const FLAGS = {
-  'listen-addr': valueFlag('string', '127.0.0.1:23790', 'listen address'),
+  'listen-addr': valueFlag('string', '127.0.0.1:23790', 'host and port on which to accept clients'),
   'metrics-addr': valueFlag('string', '', 'URL of another listener for metrics and health checks'),
   'advertise-client-url': valueFlag(
     'string',
@@ -17,7 +17,11 @@ const FLAGS = {
   'enable-pprof': boolFlag('serve profiles of the proxy below /debug/pprof/'),
   debug: boolFlag('write debug messages to the log'),
 
-  endpoints: valueFlag('strings', '127.0.0.1:2379', 'comma separated etcd cluster endpoints'),
+  endpoints: valueFlag(
+    'strings',
+    '127.0.0.1:2379',
+    'addresses of the members, separated by commas',
+  ),
   'endpoints-auto-sync-interval': valueFlag(
     'duration',
     '0s',
@@ -25,7 +29,7 @@ const FLAGS = {
   ),
   'discovery-srv': valueFlag('string', '', 'DNS domain with SRV records of the cluster'),
   'discovery-srv-name': valueFlag('string', '', 'suffix of the service name in SRV records'),
-  'insecure-discovery': boolFlag('accept insecure SRV records'),
+  'insecure-discovery': boolFlag('also use members from SRV records that fail the TLS check'),
   'dial-keepalive-time': valueFlag('duration', '0s', 'interval of pings to the cluster; 0: none'),
   'dial-keepalive-timeout': valueFlag('duration', '20s', 'time in which the cluster must answer'),
   'permit-without-stream': boolFlag('send pings to the cluster also while no calls are open'),
@@ -70,7 +74,7 @@ const FLAGS = {
 
 /** `grpc-proxy start`: runs a gRPC proxy in front of a cluster. */
 export default class GrpcProxyStart extends ProxyCommand<typeof FLAGS> {
-  static override summary = 'start the grpc proxy';
+  static override summary = 'Serves the API of a cluster, caching reads and sharing watches';
   static override usage = 'grpc-proxy start';
   static override examples = [
     '<%= config.bin %> grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379',

@@ -9,7 +9,7 @@ import { callFailure } from '../../cli/session.js';
 
 /** `lease grant` (etcd: etcdctl/ctlv3/command/lease_command.go). */
 export default class LeaseGrant extends ClientCommand<Record<string, never>> {
-  static override summary = 'Creates leases';
+  static override summary = 'Makes a lease that lasts a number of seconds';
   static override usage = 'lease grant <ttl>';
   static override examples = ['<%= config.bin %> lease grant 60'];
   static override section: Section = 'Key-value commands';

@@ -9,12 +9,12 @@ import type { Section } from '../../cli/programs.js';
 import { callFailure } from '../../cli/session.js';
 
 const FLAGS = {
-  once: boolFlag('Resets the keep-alive time to its original value and exits immediately'),
+  once: boolFlag('renew the lease one time, then exit'),
 };
 
 /** `lease keep-alive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Keeps leases alive (renew)';
+  static override summary = 'Renews a lease until the command is stopped';
   static override usage = 'lease keep-alive [options] <leaseID>';
   static override examples = ['<%= config.bin %> lease keep-alive 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';

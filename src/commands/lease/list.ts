@@ -5,7 +5,7 @@ import { callFailure } from '../../cli/session.js';
 
 /** `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseList extends ClientCommand<Record<string, never>> {
-  static override summary = 'List all active leases';
+  static override summary = 'Prints the ids of the leases that have not ended';
   static override usage = 'lease list';
   static override examples = ['<%= config.bin %> lease list'];
   static override section: Section = 'Key-value commands';

@@ -8,7 +8,7 @@ import { callFailure } from '../../cli/session.js';
 
 /** `lease revoke` (etcd: etcdctl/ctlv3/command/lease_command.go). */
 export default class LeaseRevoke extends ClientCommand<Record<string, never>> {
-  static override summary = 'Revokes leases';
+  static override summary = 'Ends a lease now and deletes its keys';
   static override usage = 'lease revoke <leaseID>';
   static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';

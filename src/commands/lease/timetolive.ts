@@ -7,11 +7,11 @@ import { leaseIdArgument } from '../../cli/lease-id.js';
 import type { Section } from '../../cli/programs.js';
 import { callFailure } from '../../cli/session.js';
 
-const FLAGS = { keys: boolFlag('Get keys attached to this lease') };
+const FLAGS = { keys: boolFlag('also list the keys that end with the lease') };
 
 /** `lease timetolive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Get lease information';
+  static override summary = 'Shows how long a lease has left';
   static override usage = 'lease timetolive <leaseID> [options]';
   static override examples = ['<%= config.bin %> lease timetolive 694d71ddacfda227 --keys'];
   static override section: Section = 'Key-value commands';

@@ -6,13 +6,17 @@ import { peerUrlsArgument } from '../../cli/peer-urls.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  learner: boolFlag('indicates if the new member is raft learner'),
-  'peer-urls': valueFlag('string', '', 'comma separated peer URLs for the new member.'),
+  learner: boolFlag('add a learner, which gets the data but has no vote until it is promoted'),
+  'peer-urls': valueFlag(
+    'string',
+    '',
+    'URLs at which the other members will reach the new one, separated by commas',
+  ),
 };
 
 /** `member add` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberAdd extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Adds a member into the cluster';
+  static override summary = 'Announces a new member, and prints the settings to start it with';
   static override usage = 'member add <memberName> [options]';
   static override examples = [
     '<%= config.bin %> member add m4 --peer-urls http://10.0.0.4:2380 --learner',

@@ -5,17 +5,22 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  consistency: valueFlag('string', 'l', 'Linearizable(l) or Serializable(s)', {
-    values: ['l', 's'],
-  }),
+  consistency: valueFlag(
+    'string',
+    'l',
+    "l (linearizable) reads the latest list; s (serializable) reads the member's own copy, which may be behind",
+    {
+      values: ['l', 's'],
+    },
+  ),
 };
 
 /** `member list` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberList extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Lists all members in the cluster';
+  static override summary = 'Shows who belongs to the cluster';
   static override description =
-    `When --write-out is set to simple, this command prints out comma-separated member lists for each endpoint.
-The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner.`;
+    `Shows who belongs to the cluster. The simple format has one line per member: its id, whether it has
+started, its name, its peer URLs, its client URLs, and whether it is a learner.`;
   static override usage = 'member list';
   static override examples = ['<%= config.bin %> member list -w table'];
   static override section: Section = 'Cluster maintenance commands';

@@ -5,9 +5,9 @@ import type { Section } from '../../cli/programs.js';
 
 /** `member promote` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberPromote extends ClientCommand<Record<string, never>> {
-  static override summary = 'Promotes a non-voting member in the cluster';
+  static override summary = 'Gives a learner the vote';
   static override description =
-    'Promotes a non-voting learner member to a voting one in the cluster.';
+    'Makes a learner a voting member. The learner must have caught up with the leader.';
   static override usage = 'member promote <memberID>';
   static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';

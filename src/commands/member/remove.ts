@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `member remove` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberRemove extends ClientCommand<Record<string, never>> {
-  static override summary = 'Removes a member from the cluster';
+  static override summary = 'Takes a member out of the cluster for good';
   static override usage = 'member remove <memberID>';
   static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';

@@ -6,12 +6,16 @@ import { peerUrlsArgument } from '../../cli/peer-urls.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  'peer-urls': valueFlag('string', '', 'comma separated peer URLs for the updated member.'),
+  'peer-urls': valueFlag(
+    'string',
+    '',
+    'new URLs at which the other members reach this one, separated by commas',
+  ),
 };
 
 /** `member update` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberUpdate extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Updates a member in the cluster';
+  static override summary = 'Changes the peer URLs of a member';
   static override usage = 'member update <memberID> [options]';
   static override examples = [
     '<%= config.bin %> member update 8e9e05c52164694d --peer-urls http://10.0.0.5:2380',

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `role add` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleAdd extends ClientCommand<Record<string, never>> {
-  static override summary = 'Adds a new role';
+  static override summary = 'Creates a role without permissions';
   static override usage = 'role add <role name>';
   static override examples = ['<%= config.bin %> role add app'];
   static override section: Section = 'Authentication commands';

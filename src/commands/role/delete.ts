@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `role delete` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleDelete extends ClientCommand<Record<string, never>> {
-  static override summary = 'Deletes a role';
+  static override summary = 'Removes a role, also from the users who have it';
   static override usage = 'role delete <role name>';
   static override examples = ['<%= config.bin %> role delete app'];
   static override section: Section = 'Authentication commands';

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `role get` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleGet extends ClientCommand<Record<string, never>> {
-  static override summary = 'Gets detailed information of a role';
+  static override summary = 'Shows which keys a role may read and write';
   static override usage = 'role get <role name>';
   static override examples = ['<%= config.bin %> role get app'];
   static override section: Section = 'Authentication commands';

@@ -7,15 +7,13 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  prefix: boolFlag('grant a prefix permission'),
-  'from-key': boolFlag(
-    'grant a permission of keys that are greater than or equal to the given key using byte compare',
-  ),
+  prefix: boolFlag('cover every key that starts with the given one'),
+  'from-key': boolFlag('cover the given key and every key after it in byte order'),
 };
 
 /** `role grant-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Grants a key to a role';
+  static override summary = 'Lets a role read or write keys';
   static override usage =
     'role grant-permission [options] <role name> <permission type> <key> [endkey]';
   static override examples = [

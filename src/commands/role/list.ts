@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `role list` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleList extends ClientCommand<Record<string, never>> {
-  static override summary = 'Lists all roles';
+  static override summary = 'Prints the names of the roles';
   static override usage = 'role list';
   static override examples = ['<%= config.bin %> role list'];
   static override section: Section = 'Authentication commands';

@@ -7,15 +7,13 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
-  prefix: boolFlag('revoke a prefix permission'),
-  'from-key': boolFlag(
-    'revoke a permission of keys that are greater than or equal to the given key using byte compare',
-  ),
+  prefix: boolFlag('the permission was granted with --prefix'),
+  'from-key': boolFlag('the permission was granted with --from-key'),
 };
 
 /** `role revoke-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Revokes a key from a role';
+  static override summary = 'Takes a permission away from a role';
   static override usage = 'role revoke-permission <role name> <key> [endkey]';
   static override examples = ['<%= config.bin %> role revoke-permission app /app/ --prefix'];
   static override section: Section = 'Authentication commands';

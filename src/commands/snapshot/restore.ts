@@ -9,8 +9,8 @@ const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 
 /** `snapshot restore` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotRestore extends RestoreCommand {
-  static override summary = 'Restores an etcd member snapshot to an etcd directory';
-  static override description = 'Restores an etcd member snapshot to an etcd directory.';
+  static override summary = 'Makes a new data directory from a snapshot';
+  static override description = 'Makes a new data directory from a snapshot.';
   static override usage = 'snapshot restore <filename> --data-dir {output dir} [options]';
   static override examples = [
     '<%= config.bin %> snapshot restore backup.db --data-dir restored.etcd',

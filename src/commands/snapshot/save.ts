@@ -27,9 +27,9 @@ interface Destination {
 
 /** `snapshot save` (etcd: etcdctl/ctlv3/command/snapshot_command.go). */
 export default class SnapshotSave extends ClientCommand<NoFlags> {
-  static override summary = 'Stores an etcd node backend snapshot to a given file';
+  static override summary = "Downloads a member's database into a file";
   static override description =
-    'Stores an etcd node backend snapshot to a given file, or writes it to standard output if that is -.';
+    "Downloads a member's database into a file, or to standard output if the file name is -.";
   static override usage = 'snapshot save <filename>';
   static override examples = ['<%= config.bin %> snapshot save backup.db'];
   static override section: Section = 'Cluster maintenance commands';

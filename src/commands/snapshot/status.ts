@@ -26,10 +26,10 @@ import { nodeFs } from '../../platform/node-fs.js';
 
 /** `snapshot status` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_FLAGS> {
-  static override summary = 'Gets backend snapshot status of a given file';
+  static override summary = 'Shows the hash, revision and size of a snapshot';
   static override description =
-    `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
-The items in the lists are hash, revision, total keys, total size, version.`;
+    `Shows what a snapshot holds. The simple format is one line: its hash, its revision, the number of
+keys, its size, and its storage version.`;
   static override usage = 'snapshot status <filename>';
   static override examples = ['<%= config.bin %> snapshot status backup.db -w table'];
   static override section: Section = 'Cluster maintenance commands';

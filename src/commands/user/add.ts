@@ -8,18 +8,18 @@ import type { Section } from '../../cli/programs.js';
 import type { AuthUserAddRequest } from '../../proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {
-  interactive: boolFlag('Read password from stdin instead of interactive terminal', {
+  interactive: boolFlag('prompt for the password; with =false, read it from standard input', {
     defaultOn: true,
   }),
-  'new-user-password': valueFlag('string', '', 'Supply password from the command line flag'),
-  'no-password': boolFlag('Create a user without password (CN based auth only)'),
+  'new-user-password': valueFlag('string', '', 'password of the new user, instead of a prompt'),
+  'no-password': boolFlag('the user has no password and logs in with a client certificate'),
 };
 
 type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
 
 /** `user add` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserAdd extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Adds a new user';
+  static override summary = 'Creates a user without roles';
   static override usage = 'user add <user name or user:password> [options]';
   static override examples = [
     '<%= config.bin %> user add alice',

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `user delete` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserDelete extends ClientCommand<Record<string, never>> {
-  static override summary = 'Deletes a user';
+  static override summary = 'Removes a user, who can then no longer log in';
   static override usage = 'user delete <user name>';
   static override examples = ['<%= config.bin %> user delete alice'];
   static override section: Section = 'Authentication commands';

@@ -6,11 +6,11 @@ import type { Printer } from '../../cli/printers/printer.js';
 import type { Section } from '../../cli/programs.js';
 import type { AuthClient } from '../../client/auth-client.js';
 
-const FLAGS = { detail: boolFlag('Show permissions of roles granted to the user') };
+const FLAGS = { detail: boolFlag('also show which keys each role may read and write') };
 
 /** `user get` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserGet extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Gets detailed information of a user';
+  static override summary = 'Shows the roles of a user';
   static override usage = 'user get <user name> [options]';
   static override examples = ['<%= config.bin %> user get alice --detail'];
   static override section: Section = 'Authentication commands';

@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `user grant-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserGrantRole extends ClientCommand<Record<string, never>> {
-  static override summary = 'Grants a role to a user';
+  static override summary = 'Gives a user the permissions of a role';
   static override usage = 'user grant-role <user name> <role name>';
   static override examples = ['<%= config.bin %> user grant-role alice app'];
   static override section: Section = 'Authentication commands';

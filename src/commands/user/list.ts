@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `user list` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserList extends ClientCommand<Record<string, never>> {
-  static override summary = 'Lists all users';
+  static override summary = 'Prints the names of the users';
   static override usage = 'user list';
   static override examples = ['<%= config.bin %> user list'];
   static override section: Section = 'Authentication commands';

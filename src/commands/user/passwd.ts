@@ -8,14 +8,14 @@ import type { Section } from '../../cli/programs.js';
 const FLAGS = {
   // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is
   // false.
-  interactive: boolFlag('If true, read password from stdin instead of interactive terminal', {
+  interactive: boolFlag('prompt for the password; with =false, read it from standard input', {
     defaultOn: true,
   }),
 };
 
 /** `user passwd` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserPasswd extends ClientCommand<typeof FLAGS> {
-  static override summary = 'Changes password of user';
+  static override summary = 'Sets a new password for a user';
   static override usage = 'user passwd <user name> [options]';
   static override examples = ['<%= config.bin %> user passwd alice'];
   static override section: Section = 'Authentication commands';

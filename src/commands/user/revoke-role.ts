@@ -5,7 +5,7 @@ import type { Section } from '../../cli/programs.js';
 
 /** `user revoke-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserRevokeRole extends ClientCommand<Record<string, never>> {
-  static override summary = 'Revokes a role from a user';
+  static override summary = 'Takes a role away from a user';
   static override usage = 'user revoke-role <user name> <role name>';
   static override examples = ['<%= config.bin %> user revoke-role alice app'];
   static override section: Section = 'Authentication commands';

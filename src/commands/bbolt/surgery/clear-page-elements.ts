@@ -6,19 +6,18 @@ import { clearElements } from '../../../offline/surgery/edit-pages.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,
-  pageId: valueFlag('uint', '0', 'page id'),
-  'from-index': valueFlag('int', '0', 'start element index (included) to clear, starting from 0'),
+  pageId: valueFlag('uint', '0', 'number of the page to change'),
+  'from-index': valueFlag('int', '0', 'position of the first element to remove, counted from 0'),
   'to-index': valueFlag(
     'int',
     '0',
-    'end element index (excluded) to clear, starting from 0, -1 means to the end of page',
+    'position after the last element to remove; -1 removes all the rest',
   ),
 };
 
 /** `bbolt surgery clear-page-elements`. */
 export default class BboltClearPageElements extends SurgeryCommand<typeof FLAGS> {
-  static override summary =
-    'Clears elements from the given page, which can be a branch or leaf page';
+  static override summary = 'Removes some elements of a branch or leaf page';
   static override usage = 'bbolt surgery clear-page-elements [options] <bbolt-file>';
   static override examples = [
     '# The elements 3 and 4 of page 12\n<%= config.bin %> bbolt surgery clear-page-elements --pageId 12 --from-index 3 --to-index 5 --output repaired.db broken.db',

@@ -4,12 +4,11 @@ import { valueFlag } from '../../../cli/args/flags.js';
 import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bbolt/surgery-command.js';
 import { clearElements } from '../../../offline/surgery/edit-pages.js';
 
-const FLAGS = { ...OUTPUT_FLAG, pageId: valueFlag('uint', '0', 'page Id') };
+const FLAGS = { ...OUTPUT_FLAG, pageId: valueFlag('uint', '0', 'number of the page to empty') };
 
 /** `bbolt surgery clear-page`. */
 export default class BboltClearPage extends SurgeryCommand<typeof FLAGS> {
-  static override summary =
-    'Clears all elements from the given page, which can be a branch or leaf page';
+  static override summary = 'Empties a branch or leaf page';
   static override usage = 'bbolt surgery clear-page [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery clear-page --pageId 12 --output repaired.db broken.db',

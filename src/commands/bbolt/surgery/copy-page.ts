@@ -7,13 +7,13 @@ import { storesFreelist } from '../../../offline/surgery/meta-record.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,
-  'from-page': valueFlag('uint', '0', 'source page Id'),
-  'to-page': valueFlag('uint', '0', 'destination page Id'),
+  'from-page': valueFlag('uint', '0', 'number of the page to copy'),
+  'to-page': valueFlag('uint', '0', 'number of the page to overwrite'),
 };
 
 /** `bbolt surgery copy-page`. */
 export default class BboltCopyPage extends SurgeryCommand<typeof FLAGS> {
-  static override summary = 'Copy page from the source page Id to the destination page Id';
+  static override summary = 'Overwrites one page with another';
   static override usage = 'bbolt surgery copy-page [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery copy-page --from-page 9 --to-page 12 --output repaired.db broken.db',

@@ -4,8 +4,7 @@ import { revertMetaPage } from '../../../offline/surgery/edit-pages.js';
 
 /** `bbolt surgery revert-meta-page`. */
 export default class BboltRevertMetaPage extends SurgeryCommand<typeof OUTPUT_FLAG> {
-  static override summary =
-    'Revert the meta page to revert the changes performed by the latest transaction';
+  static override summary = 'Undoes the last transaction by going back to the older meta page';
   static override usage = 'bbolt surgery revert-meta-page [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery revert-meta-page --output repaired.db broken.db',

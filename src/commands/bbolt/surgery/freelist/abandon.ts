@@ -4,7 +4,8 @@ import { abandonFreelist } from '../../../../offline/surgery/edit-pages.js';
 
 /** `bbolt surgery freelist abandon`. */
 export default class BboltAbandonFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
-  static override summary = 'Abandon the freelist from both meta pages';
+  static override summary =
+    'Drops the list of free pages, so that the next start works it out again';
   static override usage = 'bbolt surgery freelist abandon [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery freelist abandon --output repaired.db broken.db',

@@ -9,7 +9,7 @@ import { nodeFs } from '../../../../platform/node-fs.js';
 
 /** `bbolt surgery freelist rebuild`. */
 export default class BboltRebuildFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
-  static override summary = 'Rebuild the freelist';
+  static override summary = 'Finds the free pages and stores a new list of them';
   static override usage = 'bbolt surgery freelist rebuild [options] <bbolt-file>';
   static override examples = [
     '<%= config.bin %> bbolt surgery freelist rebuild --output repaired.db abandoned.db',

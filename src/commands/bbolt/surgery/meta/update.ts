@@ -18,14 +18,14 @@ const FLAGS = {
   fields: valueFlag(
     'strings',
     '',
-    'comma separated list of fields (supported fields: pageSize, root, freelist and pgid) to be updated, and each item is a colon-separated key-value pair',
+    'new values as NAME:VALUE,...; the names are pageSize, root, freelist and pgid',
   ),
-  'meta-page': valueFlag('uint', '0', 'the meta page ID to operate on, valid values are 0 and 1'),
+  'meta-page': valueFlag('uint', '0', 'which meta page to change: 0 or 1'),
 };
 
 /** `bbolt surgery meta update`. */
 export default class BboltUpdateMeta extends SurgeryCommand<typeof FLAGS> {
-  static override summary = 'Update fields in meta pages';
+  static override summary = 'Changes what a meta page says about the file';
   static override description =
     'Changes fields of a meta page. Also corrects its magic number, version and checksum, even without --fields.';
   static override usage = 'bbolt surgery meta update [options] <bbolt-file>';

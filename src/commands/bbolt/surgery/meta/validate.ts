@@ -9,7 +9,7 @@ type NoFlags = Record<string, never>;
 
 /** `bbolt surgery meta validate`. */
 export default class BboltValidateMeta extends BboltCommand<NoFlags> {
-  static override summary = 'Validate both meta pages';
+  static override summary = 'Says for each meta page whether it is intact';
   static override usage = 'bbolt surgery meta validate <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt surgery meta validate broken.db'];
 
