@@ -1,31 +1,31 @@
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { PROJECTS, type ProjectName } from './test/projects.js';
+import { BUILT_TIERS, patternsOf, TIERS, type Tier } from './test/projects.js';
 
 const BUILD = 'test/support/build.ts';
 const PREREQUISITES = 'test/support/prerequisites.ts';
 
-function project(name: ProjectName, globalSetup: readonly string[]): TestProjectConfiguration {
-  const { include, exclude } = PROJECTS[name];
+function project(name: Tier): TestProjectConfiguration {
+  const { include, exclude } = patternsOf(name);
   return {
     extends: true,
     test: {
       name,
-      include: [...include],
+      include,
       exclude: [...configDefaults.exclude, ...exclude],
-      globalSetup: [...globalSetup],
+      globalSetup: BUILT_TIERS.includes(name) ? [BUILD, PREREQUISITES] : [PREREQUISITES],
     },
   };
 }
 
 /**
- * Runs the projects in the order of {@link PROJECTS}, which puts the shortest tests last. This
+ * Runs the projects in the order of {@link TIERS}, which puts the shortest tests last. This
  * keeps cores from sitting idle at the end of the run while one long test finishes.
  */
 class InOrderOfProjects extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const order = Object.keys(PROJECTS);
+    const order: readonly string[] = TIERS;
     const rank = ({ project }: TestSpecification): number => order.indexOf(project.name);
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
   }
@@ -51,11 +51,6 @@ export default defineConfig({
     hookTimeout: 90_000,
     teardownTimeout: 10_000,
     sequence: { sequencer: InOrderOfProjects },
-    projects: [
-      project('simulation', []),
-      project('interop', [BUILD, PREREQUISITES]),
-      project('e2e', [BUILD]),
-      project('unit', [PREREQUISITES]),
-    ],
+    projects: TIERS.map(project),
   },
 });

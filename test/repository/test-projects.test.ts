@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { globSync } from 'tinyglobby';
 import { expect, it } from 'vitest';
-import { PROJECTS, type ProjectName } from '../projects.js';
+import { BUILT_TIERS, patternsOf, TIERS, type Tier } from '../projects.js';
+
+const support = (name: string): string => join('test', 'support', `${name}.ts`);
 
 /** Files that start the built program, a real etcd, or a program built for a test. */
-const PROGRAMS = ['binary', 'real-programs', 'child-program'].map((name) =>
-  join('test', 'support', `${name}.ts`),
-);
+const PROGRAMS = ['binary', 'real-programs', 'child-program'].map(support);
 
 /** Returns the files in `test` that a test loads, including the test itself. */
 function loadedFiles(path: string, found = new Set<string>()): Set<string> {
@@ -21,9 +21,17 @@ function loadedFiles(path: string, found = new Set<string>()): Set<string> {
   return found;
 }
 
-function filesOf(project: ProjectName): string[] {
-  const { include, exclude } = PROJECTS[project];
-  return globSync([...include], { ignore: [...exclude] });
+function filesOf(tier: Tier): string[] {
+  const { include, exclude } = patternsOf(tier);
+  return globSync(include, { ignore: exclude });
+}
+
+/** Returns the tiers that a script of package.json runs. */
+function tiersOf(script: string): Tier[] {
+  const words: string[] = JSON.parse(readFileSync('package.json', 'utf8')).scripts[script].split(
+    ' ',
+  );
+  return TIERS.filter((tier) => words.includes(`--project=${tier}`));
 }
 
 it('unit tests start no program', () => {
@@ -33,7 +41,21 @@ it('unit tests start no program', () => {
     const loaded = loadedFiles(file);
     return PROGRAMS.some((program) => loaded.has(program));
   };
-  expect(files.filter(starts), 'list them in test/projects.ts').toEqual([]);
+  expect(files.filter(starts), 'name them NAME.slow.test.ts').toEqual([]);
+});
+
+it('only tiers with a build start the built program', () => {
+  const files = TIERS.filter((tier) => !BUILT_TIERS.includes(tier)).flatMap(filesOf);
+  expect(files.filter((file) => loadedFiles(file).has(support('binary')))).toEqual([]);
+});
+
+it('the tests of npm test need no S3 server', () => {
+  const files = tiersOf('test').flatMap(filesOf);
+  expect(files.filter((file) => loadedFiles(file).has(support('s3-server')))).toEqual([]);
+});
+
+it('npm test and npm run test:rest together run each tier once', () => {
+  expect([...tiersOf('test'), ...tiersOf('test:rest')].sort()).toEqual([...TIERS].sort());
 });
 
 it('tests do not mock modules, because test files share the loaded modules', () => {
@@ -42,7 +64,7 @@ it('tests do not mock modules, because test files share the loaded modules', () 
   expect(files.filter((file) => mocks.test(readFileSync(file, 'utf8')))).toEqual([]);
 });
 
-it('every test belongs to one project', () => {
-  const all = (Object.keys(PROJECTS) as ProjectName[]).flatMap(filesOf);
+it('every test belongs to one tier', () => {
+  const all = TIERS.flatMap(filesOf);
   expect(all.sort()).toEqual(globSync('test/**/*.test.ts').sort());
 });

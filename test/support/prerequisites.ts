@@ -1,20 +1,29 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { TestProject } from 'vitest/node';
+import type { Tier } from '../projects.js';
 import { hasRealEtcd, isRealSince, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
 import { SHARED_DIRECTORY } from './shared.js';
 
-const PRINTED = 'ETCDKIT_PREREQUISITES_PRINTED';
+declare global {
+  /** The notes of this test run. Each Vitest project loads this file again. */
+  var notesOfTestRun: Set<string> | undefined;
+}
+
+/** The tiers that need neither a real etcd nor an S3 server. */
+const SELF_CONTAINED: readonly string[] = ['unit', 'simulation', 'smoke'] satisfies Tier[];
 /** Programs that a few tests run. */
 const OPTIONAL_PROGRAMS = ['age', 'faketime', 'fish', 'ssh-keygen', 'tmux', 'zip', 'zsh', 'zstd'];
 
 /** Prints which tests are skipped on this machine and why, both before and after the test run. */
-export default function setup(): () => void {
-  // Several test projects run this setup, but the notes should be printed only once.
-  if (process.env[PRINTED] !== undefined) return () => {};
-  process.env[PRINTED] = '1';
-  const notes = missingPrerequisites();
+export default function setup({ name }: TestProject): () => void {
+  globalThis.notesOfTestRun ??= new Set();
+  const printed = globalThis.notesOfTestRun;
+  const missing = [...(SELF_CONTAINED.includes(name) ? [] : missingServers()), ...missingOthers()];
+  const notes = missing.filter((note) => !printed.has(note));
+  for (const note of notes) printed.add(note);
   const print = (): void => {
     for (const note of notes) console.warn(`Skipped: ${note}`);
   };
@@ -22,7 +31,7 @@ export default function setup(): () => void {
   return print;
 }
 
-function missingPrerequisites(): string[] {
+function missingServers(): string[] {
   const notes: string[] = [];
   if (!hasRealEtcd) {
     notes.push(
@@ -31,11 +40,16 @@ function missingPrerequisites(): string[] {
   } else if (!isRealSince(7)) {
     notes.push(`tests that need a newer real etcd: ${REAL_ETCD} is older than 3.7`);
   }
+  if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
+  return notes;
+}
+
+function missingOthers(): string[] {
+  const notes: string[] = [];
   for (const program of OPTIONAL_PROGRAMS) {
     const { error } = spawnSync(program, ['--version']);
     if (error !== undefined) notes.push(`tests that run ${program}: it is not installed`);
   }
-  if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   const scenarios = join(SHARED_DIRECTORY, 'raft-testdata');
   if (!existsSync(scenarios)) {
     notes.push(`scenarios of etcd's Raft library: there is no ${scenarios}`);

@@ -120,7 +120,7 @@ export const ROWS: readonly Row[] = [
   row(lease.leaseGrant, { TTL: 100 }, ...forAnyUser),
   row(lease.leaseRevoke, { ID: 99n }, ...forAnyUserBut('LeaseNotFound')),
   // Root does not make this call, because it would revoke the lease that other rows need.
-  // vectors.test.ts covers that case.
+  // vectors.slow.test.ts covers that case.
   row(lease.leaseRevoke, { ID: FOREIGN_LEASE }, ...forKeysBut('')),
   row(lease.leaseTimeToLive, { ID: FOREIGN_LEASE }, ...forAnyUser),
   row(lease.leaseTimeToLive, { ID: FOREIGN_LEASE, keys: true }, ...forKeys),

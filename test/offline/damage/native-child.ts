@@ -1,5 +1,5 @@
 /**
- * Damages copies of a database and opens them with LMDB. native.test.ts runs this program in a
+ * Damages copies of a database and opens them with LMDB. native.fuzz.test.ts runs this program in a
  * process of its own, because a fault in native code ends the whole process. The program prints one
  * line before it opens each file, and the result afterwards.
  */
