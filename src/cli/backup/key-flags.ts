@@ -1,6 +1,5 @@
 import type { DecryptionKeys, EncryptionKeys } from '../../backup/encryption-keys.js';
 import { nodeFs } from '../../platform/node-fs.js';
-import { nodeRandom } from '../../platform/node-random.js';
 import type { FlagValues } from '../args/flags.js';
 import { valueFlag } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -74,12 +73,6 @@ export function decryptionKeysOf(
       passphrase: terminal.environment[PASSPHRASE_VARIABLE],
     }),
   );
-}
-
-/** Returns the machine secret stored in the user's home directory; see machineSecret. */
-export async function machineSecretOf({ environment }: Terminal): Promise<Buffer | undefined> {
-  const { machineSecret, machineSecretPath } = await import('../../backup/machine-secret.js');
-  return machineSecret(nodeFs, nodeRandom, machineSecretPath(environment));
 }
 
 type KeyModule = typeof import('../../backup/encryption-keys.js');

@@ -5,20 +5,19 @@ import type { KeepRule } from '../../backup/retention.js';
 import type { FollowerEvent } from '../../backup/segments/follower-options.js';
 import type { BackupStore } from '../../backup/store.js';
 import { errorMessage } from '../../base/errors.js';
-import { humanizeBytes } from '../../base/go-format.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { valueFlag } from '../../cli/args/flags.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
-import { ENCRYPTION_FLAGS, encryptionKeysOf, machineSecretOf } from '../../cli/backup/key-flags.js';
+import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { OutcomeRecorder } from '../../cli/backup/outcome-recorder.js';
+import { savedText } from '../../cli/backup/saved-text.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { abortedBySignals } from '../../cli/interruption.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import type { Session } from '../../cli/session.js';
 import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
 import { RpcError } from '../../proto/errors.js';
 
 const FLAGS = {
@@ -127,38 +126,21 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     { session, store, keys, rules, metrics }: Plan,
     signal: AbortSignal,
   ): Promise<Manifest> {
-    const { backupOutcome } = await import('../../backup/backup-metrics.js');
-    const { runBackup } = await import('../../backup/run-backup.js');
-    const { snapshotPath } = await import('../../backup/open-store.js');
+    const { makeBackup } = await import('../../backup/make-backup.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const own = session.another();
-    try {
-      const manifest = await runBackup({
-        fs: nodeFs,
-        clock: nodeClock,
-        source: await chooseSource(own),
-        store,
-        keys,
-        secret: keys && (await machineSecretOf(this.terminal)),
-        temporaryPath: await snapshotPath(store, keys !== undefined),
-        onWarning: (warning) => this.#warn(warning),
-        signal,
-      });
-      // Only report a failure to remove backups. The backup itself is complete, and failing here
-      // would cause another backup to be made.
-      const report = (error: unknown): void => this.#log(errorMessage(error));
-      if (rules !== undefined) {
-        const { removeExpired } = await import('../../backup/retention.js');
-        await removeExpired(store, rules, manifest).catch(report);
-      }
-      metrics.record('backup', backupOutcome(manifest));
-      return manifest;
-    } catch (error) {
-      if (!signal.aborted) metrics.record('backup', undefined);
-      throw error;
-    } finally {
-      own.close();
-    }
+    const { manifest, laterFailures } = await makeBackup({
+      store,
+      keys,
+      rules,
+      signal,
+      environment: this.terminal.environment,
+      source: () => chooseSource(own),
+      onEvent: (event) => this.#warn(event.kind === 'warning' ? event.warning : undefined),
+      record: (outcome) => metrics.record('backup', outcome),
+    }).finally(() => own.close());
+    for (const error of laterFailures) this.#log(errorMessage(error));
+    return manifest;
   }
 
   #warn(warning: string | undefined): void {
@@ -177,9 +159,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     } else if (this.requireFormat('simple', 'json') === 'json') {
       this.terminal.out(`${JSON.stringify(event)}\n`);
     } else if (event.kind === 'backup') {
-      const { file, revision, keys } = event.manifest;
-      const facts = `revision ${revision}, ${keys} keys, ${humanizeBytes(file.bytes)}`;
-      this.terminal.out(`Backup saved at ${store.locate(file.name)} (${facts})\n`);
+      this.terminal.out(savedText(store, event.manifest));
     } else if (event.kind === 'following') {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
     }

@@ -1,24 +1,24 @@
-import type { Outcome } from '../../backup/backup-metrics.js';
 import type { EncryptionKeys } from '../../backup/encryption-keys.js';
-import type { Manifest } from '../../backup/manifest.js';
+import type { BackupEvent } from '../../backup/make-backup.js';
 import type { KeepRule } from '../../backup/retention.js';
 import type { Schedule } from '../../backup/schedule.js';
 import type { BackupStore } from '../../backup/store.js';
 import { errorMessage } from '../../base/errors.js';
-import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
+import { formatGoMillis } from '../../base/go-format.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { type FlagValues, valueFlag } from '../../cli/args/flags.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
-import { ENCRYPTION_FLAGS, encryptionKeysOf, machineSecretOf } from '../../cli/backup/key-flags.js';
+import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
+import { savedText } from '../../cli/backup/saved-text.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { undoneBySignals } from '../../cli/interruption.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
+import { ProgressLine } from '../../cli/progress-line.js';
 import { withProgress } from '../../cli/reading.js';
 import type { Session } from '../../cli/session.js';
 import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
 
 const FLAGS = {
   to: valueFlag(
@@ -103,27 +103,22 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       const keys = await encryptionKeysOf(flags, this.terminal);
       return { to, store: await openStore(to), keys, metricsFile };
     } catch (error) {
-      await this.#record(metricsFile, undefined);
+      await this.#recordFailure(metricsFile);
       throw error;
     }
   }
 
-  /** Writes the metrics where a failure to do so must not replace the outcome. */
-  async #record(metricsFile: string, outcome: Outcome | undefined): Promise<void> {
-    await recordOutcome(metricsFile, 'backup', outcome).catch((refusal: unknown) => {
+  /** Writes a failure to the metrics. A failure to do so must not replace the first one. */
+  async #recordFailure(metricsFile: string): Promise<void> {
+    await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
       this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
     });
   }
 
   async #runOnce(plan: Plan, signal: AbortSignal): Promise<void> {
-    let manifest: Manifest | undefined;
-    try {
-      manifest = await this.#store(plan, signal);
-    } catch (error) {
-      if (!signal.aborted) await this.#record(plan.metricsFile, undefined);
-      throw error;
-    }
-    if (manifest !== undefined) await this.#finish(plan, manifest);
+    const [first, ...others] = await this.#backUp(plan, signal);
+    for (const error of others) this.terminal.error(`${errorMessage(error)}\n`);
+    if (first !== undefined) throw first;
   }
 
   async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
@@ -138,14 +133,13 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         // Reopen the store to reload the bucket's credentials, because their file may have changed.
         const current = { ...plan, store: await openStore(plan.to) };
         // Each backup has its own connections.
-        const manifest = await this.#store(current, signal, due).finally(() =>
+        const failures = await this.#backUp(current, signal, due).finally(() =>
           plan.session.close(),
         );
-        if (manifest === undefined) return;
-        await this.#finish(current, manifest).catch((error: unknown) => {
+        for (const error of failures) {
           const reason = errorMessage(backupFailure(error));
           this.terminal.error(`the backup was saved, but a later step failed: ${reason}\n`);
-        });
+        }
       },
       onFailure: async (error, retryMillis) => {
         const next =
@@ -154,87 +148,54 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         const hint = failure instanceof CommandFailure && failure.hint ? `${failure.hint}\n` : '';
         const reason = errorMessage(failure);
         this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n${hint}`);
-        await this.#record(plan.metricsFile, undefined);
+        await this.#recordFailure(plan.metricsFile);
       },
       onOverdue: (running) => {
         this.terminal.error(`the backup has not ended after ${running}, and the next one is due\n`);
-        void this.#record(plan.metricsFile, undefined);
+        void this.#recordFailure(plan.metricsFile);
       },
     });
     signal.throwIfAborted();
   }
 
-  /**
-   * Makes a backup and returns its manifest, or undefined if the backup is skipped.
-   * @param due the scheduled time; the backup is skipped if this cluster has been backed up since
-   *   then
-   */
-  async #store(
-    { session, store, keys, metricsFile }: Plan,
+  /** Makes a backup. Returns the failures of the steps after it. */
+  async #backUp(
+    { session, store, keys, rules, metricsFile }: Plan,
     signal: AbortSignal,
     due?: number,
-  ): Promise<Manifest | undefined> {
-    const { runBackup } = await import('../../backup/run-backup.js');
-    const { snapshotPath } = await import('../../backup/open-store.js');
+  ): Promise<readonly unknown[]> {
+    const { makeBackup } = await import('../../backup/make-backup.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const source = await chooseSource(session);
-    await store.prepare();
-    if (due !== undefined) {
-      const { backupSince } = await import('../../backup/schedule.js');
-      const clusterId = source.clusterId.toString(16);
-      const made = await backupSince(store, clusterId, due, nodeClock.wallMillis());
-      if (made !== undefined) {
-        const { backupOutcome } = await import('../../backup/backup-metrics.js');
-        await this.#record(metricsFile, backupOutcome(made));
-        return undefined;
-      }
-    }
-    const secret = keys && (await machineSecretOf(this.terminal));
-    const temporaryPath = await snapshotPath(store, keys !== undefined);
-    const manifest = await this.#fetching((onProgress) =>
-      runBackup({
-        fs: nodeFs,
-        clock: nodeClock,
-        source,
-        store,
-        keys,
-        secret,
-        temporaryPath,
-        onProgress,
-        onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
-        signal,
-      }),
-    );
-    const { file, revision } = manifest;
-    const facts = `revision ${revision}, ${manifest.keys} keys, ${humanizeBytes(file.bytes)}`;
-    await this.write(
-      this.#isJson
-        ? `${JSON.stringify(manifest)}\n`
-        : `Backup saved at ${store.locate(file.name)} (${facts})\n`,
-    );
-    return manifest;
+    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
+    const { laterFailures } = await makeBackup({
+      store,
+      keys,
+      rules,
+      due,
+      signal,
+      environment: this.terminal.environment,
+      source: () => chooseSource(session),
+      onProgress: isJson ? undefined : (done, total) => progress.update(done, total),
+      onEvent: (event) => {
+        if (event.kind === 'saved') progress.end();
+        this.#tell(event, store, isJson);
+      },
+      record: (outcome) => recordOutcome(metricsFile, 'backup', outcome),
+    }).finally(() => progress.end());
+    return laterFailures;
   }
 
-  get #isJson(): boolean {
-    return this.requireFormat('simple', 'json') === 'json';
-  }
-
-  /**
-   * Removes the backups that no retention rule keeps, and writes the metrics. The new backup is
-   * complete, so it counts as successful even if this method fails.
-   */
-  async #finish({ store, rules, metricsFile }: Plan, manifest: Manifest): Promise<void> {
-    const { backupOutcome } = await import('../../backup/backup-metrics.js');
-    try {
-      if (rules === undefined) return;
-      const { removeExpired } = await import('../../backup/retention.js');
-      const removed = await removeExpired(store, rules, manifest);
-      if (!this.#isJson && removed.length > 0) {
-        const backups = removed.length === 1 ? 'backup' : 'backups';
-        await this.write(`Removed ${removed.length} old ${backups}\n`);
-      }
-    } finally {
-      await recordOutcome(metricsFile, 'backup', backupOutcome(manifest));
+  #tell(event: BackupEvent, store: BackupStore, isJson: boolean): void {
+    const { terminal } = this;
+    if (event.kind === 'warning') {
+      terminal.error(`Warning: ${event.warning}\n`);
+    } else if (event.kind === 'saved') {
+      terminal.out(
+        isJson ? `${JSON.stringify(event.manifest)}\n` : savedText(store, event.manifest),
+      );
+    } else if (!isJson) {
+      terminal.out(`Removed ${event.count} old ${event.count === 1 ? 'backup' : 'backups'}\n`);
     }
   }
 
@@ -243,14 +204,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { packedSnapshot } = await import('../../backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
-    await this.#fetching(async (onProgress) => {
+    const format = this.requireFormat('simple', 'json');
+    await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {
       for await (const chunk of packedSnapshot(source, keys, onProgress)) await this.write(chunk);
     });
-  }
-
-  #fetching<T>(work: Parameters<typeof withProgress<T>>[3]): Promise<T> {
-    const format = this.requireFormat('simple', 'json');
-    return withProgress(this.terminal, format, 'fetching snapshot', work);
   }
 }
 
