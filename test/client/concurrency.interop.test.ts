@@ -62,6 +62,8 @@ describe.each(hasRealEtcd ? [OURS, REAL] : [OURS])('locks and elections on $name
     const waiting = waiter.acquire({ signal: abort.signal });
     const watcher = client.watch.watch({ key: waiter.key, startRevision: 1 });
     await watcher[Symbol.asyncIterator]().next();
+    // The event can overtake the response from which the waiter learns of its key.
+    await expect.poll(() => waiter.createRevision).toBeGreaterThan(0);
     abort.abort();
     await expect(waiting).rejects.toThrow('context canceled');
     const keys = await client.kv.range({ key: bytes('impatient/'), rangeEnd: bytes('impatient0') });
