@@ -15,6 +15,11 @@ export const ExitCode = {
 /** Exit code that a shell reports for a process ended by SIGPIPE: 128 + 13. */
 export const EXIT_BROKEN_PIPE = 141;
 
+interface FailureOptions {
+  readonly cause?: unknown;
+  readonly hint?: string;
+}
+
 /**
  * Ends the command: the program prints `Error: <message>` and exits with `exitCode`. Without a
  * message it prints nothing, because the command has already reported the failure.
@@ -25,15 +30,16 @@ export class CommandFailure extends Error {
   /** A second line for stderr: the likely cause, or what the user can try. */
   readonly hint: string | undefined;
 
-  constructor(
-    exitCode: number,
-    message?: string,
-    options: { cause?: unknown; hint?: string } = {},
-  ) {
+  constructor(exitCode: number, message?: string, options: FailureOptions = {}) {
     super(message ?? '', 'cause' in options ? { cause: options.cause } : {});
     this.exitCode = exitCode;
     this.hint = options.hint;
   }
+}
+
+/** Returns the failure for a command line that makes no sense. */
+export function badArguments(message: string, options?: FailureOptions): CommandFailure {
+  return new CommandFailure(ExitCode.BadArguments, message, options);
 }
 
 /** Thrown to print the help page instead of running the command. */

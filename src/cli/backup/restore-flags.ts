@@ -1,5 +1,5 @@
 import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import { RESTORE_FLAGS } from '../restore-command.js';
 import { SOURCE_FLAGS } from './source-flags.js';
 
@@ -24,6 +24,7 @@ const PARTIAL_FLAGS = {
     'endpoint of a running cluster: put keys back into it and create no data directory',
   ),
   prefix: valueFlag('string', '', 'prefix of the keys to put back with --into'),
+  'all-keys': boolFlag('with --into: put back all keys, instead of those of --prefix'),
   'dry-run': boolFlag('with --into: only show the differences'),
   overwrite: boolFlag('with --into: also replace values that may be newer than the backup'),
   'without-leases': boolFlag('with --into: put back keys whose lease has ended, without a lease'),
@@ -53,10 +54,14 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
     const whole = { ...RESTORE_FLAGS, ...CLUSTER_FLAGS };
     const [other] = Object.keys(whole).filter((name) => given.has(name));
     if (other !== undefined) throw badArguments(`--into excludes --${other}`);
-    if (!given.has('prefix')) {
-      throw badArguments(
-        '--into needs the --prefix of the keys to put back; "" stands for all keys',
-      );
+    if (given.has('prefix') === flags['all-keys']) {
+      throw badArguments('--into needs the --prefix of the keys to put back, or else --all-keys');
+    }
+    const destroys = flags.overwrite || flags['delete-created'];
+    if (given.has('prefix') && flags.prefix === '' && destroys && !flags['dry-run']) {
+      throw badArguments('--prefix must not be empty with --overwrite or --delete-created', {
+        hint: 'if the value comes from a variable, check that it is set; --all-keys takes all keys',
+      });
     }
   }
   if (flags.for !== '' && flags.for !== 'kubernetes') {
@@ -68,8 +73,4 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
   if (flags['all-members'] && single !== undefined) {
     throw badArguments(`--all-members excludes --${single}`);
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

@@ -130,3 +130,16 @@ async function moveBackup(from: string, to: string): Promise<void> {
   await rename(source.locate(manifest.file.name), target.locate(manifest.file.name));
   await writeManifest(target, { ...manifest, clusterId: first.clusterId });
 }
+
+it('backup restore --into replaces or deletes all keys only with --all-keys', async () => {
+  const { cluster, backups } = await compactedBackups();
+  await cluster.put('/created', 'later');
+  const into = `--into=${cluster.endpoints.split('=')[1]}`;
+  const restore = (keys: string) =>
+    runCommand(BackupRestore, [backups, into, keys, '--delete-created']);
+  const created = async () => (await cluster.client.kv.range({ key: '/created' })).count;
+  expect((await restore('--prefix=')).exitCode).toBe(128);
+  expect(await created()).toBe(1);
+  expect((await restore('--all-keys')).exitCode).toBe(0);
+  expect(await created()).toBe(0);
+});
