@@ -1,4 +1,5 @@
 import { Cron } from 'croner';
+import { doublingMillis } from '../base/backoff.js';
 import { isError } from '../base/errors.js';
 import { formatGoMillis, parseGoDuration } from '../base/go-format.js';
 import type { Clock } from '../platform/clock.js';
@@ -158,8 +159,7 @@ async function handle(due: number, options: ScheduledWork): Promise<void> {
       // Wait at most half of the remaining time, so that another attempt fits in before the next
       // scheduled time.
       const retryMillis = Math.min(
-        FIRST_RETRY_MILLIS * 2 ** failures,
-        MAX_RETRY_MILLIS,
+        doublingMillis(FIRST_RETRY_MILLIS, MAX_RETRY_MILLIS, failures),
         Math.max(FIRST_RETRY_MILLIS, left / 2),
       );
       const isLast = retryMillis >= left;

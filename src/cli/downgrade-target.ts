@@ -1,4 +1,4 @@
-import { CommandFailure, ExitCode } from './exit.js';
+import { badArguments } from './exit.js';
 
 /**
  * Returns the target version of a `downgrade` command.
@@ -9,8 +9,4 @@ export function downgradeTarget([version, ...others]: readonly string[]): string
   if (others.length > 0) throw badArguments('too many arguments');
   if (version === '') throw badArguments('target version not provided');
   return version;
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

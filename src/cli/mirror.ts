@@ -1,3 +1,4 @@
+import { doublingMillis } from '../base/backoff.js';
 import { FROM_KEY_END, prefixEnd } from '../base/key-range.js';
 import type { Client } from '../client/client.js';
 import { newestOf, type RangeRead } from '../client/seen-history.js';
@@ -6,15 +7,8 @@ import { GrpcCode, RpcError } from '../proto/errors.js';
 import type { RequestOp } from '../proto/gen/etcdserverpb/rpc.js';
 import { DeleteRangeRequest, PutRequest } from '../proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
+import { keyPages, type PageRequest, pageOfResponse, rangeRequestOf } from '../sources/source.js';
 
-/** Maximum number of keys in one response while the existing keys are copied. */
-const MAX_PAGE_KEYS = 1000;
-/**
- * Number of keys in the first response. It is small because the size of the keys is not known yet.
- */
-const FIRST_PAGE_KEYS = 100;
-/** Target size of a response in bytes. */
-const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of puts that may wait for the destination at the same time. */
 const OPEN_PUTS = 32;
 /** Initial pause before a write is retried. The pause doubles until it reaches the maximum. */
@@ -63,28 +57,20 @@ export class Mirror {
   /** Copies the current keys. Returns the revision at which they were read. */
   async copyKeys(): Promise<number> {
     const { source } = this.#options;
-    const { rangeEnd } = this.#range;
-    let { key } = this.#range;
-    let revision = 0;
-    let limit = FIRST_PAGE_KEYS;
-    for (;;) {
-      const { header, kvs, more, count } = await source.kv.range({
-        key,
-        rangeEnd,
-        revision,
-        limit,
-      });
-      // Read all pages at the revision of the first page.
-      if (revision === 0) revision = header?.revision ?? 0;
+    const page = async (request: PageRequest) => {
+      const response = await source.kv.range(rangeRequestOf(request));
+      const { header, count, kvs } = response;
       const read = this.#read ?? { header, count, kvs: [] };
       const newest = newestOf([...read.kvs, ...kvs]);
       this.#read = { ...read, kvs: newest === undefined ? [] : [newest] };
-      await this.#putAll(kvs);
-      const last = kvs.at(-1);
-      if (!more || last === undefined) return revision;
-      key = Buffer.concat([last.key, FROM_KEY_END]);
-      limit = nextLimit(kvs);
+      return pageOfResponse(request, response);
+    };
+    let revision = 0;
+    for await (const found of keyPages({ page }, { range: this.#range })) {
+      ({ revision } = found);
+      await this.#putAll(found.keyValues);
     }
+    return revision;
   }
 
   /**
@@ -141,7 +127,7 @@ export class Mirror {
    * write has succeeded.
    */
   async #repeated(write: () => Promise<unknown>): Promise<void> {
-    for (let pause = MIN_PAUSE_MILLIS; ; pause = Math.min(2 * pause, MAX_PAUSE_MILLIS)) {
+    for (let failures = 0; ; failures++) {
       try {
         await write();
         return;
@@ -149,7 +135,10 @@ export class Mirror {
         if (!(error instanceof RpcError && error.code === GrpcCode.Unavailable)) throw error;
       }
       await new Promise<void>((resolve) => {
-        this.#options.clock.setTimer(pause, resolve);
+        this.#options.clock.setTimer(
+          doublingMillis(MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS, failures),
+          resolve,
+        );
       });
     }
   }
@@ -167,11 +156,4 @@ export class Mirror {
     const { prefix, destinationPrefix } = this.#options;
     return Buffer.concat([destinationPrefix, key.subarray(prefix.length)]);
   }
-}
-
-/** Returns how many keys to request next, so that large values do not make a huge response. */
-function nextLimit(kvs: readonly KeyValue[]): number {
-  const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  const fitting = Math.floor((PAGE_BYTES * kvs.length) / Math.max(1, bytes));
-  return Math.min(MAX_PAGE_KEYS, Math.max(1, fitting));
 }

@@ -7,7 +7,7 @@ import { nodeClock } from '../platform/node-clock.js';
 import { nodeFs } from '../platform/node-fs.js';
 import type { ParsedArguments } from './args/flag-set.js';
 import { boolFlag, valueFlag } from './args/flags.js';
-import { CommandFailure, ExitCode } from './exit.js';
+import { badArguments, CommandFailure, ExitCode } from './exit.js';
 import { undoneBySignals } from './interruption.js';
 import { fileFailure, OfflineCommand } from './offline-command.js';
 import type { ProgramName } from './programs.js';
@@ -157,10 +157,6 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     const encoder = this.invocation.program === 'etcdctl' ? [] : [consoleLine];
     return new ToolLogger(this.terminal, 'info', undefined, caller, ...encoder);
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }
 
 function formatOf(text: string): RestoreFormat {

@@ -3,7 +3,7 @@ import { argumentBytes } from '../cli/args/argument-bytes.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag } from '../cli/args/flags.js';
 import { ClientCommand, type ClientContext } from '../cli/client-command.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { abortedBySignals } from '../cli/interruption.js';
 import { LeasedWork } from '../cli/leased-work.js';
 import type { Section } from '../cli/programs.js';
@@ -95,8 +95,4 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
       ...(cause === undefined ? {} : { hint: errorText(cause) }),
     });
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

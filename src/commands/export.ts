@@ -3,7 +3,7 @@ import { isError } from '../base/errors.js';
 import { humanizeBytes } from '../base/go-format.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { valueFlag } from '../cli/args/flags.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure, OfflineCommand } from '../cli/offline-command.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { ProgressLine } from '../cli/progress-line.js';
@@ -91,10 +91,6 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
       progress.end();
     }
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }
 
 function targetOf(text: string): ExportTarget {

@@ -19,7 +19,8 @@ import {
   keyAt,
   keyPages,
   type PageRequest,
-  rangeAfter,
+  pageOfResponse,
+  rangeRequestOf,
   type SourceChange,
   type SourceDamage,
   type SourceRange,
@@ -80,23 +81,12 @@ export class ClusterSource implements KeySource {
     return { current, compacted: await this.#compacted() };
   }
 
-  async page({ range, revision, limit, keysOnly }: PageRequest): Promise<KeyPage> {
-    const { header, kvs, more } = await this.#client.kv.range(
-      {
-        ...range,
-        revision: revision ?? 0,
-        limit,
-        keysOnly: keysOnly ?? false,
-        serializable: this.#serializable,
-      },
+  async page(request: PageRequest): Promise<KeyPage> {
+    const response = await this.#client.kv.range(
+      { ...rangeRequestOf(request), serializable: this.#serializable },
       { ...this.#callOptions(), expected: 'Compacted' },
     );
-    const last = kvs.at(-1);
-    return {
-      revision: revision ?? header?.revision ?? 0,
-      keyValues: kvs,
-      rest: more && last !== undefined ? rangeAfter(range, last.key) : undefined,
-    };
+    return pageOfResponse(request, response);
   }
 
   async count(range: SourceRange, revision = 0): Promise<number> {

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { FROM_KEY_END } from '../base/key-range.js';
 import type { LiveEntry } from '../offline/live-entries.js';
+import type { RangeRequest, RangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
 
 /**
@@ -50,6 +51,29 @@ export interface KeyPage {
   readonly keyValues: readonly KeyValue[];
   /** The part of the range that was not read; undefined after the last key. */
   readonly rest: SourceRange | undefined;
+}
+
+/** Returns the fields of etcd's request for a page. */
+export function rangeRequestOf({
+  range,
+  revision = 0,
+  limit,
+  keysOnly = false,
+}: PageRequest): Partial<RangeRequest> {
+  return { ...range, revision, limit, keysOnly };
+}
+
+/** Returns the page in etcd's response to {@link rangeRequestOf}. */
+export function pageOfResponse(
+  { range, revision }: PageRequest,
+  { header, kvs, more }: RangeResponse,
+): KeyPage {
+  const last = kvs.at(-1);
+  return {
+    revision: revision ?? header?.revision ?? 0,
+    keyValues: kvs,
+    rest: more && last !== undefined ? rangeAfter(range, last.key) : undefined,
+  };
 }
 
 export interface ChangesRequest {

@@ -1,4 +1,5 @@
 import type { S3 } from '@aws-sdk/client-s3';
+import { doublingMillis } from '../../base/backoff.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/pause.js';
 import type { Random } from '../../platform/random.js';
@@ -92,7 +93,7 @@ export class S3Client {
   /** Waits before the next attempt. Rejects if the signal is aborted. */
   async pause(failures: number, signal = new AbortController().signal): Promise<void> {
     const { clock, random } = this.#options;
-    const longest = Math.min(MAX_PAUSE_MILLIS, FIRST_PAUSE_MILLIS * 2 ** failures);
+    const longest = doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, failures);
     await pause(longest * (0.5 + random.float() / 2), { clock, signal });
     signal.throwIfAborted();
   }

@@ -1,3 +1,4 @@
+import { doublingMillis } from '../../base/backoff.js';
 import { isError } from '../../base/errors.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import { SnapshotSaveError } from '../../offline/snapshot-save.js';
@@ -302,7 +303,7 @@ export class Follower {
 }
 
 function pauseMillis(failures: number): number {
-  return Math.min(FIRST_PAUSE_MILLIS * 2 ** (failures - 1), MAX_PAUSE_MILLIS);
+  return doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, failures - 1);
 }
 
 /** Whether an error may go away without intervention. */

@@ -1,7 +1,7 @@
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { Permission_Type } from '../../proto/gen/authpb/auth.js';
 import { argumentBytes } from '../args/argument-bytes.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import type { KeyRange, RangeFlags } from '../kv/key-range.js';
 
 const PERMISSION_TYPES: ReadonlyMap<string, Permission_Type> = new Map([
@@ -47,8 +47,4 @@ function rangeEnd(key: Buffer, end: string | undefined, flags: RangeFlags): Buff
 
 function bothFlags(): CommandFailure {
   return badArguments('--from-key and --prefix flags are mutually exclusive');
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

@@ -18,7 +18,7 @@ import { unpackBackup } from '../../backup/unpack.js';
 import { isErrno } from '../../platform/errno.js';
 import { fileErrorText } from '../../platform/file-error-text.js';
 import { nodeFs } from '../../platform/node-fs.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Progress } from '../reading.js';
 import { type BackupTarget, backupTargets } from './backup-location.js';
 import { isLatest } from './source-flags.js';
@@ -227,8 +227,4 @@ function requireOneCluster(location: string, targets: readonly BackupTarget[]): 
   throw badArguments(
     `${location} has backups of ${clusters.size} clusters: name the file to restore`,
   );
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

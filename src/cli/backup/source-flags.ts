@@ -1,7 +1,7 @@
 import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
 import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
 import { type FlagValues, valueFlag } from '../args/flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 
 /** Flags of the commands that read a packed snapshot. */
@@ -65,8 +65,4 @@ export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
 /** Whether a state is the default one. */
 export function isLatest({ revision, timeMillis }: RecoveryTarget): boolean {
   return revision === undefined && timeMillis === undefined;
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

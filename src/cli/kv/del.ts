@@ -1,6 +1,6 @@
 import type { DeleteRangeRequest } from '../../proto/gen/etcdserverpb/rpc.js';
 import { boolFlag, type FlagValues } from '../args/flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import { keyRange } from './key-range.js';
 
 export const DEL_USAGE = 'del [options] <key> [range_end]';
@@ -34,8 +34,4 @@ export function deleteRequest(positionals: readonly string[], flags: DelFlags): 
     );
   }
   return { ...keyRange(key, end, flags), prevKv: flags['prev-kv'] };
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

@@ -6,7 +6,7 @@ import {
 } from '../../proto/gen/etcdserverpb/rpc.js';
 import { argumentBytes } from '../args/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { keyRange } from './key-range.js';
 
 export const GET_USAGE = 'get [options] <key> [range_end]';
@@ -136,8 +136,4 @@ function checkBounds(name: string, least: number, most: number): void {
       `getMin${name}(=${least}) > getMax${name}(=${most})`,
     );
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

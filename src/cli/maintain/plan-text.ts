@@ -2,6 +2,7 @@ import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import type { StepResult } from '../../maintain/carry-out.js';
 import type { ClusterState } from '../../maintain/members.js';
 import { leftOut, type Step } from '../../maintain/plan.js';
+import { columns } from '../printers/columns.js';
 
 /** Says what a step will do. */
 export function stepText(step: Step): string {
@@ -58,14 +59,6 @@ export function leftOutText(state: ClusterState, steps: readonly Step[]): string
   return leftOut(state, steps)
     .map(({ member, reason }) => `Left out: ${member}: ${reason}.\n`)
     .join('');
-}
-
-/** Aligns the cells of a table to the left. */
-export function columns(rows: readonly (readonly string[])[]): string {
-  const widths = rows[0]?.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
-  const line = (row: readonly string[]) =>
-    row.map((cell, at) => cell.padEnd(widths?.[at] ?? 0)).join('  ');
-  return rows.map((row) => `${line(row).trimEnd()}\n`).join('');
 }
 
 function percent(part: number, whole: number): string {

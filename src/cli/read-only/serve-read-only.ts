@@ -7,7 +7,7 @@ import { parseArguments } from '../args/flag-set.js';
 import type { FlagValues } from '../args/flags.js';
 import { namedSource, withLocalPath } from '../backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { ProgressLine } from '../progress-line.js';
 import type { Terminal } from '../terminal.js';
 
@@ -67,10 +67,6 @@ export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
     sourceFlags: parsed.flags,
     flags,
   };
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }
 
 /** Returns the value of a flag, which follows after `=` or in the next word. */

@@ -10,7 +10,7 @@ import {
   type Verdict,
 } from '../../cli/auth/access.js';
 import { ClientCommand, type ClientContext } from '../../cli/client-command.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { type KeyRange, keyRange, type RangeFlags } from '../../cli/kv/key-range.js';
 import type { Section } from '../../cli/programs.js';
 import { RpcError } from '../../proto/errors.js';
@@ -96,8 +96,4 @@ async function isOff({ client, options }: ClientContext): Promise<boolean> {
     if (error instanceof RpcError) return false;
     throw error;
   }
-}
-
-function badArguments(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
 }

@@ -5,6 +5,7 @@ import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { OfflineCommand } from '../../cli/offline-command.js';
+import { columns } from '../../cli/printers/columns.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { nodeClock } from '../../platform/node-clock.js';
 
@@ -99,19 +100,4 @@ function ageText(millis: number): string {
   const seconds = Math.max(0, Math.floor(millis / 1000));
   const unit = AGE_UNITS.find(([, length]) => seconds >= length);
   return unit === undefined ? `${seconds}s` : `${Math.floor(seconds / unit[1])}${unit[0]}`;
-}
-
-function columns(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, column) =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  return rows
-    .map(
-      (row) =>
-        `${row
-          .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-          .join('  ')
-          .trimEnd()}\n`,
-    )
-    .join('');
 }

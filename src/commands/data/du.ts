@@ -5,6 +5,7 @@ import { valueFlag } from '../../cli/args/flags.js';
 import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { columns } from '../../cli/printers/columns.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
@@ -89,7 +90,11 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const { table } = await import('../../cli/printers/table-printer.js');
     const rows = [...shown, { ...usage.total, prefix: undefined }].map((row) => cells(row, byKind));
     const heading = [...AMOUNT_COLUMNS, flags.by.toUpperCase()];
-    await this.write(format === 'table' ? table(heading, rows) : columns([heading, ...rows]));
+    await this.write(
+      format === 'table'
+        ? table(heading, rows)
+        : columns([heading, ...rows], { rightAligned: AMOUNT_COLUMNS.length }),
+    );
     await this.write(summary(usage));
   }
 }
@@ -108,16 +113,6 @@ function cells({ prefix, live, superseded, deleted }: Shown, byKind: boolean): s
         : shownKey(Buffer.from(prefix, 'latin1'));
   const sizes = [live, superseded, deleted].map(({ bytes }) => humanizeBytes(bytes));
   return [String(live.rows), ...sizes, name];
-}
-
-/** Aligns the numbers to the right and puts the prefix after them. */
-function columns(rows: readonly (readonly string[])[]): string {
-  const widths = AMOUNT_COLUMNS.map((_, column) =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  const line = (row: readonly string[]) =>
-    row.map((cell, column) => cell.padStart(widths[column] ?? 0)).join('  ');
-  return rows.map((row) => `${line(row)}\n`).join('');
 }
 
 function summary(usage: DiskUsage): string {

@@ -3,7 +3,7 @@ import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
-import { columns } from '../../cli/maintain/plan-text.js';
+import { columns } from '../../cli/printers/columns.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import type { Session } from '../../cli/session.js';

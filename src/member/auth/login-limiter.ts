@@ -1,3 +1,4 @@
+import { doublingMillis } from '../../base/backoff.js';
 import type { Clock } from '../../platform/clock.js';
 import { etcdError } from '../../proto/errors.js';
 
@@ -107,5 +108,5 @@ export class LoginLimiter {
 
 function delayMillis(failures: number): number {
   const doublings = Math.max(0, failures - FREE_FAILURES);
-  return Math.min(LONGEST_DELAY_MILLIS, FIRST_DELAY_MILLIS * 2 ** Math.min(doublings, 10));
+  return doublingMillis(FIRST_DELAY_MILLIS, LONGEST_DELAY_MILLIS, doublings);
 }

@@ -1,3 +1,4 @@
+import { doublingMillis } from '../../base/backoff.js';
 import type { Logger } from '../../base/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { ConfState, Message } from '../../raft/types.js';
@@ -128,7 +129,7 @@ export class OutgoingSnapshots {
       report(to, false);
       return;
     }
-    const delay = Math.min(FIRST_DELAY_MILLIS * 2 ** (before - 1), MAX_DELAY_MILLIS);
+    const delay = doublingMillis(FIRST_DELAY_MILLIS, MAX_DELAY_MILLIS, before - 1);
     this.#dropReport(to);
     this.#delayed.set(
       to,
