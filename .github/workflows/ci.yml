@@ -1,0 +1,44 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  checks:
+    name: Node ${{ matrix.node }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24, 26]
+    container:
+      # Debian 12 has etcd 3.4, so the tests that need a newer real etcd are skipped.
+      image: buildpack-deps:bookworm
+      # Tests wait until killed processes are gone, which needs a first process that reaps them.
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Let the tests run git in the checkout, which another user owns
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: test/support/s3-server/go.mod
+          cache-dependency-path: test/support/s3-server/go.sum
+      # The scenarios of etcd's Raft library are not in this repository, so the tests in test/raft
+      # that replay them are skipped.
+      - run: .ci/run --without-raft-scenarios
