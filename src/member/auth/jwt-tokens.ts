@@ -1,3 +1,5 @@
+import { constants, type KeyObject, verify } from 'node:crypto';
+import { createDecoder, createSigner, createVerifier, TokenError } from 'fast-jwt';
 import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { etcdError } from '../../proto/errors.js';
@@ -11,6 +13,17 @@ import type { TokenProvider } from './token-provider.js';
  * issues have a few hundred characters.
  */
 const MAX_TOKEN_LENGTH = 16 * 1024;
+
+/** The reasons for the log. The library's own messages may quote parts of a token. */
+const PROBLEMS: Readonly<Record<string, string>> = {
+  [TokenError.codes.invalidAlgorithm]: 'invalid signing method',
+  [TokenError.codes.invalidSignature]: 'signature is invalid',
+  [TokenError.codes.verifyError]: 'signature is invalid',
+  [TokenError.codes.invalidPayload]: 'claims are malformed',
+};
+const MALFORMED = 'token is malformed';
+
+type Claims = Readonly<Record<string, unknown>>;
 
 export interface JwtTokensOptions {
   readonly algorithm: JwtAlgorithm;
@@ -31,11 +44,22 @@ export interface JwtTokensOptions {
  */
 export class JwtTokens implements TokenProvider {
   readonly #options: JwtTokensOptions;
-  readonly #header: string;
+  readonly #sign: ((claims: Claims) => string) | undefined;
+  readonly #verify: (token: string) => Claims;
 
   constructor(options: JwtTokensOptions) {
     this.#options = options;
-    this.#header = encodePart({ alg: options.algorithm.name, typ: 'JWT' });
+    const { name } = options.algorithm;
+    const { signing, verifying } = options.keys;
+    this.#sign =
+      signing && createSigner({ algorithm: name, key: keyData(signing), noTimestamp: true });
+    this.#verify = createVerifier({
+      algorithms: [name],
+      key: keyData(verifying),
+      // The library would read the system's clock. `callerOf` checks both times instead.
+      ignoreExpiration: true,
+      ignoreNotBefore: true,
+    });
   }
 
   newPrefix(): string {
@@ -43,13 +67,11 @@ export class JwtTokens implements TokenProvider {
   }
 
   assign(username: string, authRevision: number): string {
-    const { algorithm, keys, clock, ttlMillis } = this.#options;
-    if (keys.signing === undefined) throw etcdError('VerifyOnly');
-    const expiry = Math.floor((clock.wallMillis() + ttlMillis) / 1000);
-    const claims = encodePart({ exp: expiry, revision: authRevision, username });
-    const content = `${this.#header}.${claims}`;
-    const signature = algorithm.sign(Buffer.from(content), keys.signing);
-    return `${content}.${signature.toString('base64url')}`;
+    const { clock, ttlMillis } = this.#options;
+    if (this.#sign === undefined) throw etcdError('VerifyOnly');
+    // The library would omit an expiry time of 0, and the token would be valid for ever.
+    const exp = Math.max(1, Math.floor((clock.wallMillis() + ttlMillis) / 1000));
+    return this.#sign({ exp, revision: authRevision, username });
   }
 
   neededIndex(): number {
@@ -69,46 +91,44 @@ export class JwtTokens implements TokenProvider {
 
   /** Returns the user of a token, or the reason why the token is invalid. */
   #examine(token: string): Caller | string {
-    const { algorithm, keys, clock } = this.#options;
     if (token.length > MAX_TOKEN_LENGTH) return 'token is too long';
-    const parts = token.split('.');
-    const [header = '', payload = '', signature = ''] = parts;
-    if (parts.length !== 3 || !parts.every(isBase64Url)) return 'token is malformed';
-    if (decodePart(header)?.alg !== algorithm.name) return 'invalid signing method';
-    const content = Buffer.from(`${header}.${payload}`);
-    const signed = algorithm.verify(content, Buffer.from(signature, 'base64url'), keys.verifying);
-    if (!signed) return 'signature is invalid';
-    const claims = decodePart(payload);
-    if (claims === undefined) return 'claims are malformed';
-    return callerOf(claims, clock.wallMillis() / 1000);
+    const dot = token.lastIndexOf('.');
+    const signature = Buffer.from(token.slice(dot + 1), 'base64url');
+    // Node's decoder ignores surplus bits, so different texts could count as the same token.
+    if (signature.toString('base64url') !== token.slice(dot + 1)) return MALFORMED;
+    const now = this.#options.clock.wallMillis() / 1000;
+    try {
+      return callerOf(this.#verify(token), now);
+    } catch (error) {
+      if (!(error instanceof TokenError)) throw error;
+      const isAccepted =
+        error.code === TokenError.codes.invalidSignature &&
+        this.#isPssWithOtherSalt(token.slice(0, dot), signature);
+      if (isAccepted) return callerOf(createDecoder()(token), now);
+      return PROBLEMS[error.code] ?? MALFORMED;
+    }
+  }
+
+  /** etcd accepts RSA-PSS with a salt of any length, the library only with that of the hash. */
+  #isPssWithOtherSalt(content: string, signature: Buffer): boolean {
+    const { algorithm, keys } = this.#options;
+    if (!algorithm.name.startsWith('PS')) return false;
+    const key = {
+      key: keys.verifying,
+      padding: constants.RSA_PKCS1_PSS_PADDING,
+      saltLength: constants.RSA_PSS_SALTLEN_AUTO,
+    };
+    return verify(algorithm.name.replace('PS', 'sha'), Buffer.from(content), key, signature);
   }
 }
 
-type JsonObject = Readonly<Record<string, unknown>>;
-
-function encodePart(part: JsonObject): string {
-  return Buffer.from(JSON.stringify(part)).toString('base64url');
+/** Converts a key to the form that the library takes: the bytes of a secret, or PEM. */
+function keyData(key: KeyObject): string | Buffer {
+  if (key.type === 'secret') return key.export();
+  return key.export({ type: key.type === 'private' ? 'pkcs8' : 'spki', format: 'pem' });
 }
 
-/**
- * Whether the text is base64url. Node's decoder skips other characters, so different texts could be
- * decoded to the same token.
- */
-function isBase64Url(text: string): boolean {
-  return text !== '' && Buffer.from(text, 'base64url').toString('base64url') === text;
-}
-
-function decodePart(text: string): JsonObject | undefined {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(text, 'base64url').toString());
-    return typeof value === 'object' && value !== null ? (value as JsonObject) : undefined;
-  } catch {
-    // The text is not JSON. The caller reports an invalid token.
-    return undefined;
-  }
-}
-
-function callerOf({ exp, nbf, username, revision }: JsonObject, now: number): Caller | string {
+function callerOf({ exp, nbf, username, revision }: Claims, now: number): Caller | string {
   if (exp !== undefined && !(typeof exp === 'number' && now < exp)) return 'token is expired';
   if (nbf !== undefined && !(typeof nbf === 'number' && now >= nbf))
     return 'token is not valid yet';

@@ -5,7 +5,6 @@ import type { Clock } from '../../platform/clock.js';
 import type { Random } from '../../platform/random.js';
 import { JWT_ALGORITHMS } from './jwt-algorithms.js';
 import { readJwtKeys } from './jwt-keys.js';
-import { JwtTokens } from './jwt-tokens.js';
 import { noTokens } from './no-tokens.js';
 import { SimpleTokens } from './simple-tokens.js';
 import type { TokenProvider } from './token-provider.js';
@@ -93,6 +92,8 @@ async function createJwt(
   if (unknown.length > 0) logger.warn('unknown JWT options', { keys: unknown });
   const { algorithm, publicFile, privateFile, ttlMillis } = parsed;
   const keys = readJwtKeys(algorithm, publicFile, privateFile);
+  // The JWT library is loaded only by servers that use it.
+  const { JwtTokens } = await import('./jwt-tokens.js');
   return new JwtTokens({ algorithm, keys, ttlMillis, clock, logger });
 }
 
@@ -109,7 +110,7 @@ async function parseJwt(
   };
   const publicFile = await read('pub-key');
   const privateFile = await read('priv-key');
-  const algorithm = JWT_ALGORITHMS.get(settings.get('sign-method') ?? '');
+  const algorithm = JWT_ALGORITHMS.find(({ name }) => name === settings.get('sign-method'));
   if (algorithm === undefined) throw new Error('auth: invalid auth signature method');
   return { algorithm, publicFile, privateFile, ttlMillis };
 }

@@ -1,4 +1,4 @@
-import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { constants, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { MAX_SIMPLE_TOKENS, SimpleTokens } from '../../../src/member/auth/simple-tokens.js';
@@ -152,6 +152,24 @@ describe('JSON web tokens', () => {
     expect(tokens.lookup(token, 1)).toBeDefined();
     clock.advance(1);
     expect(tokens.lookup(token, 1)).toBeUndefined();
+  });
+
+  it('expire even if the lifetime ends at the epoch', async () => {
+    const tokens = await create(`jwt,sign-method=HS256,priv-key=secret,ttl=-${START_MILLIS}ms`);
+    expect(tokens.lookup(tokens.assign('name', 7, '', 0), 1)).toBeUndefined();
+  });
+
+  it('may have an RSA-PSS salt of any length, as in etcd', async () => {
+    const tokens = await create('jwt,sign-method=PS256,pub-key=rsa.pub');
+    const signed = (alg: string, key: KeyObject, exp = 9e9): string => {
+      const content = `${encode({ alg })}.${encode({ exp, revision: 7, username: 'u' })}`;
+      const options = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 222 };
+      return `${content}.${sign('sha256', Buffer.from(content), options).toString('base64url')}`;
+    };
+    expect(tokens.lookup(signed('PS256', rsa.privateKey), 1)?.username).toBe('u');
+    expect(tokens.lookup(signed('PS256', rsa.privateKey, 1), 1)).toBeUndefined();
+    expect(tokens.lookup(signed('PS256', other.privateKey), 1)).toBeUndefined();
+    expect(tokens.lookup(signed('RS256', rsa.privateKey), 1)).toBeUndefined();
   });
 
   it("can't choose the algorithm that verifies them", async () => {
