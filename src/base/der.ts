@@ -1,4 +1,4 @@
-/** Writes and reads the subset of DER (X.690) that certificates and revocation lists need. */
+/** Reads the subset of DER (X.690) that certificates and revocation lists need. */
 
 export const DerTag = {
   boolean: 0x01,
@@ -6,96 +6,17 @@ export const DerTag = {
   bitString: 0x03,
   octetString: 0x04,
   objectIdentifier: 0x06,
-  utf8String: 0x0c,
   utcTime: 0x17,
   generalizedTime: 0x18,
   sequence: 0x30,
   set: 0x31,
 } as const;
 
-/** Encodes an element: tag, length and contents. */
-export function der(tag: number, ...contents: readonly Uint8Array[]): Buffer {
-  const body = Buffer.concat(contents);
-  return Buffer.concat([Buffer.from([tag]), lengthBytes(body.length), body]);
-}
-
-function lengthBytes(length: number): Buffer {
-  if (length < 0x80) return Buffer.from([length]);
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32BE(length);
-  const significant = bytes.subarray(bytes.findIndex((byte) => byte !== 0));
-  return Buffer.concat([Buffer.from([0x80 | significant.length]), significant]);
-}
-
-export function derSequence(...elements: readonly Uint8Array[]): Buffer {
-  return der(DerTag.sequence, ...elements);
-}
-
-/** Encodes a non-negative integer from its big-endian bytes. */
-export function derInteger(bytes: Uint8Array): Buffer {
-  const start = bytes.findIndex((byte) => byte !== 0);
-  const significant = start < 0 ? Uint8Array.of(0) : bytes.subarray(start);
-  // A leading 1 bit would make the number negative, so a zero byte is put before it.
-  const isHigh = ((significant[0] ?? 0) & 0x80) !== 0;
-  return der(DerTag.integer, isHigh ? Uint8Array.of(0) : Uint8Array.of(), significant);
-}
-
-/** @param text for example `2.5.4.3` */
-export function derObjectIdentifier(text: string): Buffer {
-  const [first = 0, second = 0, ...rest] = text.split('.').map(Number);
-  const bytes = [first * 40 + second, ...rest].flatMap(base128);
-  return der(DerTag.objectIdentifier, Uint8Array.from(bytes));
-}
-
-function base128(value: number): number[] {
-  const bytes = [value % 128];
-  for (let rest = Math.floor(value / 128); rest > 0; rest = Math.floor(rest / 128)) {
-    bytes.unshift((rest % 128) | 0x80);
-  }
-  return bytes;
-}
-
-/**
- * Encodes a time, truncated to whole seconds. Uses UTCTime up to the year 2049 and GeneralizedTime
- * afterwards, as RFC 5280 section 4.1.2.5 requires.
- */
-export function derTime(millis: number): Buffer {
-  const digits = new Date(millis)
-    .toISOString()
-    .replace(/\.\d+Z$/, 'Z')
-    .replace(/[-:T]/g, '');
-  const isShort = digits < '2050';
-  return der(
-    isShort ? DerTag.utcTime : DerTag.generalizedTime,
-    Buffer.from(isShort ? digits.slice(2) : digits),
-  );
-}
-
-/** Encodes a bit string that consists of whole bytes. */
-export function derBitString(bytes: Uint8Array): Buffer {
-  return der(DerTag.bitString, Uint8Array.of(0), bytes);
-}
-
 export interface DerElement {
   readonly tag: number;
   readonly contents: Buffer;
   /** The whole element, including tag and length. */
   readonly raw: Buffer;
-}
-
-/**
- * Iterates over the elements in `bytes`.
- *
- * @throws Error if they are not valid DER
- */
-export function* derElements(bytes: Buffer): Generator<DerElement> {
-  let offset = 0;
-  while (offset < bytes.length) {
-    const element = elementAt(bytes, offset);
-    if (element === undefined) throw new Error('malformed DER');
-    yield element;
-    offset += element.raw.length;
-  }
 }
 
 function elementAt(bytes: Buffer, offset: number): DerElement | undefined {

@@ -1,27 +1,20 @@
 import { type KeyObject, sign } from 'node:crypto';
-import {
-  DerTag,
-  der,
-  derBitString,
-  derInteger,
-  derObjectIdentifier,
-  derSequence,
-  derTime,
-} from '../base/der.js';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
 import { parseIp } from '../platform/x509/ip-address.js';
 
 /** Bits of the key usage extension (RFC 5280, section 4.2.1.3). */
 export const KeyUsage = {
-  digitalSignature: 0x80,
-  keyEncipherment: 0x20,
-  certSign: 0x04,
-  crlSign: 0x02,
+  digitalSignature: x509.KeyUsageFlags.digitalSignature,
+  keyEncipherment: x509.KeyUsageFlags.keyEncipherment,
+  certSign: x509.KeyUsageFlags.keyCertSign,
+  crlSign: x509.KeyUsageFlags.cRLSign,
 } as const;
 
 /** Object identifiers of the extended key usages for TLS. */
 export const ExtendedKeyUsage = {
-  serverAuth: '1.3.6.1.5.5.7.3.1',
-  clientAuth: '1.3.6.1.5.5.7.3.2',
+  serverAuth: x509.id_kp_serverAuth,
+  clientAuth: x509.id_kp_clientAuth,
 } as const;
 
 export interface DistinguishedName {
@@ -47,88 +40,90 @@ export interface CertificateRequest {
   readonly names: readonly string[];
 }
 
-const ECDSA_WITH_SHA512 = derSequence(derObjectIdentifier('1.2.840.10045.4.3.4'));
-const TRUE = der(DerTag.boolean, Uint8Array.of(0xff));
+/** ECDSA with SHA-512, which {@link signatureOf} uses. */
+export const SIGNATURE_ALGORITHM = new x509.AlgorithmIdentifier({
+  algorithm: '1.2.840.10045.4.3.4',
+});
 
 /**
  * Issues an X.509 version 3 certificate, in DER.
  * @param request the issuer's key must be an elliptic-curve key
  */
 export function issueCertificate(request: CertificateRequest): Buffer {
-  return signed(
-    derSequence(
-      // Version 3 is encoded as 2.
-      der(0xa0, derInteger(Uint8Array.of(2))),
-      derInteger(request.serial),
-      ECDSA_WITH_SHA512,
-      derName(request.issuer.name),
-      derSequence(derTime(request.notBeforeMillis), derTime(request.notAfterMillis)),
-      derName(request.subject),
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: positiveInteger(request.serial),
+    signature: SIGNATURE_ALGORITHM,
+    issuer: x509Name(request.issuer.name),
+    validity: new x509.Validity({
+      notBefore: new Date(request.notBeforeMillis),
+      notAfter: new Date(request.notAfterMillis),
+    }),
+    subject: x509Name(request.subject),
+    subjectPublicKeyInfo: AsnConvert.parse(
       request.publicKey.export({ type: 'spki', format: 'der' }),
-      der(0xa3, derSequence(...extensions(request))),
+      x509.SubjectPublicKeyInfo,
     ),
-    request.issuer.key,
-  );
+    extensions: new x509.Extensions(extensions(request)),
+  });
+  const certificate = new x509.Certificate({
+    tbsCertificate,
+    signatureAlgorithm: SIGNATURE_ALGORITHM,
+    signatureValue: signatureOf(tbsCertificate, request.issuer.key),
+  });
+  return Buffer.from(AsnConvert.serialize(certificate));
 }
 
-/**
- * Signs the body of a certificate or revocation list. Returns the body, the algorithm and the
- * signature as one DER sequence.
- */
-export function signed(body: Buffer, key: KeyObject): Buffer {
-  return derSequence(body, ECDSA_WITH_SHA512, derBitString(sign('sha512', body, key)));
+/** Signs the body of a certificate or revocation list. */
+export function signatureOf(body: object, key: KeyObject): ArrayBuffer {
+  return Uint8Array.from(sign('sha512', Buffer.from(AsnConvert.serialize(body)), key)).buffer;
 }
 
-/** The algorithm that {@link signed} uses. The body of a revocation list also names it. */
-export const SIGNATURE_ALGORITHM: Buffer = ECDSA_WITH_SHA512;
-
-export function derName({ organization, commonName }: DistinguishedName): Buffer {
-  const attribute = (type: string, value: string | undefined): Buffer[] =>
-    value === undefined
-      ? []
-      : [
-          der(
-            DerTag.set,
-            derSequence(derObjectIdentifier(type), der(DerTag.utf8String, Buffer.from(value))),
-          ),
-        ];
-  return derSequence(...attribute('2.5.4.10', organization), ...attribute('2.5.4.3', commonName));
+/** Returns the shortest form of a big-endian number in which the sign bit is 0. */
+export function positiveInteger(bytes: Uint8Array): ArrayBuffer {
+  const padded = Uint8Array.of(0, ...bytes);
+  let start = 0;
+  while (padded[start] === 0 && (padded[start + 1] ?? 0x80) < 0x80) start++;
+  return padded.slice(start).buffer;
 }
 
-function extensions(request: CertificateRequest): Buffer[] {
+export function x509Name({ organization, commonName }: DistinguishedName): x509.Name {
+  const part = (type: string, utf8String: string | undefined): x509.RelativeDistinguishedName[] => {
+    if (utf8String === undefined) return [];
+    const value = new x509.AttributeValue({ utf8String });
+    return [new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type, value })])];
+  };
+  return new x509.Name([...part('2.5.4.10', organization), ...part('2.5.4.3', commonName)]);
+}
+
+function extensions(request: CertificateRequest): x509.Extension[] {
   const { isCa, keyUsage, extendedKeyUsage, names } = request;
   const all = [
-    extension('2.5.29.15', true, derKeyUsage(keyUsage)),
-    extension('2.5.29.19', true, isCa ? derSequence(TRUE) : derSequence()),
+    extension(x509.id_ce_keyUsage, true, new x509.KeyUsage(keyUsage)),
+    extension(x509.id_ce_basicConstraints, true, new x509.BasicConstraints({ cA: isCa })),
   ];
   if (extendedKeyUsage.length > 0) {
-    all.push(
-      extension('2.5.29.37', false, derSequence(...extendedKeyUsage.map(derObjectIdentifier))),
-    );
+    const usages = new x509.ExtendedKeyUsage([...extendedKeyUsage]);
+    all.push(extension(x509.id_ce_extKeyUsage, false, usages));
   }
   if (names.length > 0) {
-    all.push(extension('2.5.29.17', false, derSequence(...names.map(alternativeName))));
+    const alternatives = new x509.SubjectAlternativeName(names.map(alternativeName));
+    all.push(extension(x509.id_ce_subjectAltName, false, alternatives));
   }
   return all;
 }
 
-function extension(type: string, isCritical: boolean, value: Buffer): Buffer {
-  return derSequence(
-    derObjectIdentifier(type),
-    ...(isCritical ? [TRUE] : []),
-    der(DerTag.octetString, value),
-  );
+function extension(extnID: string, critical: boolean, value: object): x509.Extension {
+  const extnValue = new OctetString(AsnConvert.serialize(value));
+  return new x509.Extension({ extnID, critical, extnValue });
 }
 
-function derKeyUsage(bits: number): Buffer {
-  const unused = 31 - Math.clz32(bits & -bits);
-  return der(DerTag.bitString, Uint8Array.of(unused, bits));
-}
-
-function alternativeName(name: string): Buffer {
+function alternativeName(name: string): x509.GeneralName {
   const address = parseIp(name);
-  if (address === undefined) return der(0x82, Buffer.from(name));
-  return der(0x87, name.includes(':') ? address : address.subarray(12));
+  if (address === undefined) return new x509.GeneralName({ dNSName: name });
+  // The library does not understand the dotted end of `::ffff:192.0.2.1`.
+  const groups = address.toString('hex').replace(/.{4}(?!$)/g, '$&:');
+  return new x509.GeneralName({ iPAddress: name.includes(':') ? groups : name });
 }
 
 /** Encodes the key as `EC PRIVATE KEY` in PEM, as Go's tools do. */

@@ -1,11 +1,10 @@
-import { createPrivateKey, generateKeyPair } from 'node:crypto';
+import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Logger } from '../base/logger.js';
 import { pemText } from '../base/pem.js';
 import type { Clock } from '../platform/clock.js';
 import type { Fs } from '../platform/fs.js';
 import type { Random } from '../platform/random.js';
-import { ExtendedKeyUsage, ecKeyPem, issueCertificate, KeyUsage } from './certificate-builder.js';
 
 const MILLIS_PER_YEAR = 365 * 24 * 3600 * 1000;
 const SERIAL_BYTES = 16;
@@ -55,6 +54,10 @@ export async function selfSignedPair(options: SelfSignedOptions): Promise<PairFi
 }
 
 async function generate({ hosts, clock, random }: SelfSignedOptions, notAfterMillis: number) {
+  // The ASN.1 library is loaded only to create a certificate.
+  const { ExtendedKeyUsage, ecKeyPem, issueCertificate, KeyUsage } = await import(
+    './certificate-builder.js'
+  );
   const pair = await promisify(generateKeyPair)('ec', { namedCurve: 'P-521' });
   const name = { organization: 'etcd' };
   const certificate = issueCertificate({
@@ -72,9 +75,7 @@ async function generate({ hosts, clock, random }: SelfSignedOptions, notAfterMil
   });
   return {
     certificate: Buffer.from(pemText('CERTIFICATE', certificate)),
-    key: Buffer.from(
-      ecKeyPem(createPrivateKey(pair.privateKey.export({ type: 'pkcs8', format: 'pem' }))),
-    ),
+    key: Buffer.from(ecKeyPem(pair.privateKey)),
   };
 }
 

@@ -1,16 +1,24 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { derInteger, derSequence, derTime } from '../../src/base/der.js';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import {
+  CertificateList,
+  RevokedCertificate,
+  TBSCertList,
+  Time,
+  Version,
+} from '@peculiar/asn1-x509';
 import { pemText } from '../../src/base/pem.js';
 import {
-  derName,
   ExtendedKeyUsage,
   ecKeyPem,
   issueCertificate,
   KeyUsage,
+  positiveInteger,
   SIGNATURE_ALGORITHM,
-  signed,
+  signatureOf,
+  x509Name,
 } from '../../src/tls/certificate-builder.js';
 
 const HOUR_MILLIS = 3_600_000;
@@ -104,18 +112,28 @@ export class TestAuthority {
   /** Writes a certificate revocation list in DER format and returns its path. */
   revoke(file: string, serials: readonly Buffer[]): string {
     const path = join(this.#directory, file);
-    const entries = serials.map((serial) =>
-      derSequence(derInteger(serial), derTime(Date.now() - HOUR_MILLIS)),
+    const thisUpdate = new Time(Date.now() - HOUR_MILLIS);
+    const revokedCertificates = serials.map(
+      (serial) =>
+        new RevokedCertificate({
+          userCertificate: positiveInteger(serial),
+          revocationDate: thisUpdate,
+        }),
     );
-    const body = derSequence(
-      derInteger(Uint8Array.of(1)),
-      SIGNATURE_ALGORITHM,
-      derName({ commonName: this.#name }),
-      derTime(Date.now() - HOUR_MILLIS),
-      derTime(Date.now() + 24 * HOUR_MILLIS),
-      ...(entries.length === 0 ? [] : [derSequence(...entries)]),
-    );
-    writeFileSync(path, signed(body, this.#key));
+    const tbsCertList = new TBSCertList({
+      version: Version.v2,
+      signature: SIGNATURE_ALGORITHM,
+      issuer: x509Name({ commonName: this.#name }),
+      thisUpdate,
+      nextUpdate: new Time(Date.now() + 24 * HOUR_MILLIS),
+      ...(serials.length === 0 ? {} : { revokedCertificates }),
+    });
+    const list = new CertificateList({
+      tbsCertList,
+      signatureAlgorithm: SIGNATURE_ALGORITHM,
+      signature: signatureOf(tbsCertList, this.#key),
+    });
+    writeFileSync(path, Buffer.from(AsnConvert.serialize(list)));
     return path;
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect, getCiphers } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { derElements, derTime } from '../../src/base/der.js';
+import { DerReader } from '../../src/base/der.js';
 import { ManualClock } from '../../src/platform/manual-clock.js';
 import { systemRoots } from '../../src/platform/system-roots.js';
 import { parseCertificate } from '../../src/platform/x509/certificate.js';
@@ -109,13 +109,8 @@ describe('a client certificate is checked against the client’s address', () =>
   });
 });
 
-it('DER times have a four-digit year from 2050 on', () => {
-  expect(derTime(Date.UTC(2049, 11, 31)).toString('latin1', 2)).toBe('491231000000Z');
-  expect(derTime(Date.UTC(2050, 0, 1)).toString('latin1', 2)).toBe('20500101000000Z');
-});
-
 it('DER elements with a wrong length are rejected', () => {
-  expect(() => [...derElements(Buffer.from('0405ff', 'hex'))]).toThrow('malformed DER');
+  expect(new DerReader(Buffer.from('0405ff', 'hex')).read()).toBeUndefined();
 });
 
 it('SSL_CERT_FILE selects the system CAs', async () => {

@@ -1,16 +1,19 @@
+import { AsnConvert } from '@peculiar/asn1-schema';
+import { GeneralName, GeneralSubtree, GeneralSubtrees, NameConstraints } from '@peculiar/asn1-x509';
 import { describe, expect, it } from 'vitest';
-import { der, derSequence } from '../../../src/base/der.js';
 import type { Certificate } from '../../../src/platform/x509/certificate.js';
 import { nameConstraintProblem } from '../../../src/platform/x509/name-constraint-check.js';
 import { parseNameConstraints } from '../../../src/platform/x509/name-constraints.js';
 
-const TAGS = { rfc822Name: 0x81, dnsName: 0x82, URI: 0x86 } as const;
-type Kind = keyof typeof TAGS;
+const FIELDS = { rfc822Name: 'rfc822Name', dnsName: 'dNSName', URI: 'uniformResourceIdentifier' };
+type Kind = keyof typeof FIELDS;
 
 /** Parses an extension that permits only the given name. */
 function permit(kind: Kind, text: string) {
-  const name = derSequence(der(TAGS[kind], Buffer.from(text, 'latin1')));
-  return parseNameConstraints(derSequence(der(0xa0, name)));
+  const base = new GeneralName({ [FIELDS[kind]]: text });
+  const permittedSubtrees = new GeneralSubtrees([new GeneralSubtree({ base })]);
+  const encoded = AsnConvert.serialize(new NameConstraints({ permittedSubtrees }));
+  return parseNameConstraints(Buffer.from(encoded));
 }
 
 describe('name constraints are read as in Go', () => {
