@@ -53,6 +53,6 @@ export async function openClientThreads(
     });
   };
   if (!isDefault) return startThreads;
-  const createLocal = await transportFactory('http2');
+  const createLocal = await transportFactory('builtin');
   return (options) => new OverflowTransport(createLocal(options), () => startThreads(options));
 }
