@@ -1,16 +1,17 @@
 /**
  * Builds dist/ from src/ and writes oclif.manifest.json. It runs during `npm ci`, so it must be
- * fast.
+ * fast. src/cli/DESIGN.md explains why the program is split like this.
  *
  *   dist/cli/start.cjs                       started by the programs in bin/
- *   dist/cli/server.cjs, server-rest.cjs     the server
- *   dist/cli/frequent.cjs, rest.cjs          the commands that scripts call often
- *   dist/cli/main.js                         the program with all commands
- *   dist/server/..., dist/offline/...        programs for worker threads
+ *   dist/cli/oclif-program.cjs               runs a command line with oclif
  *   dist/commands/...                        one file for each command, as oclif expects
- *   dist/chunks/...                          code that several of these files share
- *   dist/index.js, testing.js, dist/types    the exports of the package and their types
- *   dist/commonjs/, dist/node/               the same exports for `require`, and for Node.js
+ *   dist/cli/shortcut.cjs                    the commands that have `hasShortcut`, without oclif
+ *   dist/plugin.cjs                          `etcdkit/plugin`, which shares the program's classes
+ *   dist/cli/server.cjs                      the server
+ *   dist/server/..., dist/offline/...        programs for worker threads
+ *   dist/commonjs/, dist/types/              the exports of the package and their types
+ *   dist/index.js, testing.js                the same exports as ES modules, for bundlers
+ *   dist/chunks/...                          code that is shared or loaded on demand
  *
  * With --no-types no type declarations are written; tests don't need them.
  */
@@ -25,11 +26,9 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
-import { buildLibrary } from './build-library.js';
-import { buildProgram, buildServer } from './build-program.js';
+import { build, transform } from 'esbuild';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
@@ -38,36 +37,45 @@ process.chdir(root);
  * Packages that can't be bundled, because they load native modules or their own files by path.
  * bcrypt, koffi and similar packages need not be listed: they are loaded in a way that esbuild does
  * not follow. Amazon's SDK stays outside because of its size: every bundle would get a copy.
+ * Plugins must use the same oclif as the program.
  */
-const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*'];
+const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
 
-const commandFiles = readdirSync('src/commands', { recursive: true })
-  .filter((name) => name.endsWith('.ts'))
-  .map((name) => `src/commands/${name}`);
 /** Programs that run in worker threads, started through `src/platform/worker-program.ts`. */
-const workerFiles = [
+const WORKERS = [
   'src/server/audit/audit-worker.ts',
   'src/server/backup/backup-worker.ts',
   'src/server/threads/connection-worker.ts',
   'src/offline/hash-worker.ts',
 ];
-const libraryFiles = ['src/index.ts', 'src/testing.ts'];
+/** The modules that every server needs. */
+const SERVER = ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'];
+/** The modules in src/ that make up the library. */
+const LIBRARY = ['index', 'testing'];
 
-const settings = {
-  write: false,
-  bundle: true,
+const OUTPUT = {
   platform: 'node',
   target: 'node20',
-  minifySyntax: true,
   minifyWhitespace: true,
+  // Node.js prints the whole line with an uncaught error.
+  lineLimit: 120,
   legalComments: 'none',
-  external: EXTERNAL,
+  sourcemap: true,
+  sourcesContent: false,
 };
-const moduleSettings = {
-  ...settings,
+const BUNDLE = {
+  ...OUTPUT,
+  write: false,
+  bundle: true,
+  minifySyntax: true,
+  external: EXTERNAL,
+  format: 'esm',
   outbase: 'src',
   outdir: 'dist',
-  format: 'esm',
+  metafile: true,
+};
+const ES_MODULES = {
+  ...BUNDLE,
   // Bundled CommonJS packages use `require` for Node.js modules.
   banner: {
     js: "import{createRequire as $createRequire}from'node:module';import{pathToFileURL as $toUrl}from'node:url';const $url=import.meta.url??$toUrl(__filename).href,require=$createRequire($url);",
@@ -75,81 +83,87 @@ const moduleSettings = {
   // `import.meta` is empty if a user bundles these files as CommonJS.
   define: { 'import.meta.url': '$url' },
 };
-const bundle = await build({
-  ...moduleSettings,
-  entryPoints: ['src/cli/main.ts', 'src/cli/drop-in-names.ts', ...commandFiles, ...libraryFiles],
-  chunkNames: 'chunks/[name]-[hash]',
-  splitting: true,
-  metafile: true,
-});
-// Each worker program is one file. Node.js opens all chunks of a program at once, and a server that
-// starts a thread may have few file descriptors left.
-const workers = await build({ ...moduleSettings, entryPoints: workerFiles });
+const TO_COMMONJS = {
+  ...OUTPUT,
+  format: 'cjs',
+  // `import()` becomes `require`, because neither Jest nor `CodeLoader` supports it.
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta.url': '$meta.url' },
+  banner:
+    "'use strict';const $meta={get url(){return require('node:url').pathToFileURL(__filename).href}};",
+  // esbuild exports getters. V8 treats plain properties as constants, which makes calls between
+  // files as fast as calls within a file. A module must therefore not export a `let` variable.
+  footer: 'module.exports=Object.defineProperty({...module.exports},"__esModule",{value:true});',
+};
+
 const written = new Set();
-updateOutput([...bundle.outputFiles, ...workers.outputFiles]);
-const commandIds = await writeManifest();
-updateOutput(await buildProgram(root, settings, commandIds));
-updateOutput(await buildServer(root, settings));
-updateOutput(await buildLibrary(root, settings, bundle.metafile));
+await Promise.all([
+  buildProgram(),
+  buildLibrary(),
+  buildCommonJs('server', SERVER, { entryPoints: { 'cli/server': 'src/cli/server-program.ts' } }),
+  // Each worker program is one file. Node.js opens all chunks of an ES module at once, and a server
+  // that starts a thread may have few file descriptors left.
+  buildModules({
+    entryPoints: [...WORKERS, { in: 'src/cli/drop-in-names.ts', out: 'cli/drop-in-names' }],
+  }),
+]);
 removeOthers();
 if (!process.argv.includes('--no-types')) writeTypes();
 
-/**
- * Writes the files in dist/ whose contents have changed. Each write is atomic, so that no program
- * reads a half-written file.
- */
-function updateOutput(files) {
-  for (const { path, contents } of files) {
-    written.add(path);
-    if (existsSync(path) && readFileSync(path).equals(contents)) continue;
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(`${path}.${process.pid}`, contents);
-    renameSync(`${path}.${process.pid}`, path);
-  }
+async function buildProgram() {
+  const commandFiles = readdirSync('src/commands', { recursive: true })
+    .filter((name) => name.endsWith('.ts'))
+    .map((name) => `src/commands/${name}`);
+  const entryPoints = [
+    { in: 'src/cli/oclif-program.ts', out: 'cli/oclif-program' },
+    { in: 'src/cli/plugin-exports.ts', out: 'plugin' },
+    ...commandFiles,
+  ];
+  const outputs = await buildCommonJs('program', ['src/cli/client-command.ts'], { entryPoints });
+  writeImportable('dist/plugin', outputs['dist/plugin.cjs'].exports);
+  // oclif would take the files of deleted commands for commands.
+  removeOthers('dist/commands');
+  const commands = await writeManifest();
+  const idsOf = (test) => commands.filter(test).map(({ id }) => id);
+  const shortcutIds = idsOf((command) => command.hasShortcut);
+  const programs = [...new Set(commands.flatMap((command) => command.programs))];
+  const commandIds = programs.map((name) => [name, idsOf((each) => each.programs.includes(name))]);
+  await buildCommonJs('start', [], {
+    entryPoints: { 'cli/start': 'src/cli/start.ts' },
+    define: {
+      COMMAND_IDS: JSON.stringify(Object.fromEntries(commandIds)),
+      SHORTCUT_IDS: JSON.stringify(shortcutIds),
+    },
+  });
+  await buildShortcut(shortcutIds);
 }
 
-/**
- * Removes files left over from earlier builds. A running program that later loads such a file
- * fails.
- */
-function removeOthers() {
-  for (const name of readdirSync('dist', { recursive: true })) {
-    const path = join(root, 'dist', name);
-    if (/\.([cm]?js|cache)$/.test(name) && !written.has(path)) rmSync(path, { force: true });
-  }
+/** Bundles the classes of some commands once more, with a base class that needs no oclif. */
+function buildShortcut(ids) {
+  const files = ids.map((id) => `./src/commands/${id.replaceAll(':', '/')}.ts`);
+  const contents = `
+    import { runShortcut } from './src/cli/shortcut.ts';
+    ${files.map((file, at) => `import C${at} from '${file}';`).join('')}
+    export const run = runShortcut.bind(undefined, { ${ids.map((id, at) => `'${id}': C${at}`)} });`;
+  return buildCommonJs('shortcut', files, {
+    stdin: { contents, resolveDir: root },
+    entryNames: 'cli/shortcut',
+    alias: { '@oclif/core/command': './src/cli/shortcut-base.ts' },
+  });
 }
 
 /**
  * Writes oclif's manifest, created by its plugin loader from the commands just built.
- * @returns the ids of each program's commands, which are the only part of the manifest that a
- *   program needs at startup
+ * @returns the commands, sorted by id
  */
 async function writeManifest() {
   const { Plugin } = await import('@oclif/core/config');
-  const plugin = new Plugin({
-    errorOnManifestCreate: true,
-    ignoreManifest: true,
-    root,
-    type: 'core',
-  });
+  const plugin = new Plugin({ root, ignoreManifest: true, errorOnManifestCreate: true });
   await plugin.load();
   await addBooleanDefaults(plugin);
-  const commands = Object.entries(plugin.manifest.commands)
-    .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([id, command]) => [id, withoutPlaces(command)]);
-  const manifest = { commands: Object.fromEntries(commands), version: plugin.manifest.version };
-  const text = `${JSON.stringify(manifest, null, 2)}\n`;
-  const ids = {};
-  for (const [id, { programs }] of commands) {
-    for (const program of programs) {
-      ids[program] ??= [];
-      ids[program].push(id);
-    }
-  }
-  writeFileSync('dist/cli/command-ids.json', JSON.stringify(ids));
-  const path = 'oclif.manifest.json';
-  if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text);
-  return ids;
+  const { commands, version } = plugin.manifest;
+  writeOutput('oclif.manifest.json', JSON.stringify({ commands, version }));
+  return Object.values(commands).sort((left, right) => (left.id < right.id ? -1 : 1));
 }
 
 /** Adds the defaults of flags that are on by default, for help pages. oclif omits them. */
@@ -164,12 +178,93 @@ async function addBooleanDefaults(plugin) {
   }
 }
 
+/** Node.js gets the CommonJS files for `import` too, so that there is one copy of every class. */
+async function buildLibrary() {
+  const entryPoints = LIBRARY.map((name) => `src/${name}.ts`);
+  const [outputs] = await Promise.all([
+    buildCommonJs('library', ['src/index.ts'], { entryPoints, entryNames: 'commonjs/[name]' }),
+    buildModules({ entryPoints, splitting: true, chunkNames: 'chunks/[name]-[hash]' }),
+  ]);
+  for (const name of LIBRARY) {
+    writeImportable(`dist/commonjs/${name}`, outputs[`dist/commonjs/${name}.cjs`].exports);
+  }
+  // For the type declarations in this folder.
+  writeOutput('dist/commonjs/package.json', '{ "type": "commonjs" }\n');
+}
+
+/** Writes an ES module that has the exports of a CommonJS file. */
+function writeImportable(path, names) {
+  writeOutput(`${path}.mjs`, `export { ${names.join(', ')} } from './${basename(path)}.cjs';\n`);
+}
+
+async function buildModules(settings) {
+  const { outputFiles } = await build({ ...ES_MODULES, ...settings });
+  for (const { path, contents } of outputFiles) writeOutput(path, contents);
+}
+
 /**
- * Removes fields that only oclif's own loader uses; src/cli/main.ts finds a file by its command's
- * id.
+ * Writes CommonJS files, which start faster than ES modules and run faster: V8 treats their classes
+ * and functions as constants. esbuild can split only ES modules, so they are converted afterwards.
+ * @param name the start of the names in dist/chunks
+ * @param always the modules that are needed at every start
+ * @returns esbuild's description of the files
  */
-function withoutPlaces({ isESM: _esm, relativePath: _path, ...command }) {
-  return command;
+async function buildCommonJs(name, always, settings) {
+  const { outputFiles, metafile } = await build({
+    ...BUNDLE,
+    splitting: true,
+    chunkNames: `chunks/${name}-[name]-[hash]`,
+    plugins: [oneChunk(always)],
+    outExtension: { '.js': '.cjs' },
+    sourcemap: 'inline',
+    ...settings,
+  });
+  const convert = async ({ path, contents }) => {
+    const { code, map } = await transform(contents, TO_COMMONJS);
+    writeOutput(path, `${code}//# sourceMappingURL=${basename(path)}.map\n`);
+    writeOutput(`${path}.map`, map);
+  };
+  await Promise.all(outputFiles.map(convert));
+  return metafile.outputs;
+}
+
+/**
+ * An esbuild plugin that keeps `files` and their imports in one chunk. esbuild makes a chunk for
+ * each set of entry points that share code, and loading many small files is slow. If every module
+ * imports `files`, that set is the same for all of them.
+ */
+function oneChunk(files) {
+  const imports = files.map((file) => `import ${JSON.stringify(resolve(file))};`).join('');
+  return {
+    name: 'one-chunk',
+    setup({ onLoad }) {
+      onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+        contents: imports + readFileSync(path, 'utf8'),
+        loader: 'ts',
+      }));
+    },
+  };
+}
+
+/** Writes a file if it has changed. The write is atomic, so no program reads half a file. */
+function writeOutput(name, contents) {
+  const path = resolve(name);
+  written.add(path);
+  if (existsSync(path) && readFileSync(path).equals(Buffer.from(contents))) return;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(`${path}.${process.pid}`, contents);
+  renameSync(`${path}.${process.pid}`, path);
+}
+
+/**
+ * Removes files left over from earlier builds. A running program that later loads such a file
+ * fails.
+ */
+function removeOthers(directory = 'dist') {
+  for (const name of readdirSync(directory, { recursive: true })) {
+    const path = resolve(directory, name);
+    if (/\.([cm]?js|map|cache)$/.test(name) && !written.has(path)) rmSync(path, { force: true });
+  }
 }
 
 /**

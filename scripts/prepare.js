@@ -14,7 +14,7 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const ESBUILD = 'node_modules/esbuild';
 /** Development dependencies that the build needs. */
 const NEEDED = /^(esbuild$|@opentelemetry\/)/;
-const BUILT_PROGRAM = 'dist/cli/main.js';
+const BUILT_PROGRAM = 'dist/cli/start.cjs';
 
 if (existsSync(ESBUILD)) {
   process.exitCode = run(process.execPath, ['scripts/build.js']);

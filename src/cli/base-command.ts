@@ -1,3 +1,7 @@
+import { format } from 'node:util';
+import { Command } from '@oclif/core/command';
+import type { Config } from '@oclif/core/config';
+import type { LoadOptions } from '@oclif/core/interfaces';
 import { refuseEmptyValues } from './args/empty-values.js';
 import { type ParsedArguments, parseArguments } from './args/flag-set.js';
 import { boolFlag, type Flags } from './args/flags.js';
@@ -23,6 +27,8 @@ export interface Invocation {
   ) => Promise<number>;
   /** Set for the commands that `batch` runs. */
   readonly batch?: BatchContext | undefined;
+  /** oclif's configuration. The shortcut has none. */
+  readonly config?: Config;
 }
 
 /** What the commands of a batch have in common. */
@@ -40,45 +46,68 @@ const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 /**
  * Base of all commands. Subclasses declare `flags` and implement {@link execute}.
  *
- * oclif's loader reads the static fields when it writes the manifest. The class does not extend
- * oclif's `Command`, because `Command` loads oclif's configuration, parser and help code at every
- * start. The command line follows pflag's rules, not oclif's.
+ * The command line follows pflag's rules, so {@link run} does not use oclif's parser.
  */
-export abstract class BaseCommand<Declared extends Flags> {
-  /** The id that oclif gives to the command: `lease:grant`. */
-  static id: string;
-  static summary: string;
-  static description: string | undefined;
+export abstract class BaseCommand<Declared extends Flags> extends Command {
   /** The usage line as in cobra: the command word and its arguments. */
-  static usage: string;
-  /** Command lines for the help page. `<%= config.bin %>` stands for the name of the program. */
-  static examples: string[];
+  declare static usage: string;
   /** The heading under which the root help page lists the command. */
   static section: Section = 'Utility commands';
-  static flags: Flags = {};
+  static override flags: Flags = {};
   static programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
-  /** Only for oclif's manifest. It has no effect, because {@link execute} checks the arguments. */
-  static strict = true;
+  /**
+   * Whether the command starts without oclif, unless the user has named plugins. Meant for commands
+   * that scripts call hundreds of times. Such a command cannot use the members of oclif's `Command`.
+   */
+  static hasShortcut = false;
 
-  readonly argv: readonly string[];
   readonly invocation: Invocation;
   /** Whether the first argument begins another command line, which has flags of its own. */
   protected readonly hasFlagsFirst: boolean = false;
   #parsed: ParsedArguments<Flags> | undefined;
 
-  constructor(argv: readonly string[], invocation?: Invocation) {
-    this.argv = argv;
-    this.invocation = invocation ?? { program: 'etcdkit', terminal: processTerminal, commands: {} };
+  constructor(argv: readonly string[], invocation: Invocation) {
+    super([...argv], invocation.config as Config);
+    this.invocation = invocation;
   }
 
-  /** Runs the command with the arguments that oclif passes on. */
-  static async run<Created extends BaseCommand<never>>(
+  /** Called by oclif. The program adds the {@link Invocation} to oclif's configuration. */
+  static override async run<Created extends Command>(
     this: new (
-      argv: readonly string[],
+      argv: string[],
+      config: never,
     ) => Created,
-    argv: readonly string[] = process.argv.slice(2),
-  ): Promise<void> {
-    await new this(argv).run();
+    argv: string[] = process.argv.slice(2),
+    options?: LoadOptions,
+  ): Promise<ReturnType<Created['run']>> {
+    const config = options as (Config & { invocation?: Invocation }) | undefined;
+    const invocation = config?.invocation ?? {
+      program: 'etcdkit',
+      terminal: processTerminal,
+      commands: {},
+    };
+    const command: Command = new this(argv, { ...invocation, config } as never);
+    if (config?.scopedEnvVarKeys === undefined) return command.run();
+    return (command as BaseCommand<never>)._run();
+  }
+
+  /** oclif's own `init` parses the command line of the process by oclif's rules. */
+  protected override async init(): Promise<void> {
+    this.parsed = true;
+  }
+
+  /** The program reports the error and chooses the exit code. */
+  protected override async catch(error: Error): Promise<never> {
+    throw error;
+  }
+
+  /** Prints a line through {@link terminal}, where `batch` can collect it. */
+  override log(message = '', ...values: unknown[]): void {
+    this.terminal.out(`${format(message, ...values)}\n`);
+  }
+
+  override logToStderr(message = '', ...values: unknown[]): void {
+    this.terminal.error(`${format(message, ...values)}\n`);
   }
 
   protected get terminal(): Terminal {
@@ -88,7 +117,7 @@ export abstract class BaseCommand<Declared extends Flags> {
   /**
    * @throws ParseError, HelpRequested, CommandFailure
    */
-  async run(): Promise<void> {
+  override async run(): Promise<void> {
     const input = this.#parse();
     const { usage = '', programs } = this.constructor as typeof BaseCommand;
     refuseEmptyValues({ usage, programs, flags: this.ownFlags() }, input);

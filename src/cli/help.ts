@@ -6,7 +6,14 @@ import {
   type ManifestCommand,
   type ManifestCommands,
 } from './manifest.js';
-import { GROUPS, PROGRAMS, type ProgramName, SECTIONS, type Section } from './programs.js';
+import {
+  GROUPS,
+  type GroupCommand,
+  PROGRAMS,
+  type ProgramName,
+  SECTIONS,
+  type Section,
+} from './programs.js';
 
 /** Minimum width of the name column in a list of commands. */
 const MIN_NAME_WIDTH = 11;
@@ -39,7 +46,9 @@ export function usagePage(
 ): string {
   const path = found.path.map((node) => node.name).join(' ');
   const { usage, flags } = describe(program, found, commands);
-  const children = [...found.node.children.values()];
+  const children = [...found.node.children.values()].filter(
+    ({ id }) => id === undefined || commands[id]?.hidden !== true,
+  );
   const parts = ['Usage:\n'];
   if (found.node.id !== undefined) parts.push(`  ${program} ${ownUsage(program, usage)} [flags]\n`);
   if (children.length > 0) parts.push(`  ${path} [command]\n`);
@@ -133,7 +142,7 @@ function describe(
     };
   }
   const isRoot = found.path.length === 1;
-  const group = isRoot ? undefined : GROUPS[node.name];
+  const group = isRoot ? undefined : groupOf(node.name);
   const own = Object.entries(group?.flags ?? {}).map(([name, flag]) => ({
     ...helpFlag(name, flag),
     inherited: false,
@@ -227,9 +236,15 @@ function childInfo(
   commands: ManifestCommands,
 ): { summary: string; section: Section } {
   const command = child.id === undefined ? undefined : commands[child.id];
-  const fallback = GROUPS[child.name];
+  const fallback = groupOf(child.name);
   return {
-    summary: command?.summary ?? fallback?.summary ?? '',
-    section: command?.section ?? fallback?.section ?? 'Utility commands',
+    summary: command?.summary ?? (command === undefined ? fallback.summary : ''),
+    section: command?.section ?? fallback.section,
   };
+}
+
+/** Describes a group, also one that {@link GROUPS} does not have, such as a plugin's. */
+function groupOf(name: string): GroupCommand {
+  const summary = `${name.charAt(0).toUpperCase()}${name.slice(1)} related commands`;
+  return GROUPS[name] ?? { summary, usage: `${name} <subcommand>`, section: 'Utility commands' };
 }

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { isErrno } from '../platform/errno.js';
 import {
   boolFlag,
   type Flag,
@@ -21,6 +20,7 @@ export interface ManifestCommand {
   readonly usage: string;
   readonly examples?: readonly string[];
   readonly hidden?: boolean;
+  readonly hasShortcut?: boolean;
   readonly section: Section;
   readonly programs: readonly ProgramName[];
   readonly flags: Readonly<Record<string, ManifestFlag>>;
@@ -40,22 +40,6 @@ export interface ManifestFlag {
 
 /** The commands of the program, keyed by oclif id (`lease:grant`). */
 export type ManifestCommands = Readonly<Record<string, ManifestCommand>>;
-
-/** The sorted ids of each program's commands. */
-export type CommandIds = Readonly<Record<ProgramName, readonly string[]>>;
-
-/**
- * Reads the command ids, the only part of the manifest that is needed on every run. Returns
- * undefined if the file does not exist.
- */
-export function readCommandIds(location: URL): CommandIds | undefined {
-  try {
-    return JSON.parse(readFileSync(location, 'latin1'));
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return undefined;
-    throw error;
-  }
-}
 
 /** Reads the manifest that the build wrote. */
 export function readManifest(location: URL): ManifestCommands {

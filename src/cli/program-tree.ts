@@ -14,14 +14,17 @@ const NO_CHILDREN = new Map<string, MutableNode>();
 
 /** Builds the tree of command words of a program. Children are in alphabetical order. */
 export function programTree(program: ProgramName, commands: ManifestCommands): CommandNode {
-  const root = treeOfIds(program, programIds(program, commands));
+  // Under etcd's own names a group with an unknown subcommand prints its help page and exits with
+  // 0, as etcd's tools do.
+  const root = treeOfIds(program, programIds(program, commands), program === 'etcdkit');
   root.requiresSubcommand = root.id === undefined;
   return root;
 }
 
 /**
  * Builds a partial tree that contains every command whose name equals or starts with one of the
- * words. Building the whole tree would take longer than running most commands.
+ * words. Building the whole tree would take longer than running most commands. Unknown words are
+ * not errors in this tree: searching it for them finds no command.
  * @param ids the sorted ids of the program's commands
  */
 export function treeOfWords(
@@ -34,7 +37,11 @@ export function treeOfWords(
   return treeOfIds(program, meant);
 }
 
-function treeOfIds(program: ProgramName, ids: readonly string[]): MutableNode {
+function treeOfIds(
+  program: ProgramName,
+  ids: readonly string[],
+  requiresSubcommands = false,
+): MutableNode {
   const root = newNode(program, PROGRAMS[program].globalFlags);
   for (const id of ids) {
     let node = root;
@@ -42,9 +49,7 @@ function treeOfIds(program: ProgramName, ids: readonly string[]): MutableNode {
       let child = node.children.get(word);
       if (child === undefined) {
         child = newNode(word, (node === root ? GROUPS[word]?.flags : undefined) ?? {});
-        // Under etcd's own names the program prints the group's help page and exits with 0, as
-        // etcd's tools do.
-        child.requiresSubcommand = program === 'etcdkit';
+        child.requiresSubcommand = requiresSubcommands;
         if (node.children === NO_CHILDREN) node.children = new Map();
         node.children.set(word, child);
       }

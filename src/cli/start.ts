@@ -1,34 +1,74 @@
-import { CodeLoader } from '../platform/code-loader.js';
-import type * as program from './main.js';
+import { readFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { CodeLoader, type Require } from '../platform/code-loader.js';
+import { restoreArguments } from './args/argument-bytes.js';
+import { type FoundCommand, findCommand } from './args/command-tree.js';
+import { wantsDebug } from './debug-flag.js';
+import { endBySignals } from './first-process.js';
+import type * as oclifProgram from './oclif-program.js';
+import { treeOfWords } from './program-tree.js';
 import type { ProgramName } from './programs.js';
 
-/** The exports of `src/program/frequent-commands.ts`. */
-interface FrequentCommands {
-  start(name: ProgramName, loadProgram: () => Promise<typeof program>): Promise<void>;
-  /** Whether the finished command exercised most of the code that other commands need. */
-  ranTypically(): boolean;
+/** The build takes these from oclif's manifest, which is too large to read before the shortcut. */
+declare const COMMAND_IDS: Readonly<Record<ProgramName, readonly string[]>>;
+declare const SHORTCUT_IDS: readonly string[];
+
+/** The exports of shortcut.cjs: `runShortcut`, with the commands filled in. */
+interface Shortcut {
+  run(program: ProgramName, argv: readonly string[], found: FoundCommand): Promise<void>;
 }
 
 /**
- * Runs the program under one of its names, then ends the process. The build writes this file as a
- * CommonJS module, because Node.js starts CommonJS modules faster.
+ * Runs the program under one of its names, then ends the process. DESIGN.md explains the three
+ * ways of loading it.
  */
-export async function start(name: ProgramName): Promise<void> {
-  const loader = new CodeLoader(import.meta.dirname, require);
-  const commands = loader.load('frequent.cjs') as FrequentCommands;
-  process.once('exit', (exitCode) => {
-    if (exitCode === 0 && commands.ranTypically()) loader.keepCompiled();
-  });
+export async function start(program: ProgramName): Promise<void> {
   // Exit with 13, as an ES module would, if the event loop becomes empty before the command has
-  // ended. Otherwise `main` replaces this exit code.
+  // ended. Otherwise the exit code of the command replaces this one.
   process.exitCode = 13;
-  await commands.start(name, loadProgram);
+  endBySignals(process);
+  const argv = commandLine();
+  const plugins = process.env.ETCDKIT_PLUGINS ?? '';
+  if (wantsDebug(argv)) process.setSourceMapsEnabled(true);
+  // Only Node's own loader reads source maps, and shares its modules with plugins.
+  if (plugins !== '' || wantsDebug(argv) || process.sourceMapsEnabled) {
+    skipSystemProbes(require);
+    const loaded: typeof oclifProgram = require(join(__dirname, 'oclif-program.cjs'));
+    return loaded.runWithOclif(program, argv, plugins);
+  }
+  const found = findCommand(treeOfWords(program, COMMAND_IDS[program], argv), argv);
+  const id = found.node.id ?? '';
+  const isShortcut = SHORTCUT_IDS.includes(id);
+  const file = join(__dirname, isShortcut ? 'shortcut.cjs' : 'oclif-program.cjs');
+  const loader = new CodeLoader(file, dirname(__dirname), ['@oclif/core']);
+  process.once('exit', (code) => loader.keepCompiled(code === 0 ? id : `${id} failed`));
+  if (isShortcut) return (loader.load() as Shortcut).run(program, argv, found);
+  skipSystemProbes(loader.require);
+  return (loader.load() as typeof oclifProgram).runWithOclif(program, argv, plugins);
 }
 
-/** Loads the ES modules, which contain all commands. */
-async function loadProgram(): Promise<typeof program> {
-  // Node 22 and later can cache the compiled code of modules.
-  const nodeModule = await import('node:module');
-  (nodeModule as { enableCompileCache?: () => void }).enableCompileCache?.();
-  return import('./main.js');
+/** Returns the arguments. On Linux, bytes that are not UTF-8 are preserved. */
+function commandLine(): string[] {
+  const argv = process.argv.slice(2);
+  if (process.platform !== 'linux' || !argv.some((word) => word.includes('\ufffd'))) return argv;
+  return restoreArguments(argv, readFileSync('/proc/self/cmdline'));
+}
+
+/**
+ * Replaces the functions with which oclif examines the system at each start; it has no setting for
+ * them. They fail for a user who is not in /etc/passwd, as in many containers, start PowerShell on
+ * Windows, and load ES modules to detect WSL.
+ */
+function skipSystemProbes(load: Require): void {
+  const os = load('node:os') as { homedir(): string };
+  try {
+    os.homedir();
+  } catch {
+    os.homedir = () => '/';
+  }
+  const file = join(load.resolve('@oclif/core/package.json'), '../lib/util/os.js');
+  Object.assign(load(file) as object, {
+    getPlatform: async () => process.platform,
+    getShell: async () => basename(process.env.SHELL ?? 'unknown'),
+  });
 }

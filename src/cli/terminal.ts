@@ -35,7 +35,8 @@ function use(name: StreamName): NodeJS.WriteStream {
   const known = used.get(name);
   if (known !== undefined) return known;
   const stream = process[name];
-  stream.on('error', exitForStreamError);
+  // oclif has a listener that throws most errors, so this one must run first.
+  stream.prependListener('error', exitForStreamError);
   used.set(name, stream);
   return stream;
 }

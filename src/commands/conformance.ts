@@ -50,7 +50,7 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   /** Accepts `--endpoint` for `--endpoints`, because the command checks only one server. */
-  constructor(argv: readonly string[], invocation?: Invocation) {
+  constructor(argv: readonly string[], invocation: Invocation) {
     super(
       argv.map((word) => word.replace(/^--endpoint(?==|$)/, '--endpoints')),
       invocation,

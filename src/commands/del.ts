@@ -26,6 +26,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override hasShortcut = true;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;

@@ -65,9 +65,8 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
    * etcd-dump-logs uses Go's `flag` package, where long flags may have one dash: `-start-index 5`.
    * This command also accepts one dash when it is run as `etcdkit dump-logs`.
    */
-  constructor(argv: readonly string[], invocation?: Invocation) {
-    const readsOneDash =
-      invocation !== undefined && PROGRAMS[invocation.program].hasGoFlags === true;
+  constructor(argv: readonly string[], invocation: Invocation) {
+    const readsOneDash = PROGRAMS[invocation.program].hasGoFlags === true;
     super(readsOneDash ? argv : argv.map(withTwoDashes), invocation);
   }
 

@@ -21,6 +21,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override hasShortcut = true;
   protected override readonly moreFormats = ['csv', 'jsonl', 'k8s', 'raw', 'yaml'] as const;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -25,6 +25,7 @@ $ put <key> -- -1`;
   ];
   static override section: Section = 'Key-value commands';
   static override flags = PUT_FLAGS;
+  static override hasShortcut = true;
 
   protected override async execute(input: ParsedArguments<typeof PUT_FLAGS>): Promise<void> {
     const readInput = () => new LineReader(this.terminal.stdin).readRest();

@@ -40,6 +40,7 @@ using =, !=, < or >.`;
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override hasShortcut = true;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (input.positionals.length > 0) {

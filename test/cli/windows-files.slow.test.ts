@@ -9,7 +9,7 @@ import { runCommandLine } from '../../src/cli/main.js';
 import Inspect from '../../src/commands/cert/inspect.js';
 import { startEtcd } from '../../src/testing.js';
 import { readNamed } from '../../src/tls/certificate-source.js';
-import { runCommand } from '../support/run-command.js';
+import { runCommand, sourceDispatcher } from '../support/run-command.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'windows-files-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -43,7 +43,7 @@ describe.each(['utf8', 'utf16le'] as const)('with a byte order mark and CRLF in 
       error: keep,
     };
     try {
-      await runCommandLine('etcdctl', ['txn'], terminal, () => import('../../src/commands/txn.js'));
+      await runCommandLine(sourceDispatcher('etcdctl'), ['txn'], terminal);
       expect(output).toBe('SUCCESS\n\nOK\n\na\ngrün\n');
     } finally {
       await etcd.stop();

@@ -120,7 +120,6 @@ const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'doctor',
     'top',
   ],
-  program: ['cli', 'commands'],
 };
 
 /** Folders of the server. The command line loads them only when a command needs them. */

@@ -1,6 +1,11 @@
 import { Readable } from 'node:stream';
+import { findCommand } from '../../src/cli/args/command-tree.js';
 import type { BaseCommand, Invocation } from '../../src/cli/base-command.js';
 import { reportFailure } from '../../src/cli/failure-report.js';
+import type { Dispatcher } from '../../src/cli/main.js';
+import { readManifest } from '../../src/cli/manifest.js';
+import { programTree } from '../../src/cli/program-tree.js';
+import type { ProgramName } from '../../src/cli/programs.js';
 
 type CommandClass = new (
   argv: readonly string[],
@@ -46,4 +51,20 @@ export async function runCommand(
     exitCode = reportFailure(error, terminal, false);
   }
   return { ...output, exitCode };
+}
+
+/** Runs the commands of a program from their source files, for `runCommandLine`. */
+export function sourceDispatcher(program: ProgramName): Dispatcher {
+  const commands = readManifest(new URL('../../oclif.manifest.json', import.meta.url));
+  const tree = programTree(program, commands);
+  return {
+    program,
+    commands,
+    find: (argv) => findCommand(tree, argv),
+    async run(id, argv, invocation) {
+      const file = new URL(`../../src/commands/${id.replaceAll(':', '/')}.ts`, import.meta.url);
+      const module: { default: CommandClass } = await import(/* @vite-ignore */ file.href);
+      await new module.default(argv, invocation).run();
+    },
+  };
 }

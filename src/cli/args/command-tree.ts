@@ -30,6 +30,16 @@ export interface FoundCommand {
 /** The command line names no known command. */
 export class UnknownCommandError extends Error {
   override readonly name = 'UnknownCommandError';
+  /** The oclif id that the command would have. */
+  readonly id: string;
+  /** The command line without the command words. */
+  readonly argv: readonly string[];
+
+  constructor(message: string, id = '', argv: readonly string[] = []) {
+    super(message);
+    this.id = id;
+    this.argv = argv;
+  }
 }
 
 /**
@@ -54,7 +64,9 @@ export function findCommand(root: CommandNode, argv: readonly string[]): FoundCo
     const child = word === undefined || isArgument ? undefined : matchChild(node, word);
     if (first === undefined || child === undefined) {
       if (word !== undefined && node.requiresSubcommand && node.children.size > 0) {
-        throw new UnknownCommandError(unknownCommandText(path, word));
+        const id = [...path.slice(1).map(({ name }) => name), word].join(':');
+        const others = rest.filter((_, at) => at !== first);
+        throw new UnknownCommandError(unknownCommandText(path, word), id, others);
       }
       return { path, node, argv: rest };
     }

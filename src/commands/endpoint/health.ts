@@ -17,6 +17,7 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
   static override examples = ['<%= config.bin %> endpoint health --cluster'];
   static override section: Section = 'Cluster maintenance commands';
   static override flags = ENDPOINT_FLAGS;
+  static override hasShortcut = true;
   protected override readonly loggerName = 'client';
 
   protected override async execute(): Promise<void> {

@@ -7,6 +7,7 @@ import { runCommandLine } from '../../../src/cli/main.js';
 import type { Terminal } from '../../../src/cli/terminal.js';
 import { Client } from '../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import { sourceDispatcher } from '../../support/run-command.js';
 
 let etcd: TestEtcd;
 let directory: string;
@@ -42,8 +43,7 @@ async function batch(
       stderr += Buffer.from(content as string);
     },
   };
-  const load = async (id: string) => import(`../../../src/commands/${id.replaceAll(':', '/')}.ts`);
-  const exitCode = await runCommandLine('etcdctl', ['batch', ...argv], terminal, load);
+  const exitCode = await runCommandLine(sourceDispatcher('etcdctl'), ['batch', ...argv], terminal);
   return { stdout, stderr, exitCode };
 }
 

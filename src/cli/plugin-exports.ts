@@ -1,0 +1,16 @@
+/** `etcdkit/plugin`: what a plugin needs to add commands. See docs/plugins.md. */
+
+export { CallError } from '../client/errors.js';
+export * from '../client/messages.js';
+export { prefixRange } from '../client/request-fields.js';
+export { compare, operation } from '../client/transactions.js';
+export { EtcdError, GrpcCode, RpcError } from '../proto/errors.js';
+export type { ParsedArguments } from './args/flag-set.js';
+export { boolFlag, type Flags, valueFlag } from './args/flags.js';
+export { BaseCommand } from './base-command.js';
+export { ClientCommand, type ClientContext, type DeadlineRule } from './client-command.js';
+export { CommandFailure, ExitCode } from './exit.js';
+export type { OutputFormat } from './printers/output-format.js';
+export type { Printer } from './printers/printer.js';
+export type { ProgramName, Section } from './programs.js';
+export type { Terminal } from './terminal.js';

@@ -1,0 +1,32 @@
+import type { FoundCommand } from './args/command-tree.js';
+import type { Invocation } from './base-command.js';
+import { type Dispatcher, runCommandLine } from './main.js';
+import { readManifest } from './manifest.js';
+import type { ProgramName } from './programs.js';
+import { exitAfterFlush, processTerminal } from './terminal.js';
+
+type CommandClass = new (
+  argv: readonly string[],
+  invocation: Invocation,
+) => { run(): Promise<void> };
+
+/**
+ * Runs a command that has `hasShortcut` without oclif, then ends the process.
+ * @param classes the classes of these commands, by id
+ */
+export async function runShortcut(
+  classes: Readonly<Record<string, CommandClass>>,
+  program: ProgramName,
+  argv: readonly string[],
+  found: FoundCommand,
+): Promise<void> {
+  const dispatcher: Dispatcher = {
+    program,
+    get commands() {
+      return readManifest(new URL('../../oclif.manifest.json', import.meta.url));
+    },
+    find: () => found,
+    run: (id, rest, invocation) => new (classes[id] as CommandClass)(rest, invocation).run(),
+  };
+  exitAfterFlush(await runCommandLine(dispatcher, argv, processTerminal));
+}
