@@ -158,7 +158,8 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   closed(stream: ClientStream): void {
     this.#sending.delete(stream);
     this.#streams.delete(stream.id);
-    if (this.#isIdle) this.#socket.unref();
+    // On a destroyed socket, each `unref` would add a listener, and Node would print a warning.
+    if (this.#isIdle && !this.#socket.destroyed) this.#socket.unref();
     // A new stream may be waiting for the slot that this stream has freed.
     if (this.#sending.size > 0) this.#planFlush();
     if (this.isClosing) this.close();
