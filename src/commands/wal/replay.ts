@@ -15,6 +15,7 @@ import { logStatistics } from '../../offline/logs/log-statistics.js';
 import { openWholeLog } from '../../offline/logs/open-log.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeFs } from '../../platform/node-fs.js';
+import { etcdError } from '../../proto/errors.js';
 import { appliedIndex } from '../../sources/logged-writes.js';
 import { LogReplay, type Pace } from '../../sources/replay/log-replay.js';
 import { logHasTimes } from '../../sources/replay/request-times.js';
@@ -28,6 +29,7 @@ const FLAGS = {
 
 /** Number of writes per second to send if the log does not show the original rate. */
 const DEFAULT_RATE = 100;
+const DENIALS = ['PermissionDenied', 'UserEmpty'] as const;
 
 interface Log {
   readonly directory: string;
@@ -119,7 +121,10 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
         return replay.take(entry);
       });
       await replay.end();
-      return undefined;
+      // Other refusals show how the clusters differ. These only show that the login is wrong.
+      const isDenied = DENIALS.some((name) => replay.counts.refused.has(etcdError(name).message));
+      if (!isDenied) return undefined;
+      return new CommandFailure(ExitCode.Error, 'the user may not make all writes of the log');
     } catch (error) {
       const failure = logFailure(error, directory);
       return failure instanceof CommandFailure ? failure : callFailure(error);
