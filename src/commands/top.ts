@@ -163,6 +163,10 @@ export default class Top extends SourceCommand<typeof FLAGS> {
           await monitor.sample();
           const state = monitor.state();
           await this.write(this.#isJson ? clusterRecord(state) : clusterReport(state));
+          const gap = monitor.gap();
+          if (gap !== undefined) {
+            throw new CommandFailure(ExitCode.Error, `the report is incomplete: ${gap}`);
+          }
         }
       } finally {
         monitor.close();

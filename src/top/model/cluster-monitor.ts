@@ -139,6 +139,21 @@ export class ClusterMonitor {
     };
   }
 
+  /**
+   * Returns why {@link state} lacks something that the cluster could have told; undefined if it is
+   * complete. A member that is down while others answer is part of a complete state.
+   */
+  gap(): string | undefined {
+    const probes = [...this.#named, ...this.#others.values()];
+    const { failure } = this.#activity;
+    return [
+      this.#failure,
+      probes.some(({ isAnswering }) => isAnswering) ? undefined : 'no member answers',
+      failure && `the changes of keys cannot be watched: ${failure}`,
+      ...probes.map(({ isAnswering, lostMetrics }) => (isAnswering ? lostMetrics : undefined)),
+    ].find((reason) => reason !== undefined);
+  }
+
   /** Stops watching the keys until the next {@link sample}. */
   pause(): void {
     this.#activity.pause();

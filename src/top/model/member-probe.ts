@@ -2,6 +2,8 @@ import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { addressOf } from '../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../client/errors.js';
+import { MetricsTimeoutError } from '../../client/server-metrics.js';
+import { isUnanswered } from '../../client/unanswered.js';
 import { memberIdOf, parseMetrics, total } from '../../doctor/metrics.js';
 import type { Clock } from '../../platform/clock.js';
 import { RpcError } from '../../proto/errors.js';
@@ -39,6 +41,9 @@ export class MemberProbe {
   #status: StatusResponse | undefined;
   #failure: string | undefined;
   #metricsFailure: string | undefined;
+  /** The last error of a request for metrics, and whether any such request was answered. */
+  #metricsError: unknown;
+  #hasHadMetrics = false;
   #samples: TimedSamples[] = [];
   #figures: MemberFigures = {};
 
@@ -58,6 +63,15 @@ export class MemberProbe {
   /** Whether the member answered when it was last asked. */
   get isAnswering(): boolean {
     return this.#status !== undefined && this.#failure === undefined;
+  }
+
+  /** Why metrics have been lost on the way. Undefined also if the member just has none here. */
+  get lostMetrics(): string | undefined {
+    const error = this.#metricsError;
+    const isLost =
+      this.#hasHadMetrics || isUnanswered(error) || error instanceof MetricsTimeoutError;
+    if (error === undefined || !isLost) return undefined;
+    return `the metrics of ${this.endpoint} did not arrive: ${failureText(error)}`;
   }
 
   /** Whether `url` is the member's endpoint; the scheme is ignored. */
@@ -107,7 +121,11 @@ export class MemberProbe {
 
   async #askForMetrics(connection: MemberConnection): Promise<void> {
     try {
-      const text = await connection.readMetrics(this.#answerMillis());
+      const text = await connection.readMetrics(this.#answerMillis()).catch((error: unknown) => {
+        this.#metricsError = error;
+        throw error;
+      });
+      this.#hasHadMetrics = true;
       const now = this.#clock.monotonicMillis();
       const recent = this.#samples.filter(({ millis }) => now - millis <= WINDOW_MILLIS);
       const samples = parseMetrics(text);
