@@ -1,0 +1,150 @@
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { gunzipSync } from 'node:zlib';
+import { EARLIER, output, type Ran } from './scene.js';
+
+/**
+ * One way to use a command. In `line`, `IN` stands for the directory of the inputs, `OUT` for an
+ * empty directory, `LINK` for the endpoint behind the link, `BUCKET` for a bucket's prefix with one
+ * backup, and `NEW_BUCKET` for an empty prefix.
+ */
+export interface Row {
+  readonly command: string;
+  readonly line: string;
+  /** What is behind the link that fails. `files`: there is no link. */
+  readonly peer: 'cluster' | 'bucket' | 'tls' | 'files';
+  /** The exit code of success. Default: 0. */
+  readonly success?: number;
+  /** Whether the command runs until it is stopped, or gives up. */
+  readonly isEndless?: boolean;
+  /** What the command is asked to change: a prefix of keys, or `history`. */
+  readonly changes?: string;
+  /**
+   * What a successful run delivers, without times and addresses. Default: its output.
+   * @param place fills in the placeholders, with the link left out
+   */
+  readonly result?: (ran: Ran, place: (text: string) => string) => unknown;
+  /** Returns the keys that the command has saved before it deleted them. */
+  readonly saved?: (place: (text: string) => string) => Promise<string>;
+}
+
+const nothing = (): undefined => undefined;
+const json =
+  (pick: (parsed: ReturnType<typeof JSON.parse>) => unknown): NonNullable<Row['result']> =>
+  ({ stdout }) =>
+    pick(JSON.parse(stdout));
+
+function isWhole(snapshot: Buffer): boolean {
+  const hash = createHash('sha256').update(snapshot.subarray(0, -32)).digest();
+  return hash.equals(snapshot.subarray(-32));
+}
+
+/** The keys of the backup in a store, after the backup has been checked. */
+const storedIn =
+  (store: string): NonNullable<Row['result']> =>
+  async (_, place) => {
+    await output('backup verify', place(store));
+    return JSON.parse(await output('backup list', place(store), '-w=json')).keys;
+  };
+
+const restored: Row['result'] = async (_, place) =>
+  (await output('hashkv', place('OUT/data/member/snap/db'))).trim();
+
+const steps = json(({ result }) => [result.done.length > 0, result.remaining]);
+
+const cluster = (command: string, line: string, more: Partial<Row> = {}): Row => ({
+  command,
+  line,
+  peer: 'cluster',
+  ...more,
+});
+const bucket = (command: string, line: string, more: Partial<Row> = {}): Row =>
+  cluster(command, line, { peer: 'bucket', ...more });
+const files = (command: string, line: string): Row => cluster(command, line, { peer: 'files' });
+
+export const TABLE: readonly Row[] = [
+  cluster('backup run', '--to=OUT/backups --keep=1d:1', { result: storedIn('OUT/backups') }),
+  cluster('backup run', '--to=-', { result: ({ bytes }) => isWhole(gunzipSync(bytes)) }),
+  cluster('snapshot save', '-', { result: ({ bytes }) => isWhole(bytes) }),
+  cluster('backup follow', '--to=OUT/backups --give-up-after=1s', { isEndless: true }),
+  cluster('snapshot diff', 'IN/snapshot.db LINK', { success: 1 }),
+  cluster('data du', 'LINK -w=json'),
+  cluster('history', '/app/ --prefix --from=2'),
+  cluster('maintain recover-space', '--yes -w=json', { changes: 'history', result: steps }),
+  cluster('maintain defrag', '--min-free=0% --yes -w=json', { result: steps }),
+  cluster('backup restore', 'IN/backups --into=LINK --prefix=/gone/', {
+    changes: '/gone/',
+    result: nothing,
+  }),
+  cluster('diff', `${EARLIER} --prefix=/ -w=jsonl`, { success: 1 }),
+  cluster('undelete', `/gone/ --at=${EARLIER}`, { changes: '/gone/' }),
+  cluster('undelete', '/gone/ --from=IN/snapshot.db', { changes: '/gone/' }),
+  cluster('import', 'IN/gone.jsonl --overwrite', { changes: '/gone/' }),
+  cluster('batch', 'IN/puts.txt', { changes: '/new/' }),
+  cluster('del', '/app/ --prefix --save-to=OUT/app.jsonl', {
+    changes: '/app/',
+    saved: (place) => readFile(place('OUT/app.jsonl'), 'utf8'),
+  }),
+  cluster('del', '/app/ --prefix --dry-run'),
+  cluster('get', '/app/ --prefix -w=jsonl'),
+  cluster('auth can-i', 'alice read /app/10'),
+  cluster('wal replay', 'IN/data --to=LINK --speed=max -w=json', {
+    changes: '/',
+    result: json(({ sent, refused }) => [sent, refused]),
+  }),
+  cluster('conformance', '--area=keys,watches -w=json', {
+    changes: '/etcdkit-conformance/',
+    result: json(({ checks }) => checks.map(({ state }: { state: string }) => state)),
+  }),
+  cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json'),
+  cluster('top', 'LINK --interval=500ms -w=json', {
+    result: json(({ members: [{ failure, problems, role, keys }], ...rest }) => {
+      return [failure, problems, role, keys, Object.keys(rest)];
+    }),
+  }),
+  cluster('top', 'LINK --prefix=/app/'),
+  cluster('cert inspect', 'https://LINK', { peer: 'tls' }),
+
+  bucket('backup run', '--to=NEW_BUCKET', { result: storedIn('NEW_BUCKET') }),
+  bucket('backup follow', '--to=NEW_BUCKET --give-up-after=1s', { isEndless: true }),
+  bucket('backup list', 'BUCKET -w=json', { result: json(({ file }) => file) }),
+  bucket('backup verify', 'BUCKET', { result: ({ stdout }) => stdout.includes('sound') }),
+  bucket('backup restore', 'BUCKET --data-dir=OUT/data', { result: restored }),
+  bucket('snapshot restore', 'BUCKET --data-dir=OUT/data', { result: restored }),
+  bucket('snapshot status', 'BUCKET'),
+  bucket('snapshot diff', 'BUCKET IN/data', { success: 1 }),
+  bucket('history', '/app/10 BUCKET'),
+  bucket('diff', 'BUCKET IN/data -w=jsonl', { success: 1 }),
+  bucket('undelete', '/gone/ --from=BUCKET', { changes: '/gone/' }),
+  bucket('top', 'BUCKET --prefix=/app/'),
+  bucket('data du', 'BUCKET -w=json'),
+  bucket('db verify', 'BUCKET', { result: nothing }),
+  bucket('exec', '--seed=BUCKET true'),
+
+  files('backup list', 'IN/backups'),
+  files('backup verify', 'IN/backups'),
+  files('backup restore', 'IN/backups --data-dir=OUT/data'),
+  files('backup run', '--to=IN/backups'),
+  files('batch', 'IN/puts.txt'),
+  files('cert inspect', 'IN/server.crt'),
+  files('data du', 'IN/data'),
+  files('db verify', 'IN/snapshot.db'),
+  files('diff', 'IN/snapshot.db IN/data'),
+  files('doctor', 'IN/data'),
+  files('exec', '--seed=IN/snapshot.db true'),
+  files('export', 'IN/data OUT/etcd'),
+  files('history', '/app/10 IN/data'),
+  files('import', 'IN/gone.jsonl'),
+  files('link', '--dir=IN/backups'),
+  files('pick-survivor', 'IN/data'),
+  files('serve', '--read-only=IN/snapshot.db'),
+  files('snapshot diff', 'IN/snapshot.db IN/data'),
+  files('top', 'IN/snapshot.db'),
+  files('undelete', '/gone/ --from=IN/snapshot.db'),
+  files('verify', '--data-dir=IN/data'),
+  files('wal follow', 'IN/data'),
+  files('wal grep', 'IN/data --key=/app/10'),
+  files('wal replay', 'IN/data --to=LINK'),
+  files('wal stat', 'IN/data'),
+  files('wal verify', 'IN/data'),
+];
