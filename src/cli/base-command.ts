@@ -119,8 +119,7 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    */
   override async run(): Promise<void> {
     const input = this.#parse();
-    const { usage = '', programs } = this.constructor as typeof BaseCommand;
-    refuseEmptyValues({ usage, programs, flags: this.ownFlags() }, input);
+    refuseEmptyValues(this.constructor as typeof BaseCommand, this.ownFlags(), input);
     this.#parsed = input;
     await this.execute(input as unknown as ParsedArguments<Declared>);
   }
@@ -133,6 +132,14 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
     const input = parseArguments({ ...declared, ...HELP_FLAG }, this.argv, this.hasFlagsFirst);
     if (input.flags.help) throw new HelpRequested();
     return batch === undefined ? input : withGlobalFlags(input, batch.input, program);
+  }
+
+  /** Set by a command that etcd does not have, although `programs` includes a tool of etcd. */
+  static isOwn: boolean | undefined;
+
+  /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
+  static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
+    return false;
   }
 
   /** The parsed command line with all flags, including those that the type of `execute` omits. */

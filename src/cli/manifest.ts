@@ -30,6 +30,7 @@ export interface ManifestCommand {
 export interface ManifestFlag {
   readonly type: 'boolean' | 'option';
   readonly char?: string;
+  readonly aliases?: readonly string[];
   readonly description?: string;
   readonly default?: string;
   readonly helpValue?: string;
@@ -55,6 +56,7 @@ export function declaredFlags(flags: ManifestCommand['flags']): Flags {
       const extras = {
         ...(char === undefined ? {} : { short: char }),
         ...(options === undefined ? {} : { values: options }),
+        aliases: flag.aliases ?? [],
         inherited: helpGroup === INHERITED_GROUP,
         hidden,
       };

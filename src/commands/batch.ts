@@ -43,6 +43,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Utility commands';
   static override flags = FLAGS;
+  static override isOwn = true;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;

@@ -13,6 +13,7 @@ const FLAGS = {
     'string',
     '',
     'save the keys to this new file before they are deleted; "etcdkit import" brings them back',
+    { mayBeEmpty: false },
   ),
 };
 

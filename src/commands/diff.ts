@@ -30,7 +30,7 @@ import { prefixRange } from '../sources/source.js';
 import type { ContentDifference } from '../sources/source-diff.js';
 
 const FLAGS = {
-  prefix: valueFlag('string', '', 'compare only keys with this prefix'),
+  prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
   summary: boolFlag('show only one line for each key, without values'),
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
@@ -53,7 +53,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION for an earlier state; a directory or bucket of backups also takes @TIME. --to-revision and --to-time apply to the first one. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION for an earlier state; a directory or bucket of backups also takes @TIME. --rev and --time apply to the first one. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'diff [options] <before> [after]';
   static override examples = [
     '# What changed since revision 1200\n<%= config.bin %> diff 1200 --prefix /app/',
@@ -123,7 +123,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   }
 }
 
-const NO_STATE: StateFlags = { 'to-revision': 0, 'to-time': '' };
+const NO_STATE: StateFlags = { rev: 0, time: '' };
 
 /** @throws CommandFailure */
 async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
@@ -136,10 +136,10 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
   if (!ISO_TIME.test(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { name: text, state: chosenState(flags) };
   }
-  if (flags['to-time'] !== '') {
-    throw new CommandFailure(ExitCode.BadArguments, '@TIME and --to-time exclude each other');
+  if (flags.time !== '') {
+    throw new CommandFailure(ExitCode.BadArguments, '@TIME and --time exclude each other');
   }
-  return { name: place, state: chosenState({ ...flags, 'to-time': time }) };
+  return { name: place, state: chosenState({ ...flags, time }) };
 }
 
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const;

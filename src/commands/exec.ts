@@ -52,6 +52,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
+  static override argumentMayBeEmpty = (index: number): boolean => index > 0;
   protected override readonly hasFlagsFirst = true;
 
   protected override async execute({

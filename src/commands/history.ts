@@ -29,12 +29,11 @@ import {
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
-  from: valueFlag(
-    'string',
-    '0',
-    'first revision to show; or, if it is no number, the source to read',
-  ),
-  to: valueFlag('uint', '0', 'last revision to show (0 for the current one)'),
+  from: valueFlag('string', '', 'snapshot, backups, data directory or endpoint to read'),
+  'start-rev': valueFlag('uint', '0', 'first revision to show'),
+  'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)', {
+    aliases: ['to'],
+  }),
   limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
   summary: boolFlag('show only one line for each change, without values'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
@@ -76,6 +75,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
+  static override argumentMayBeEmpty = (index: number): boolean => index === 0;
 
   protected override async execute({
     flags,
@@ -91,15 +91,10 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const range = keyRange(key, undefined, { prefix: flags.prefix, 'from-key': false });
-    const first = readGoInteger(flags.from, false, 0);
-    if (first === undefined && argument !== undefined) {
-      const message = `--from must be a revision, because the source is already named: ${argument}`;
-      throw new CommandFailure(ExitCode.BadArguments, message);
-    }
-    const name = first === undefined ? flags.from : argument;
-    const state = chosenState(flags, Number(flags.to));
+    const { name, first } = sourceAndStart(flags, argument);
+    const state = chosenState(flags, Number(flags['end-rev']));
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
-    const parts = await partsOf(name, Number(first ?? 0), options);
+    const parts = await partsOf(name, first, options);
     const reading: Reading = {
       count: 0,
       latest: [],
@@ -115,14 +110,14 @@ export default class History extends SourceCommand<typeof FLAGS> {
         const last = Math.min(part.to ?? revisions.current, revisions.current);
         const found = changesOf(source, revisions, { ...part, range }, flags.prefix, reading);
         // Log entries are matched to the changes of a single key, working backwards from the latest
-        // change. This works only if the list is not truncated by `--to`.
+        // change. This works only if the list is not truncated by `--end-rev`.
         const isWhole = !flags.prefix && part.to === undefined;
         const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
         await this.#show(changes, Number(flags.limit), lineOf, reading);
         if (part === parts.at(-1)) {
           for (const change of reading.latest) await this.write(lineOf(change));
           await this.write(endText(reading, last, recordFormat));
-          const isWholeHistory = !first && isLatest(state);
+          const isWholeHistory = first === 0 && isLatest(state);
           if (reading.count === 0 && !flags.prefix && isWholeHistory && format === 'simple') {
             this.terminal.error('--prefix shows all keys that begin with this one\n');
           }
@@ -163,6 +158,27 @@ export default class History extends SourceCommand<typeof FLAGS> {
       else reading.latest = [...reading.latest, ...changes].slice(-limit);
     }
   }
+}
+
+/**
+ * Returns the source to read and the first revision. `--from NUMBER` is the earlier spelling of
+ * `--start-rev`.
+ * @throws CommandFailure
+ */
+function sourceAndStart(
+  { from, 'start-rev': start }: Values,
+  argument: string | undefined,
+): { readonly name: string | undefined; readonly first: number } {
+  const revision = from === '' ? start : readGoInteger(from, false, 0);
+  if (revision === undefined) {
+    if (argument === undefined) return { name: from, first: Number(start) };
+    const message = `two sources are given: ${from} and ${argument}`;
+    throw new CommandFailure(ExitCode.BadArguments, message);
+  }
+  if (start === 0n || start === revision) return { name: argument, first: Number(revision) };
+  const hint = `for a source whose name is a number, write ./${from}`;
+  const message = `two first revisions are given: ${revision} and ${start}`;
+  throw new CommandFailure(ExitCode.BadArguments, message, { hint });
 }
 
 /** Returns what to read: several backups of a directory or bucket, and otherwise one source. */

@@ -11,7 +11,7 @@ import type * as serverProgram from '../cli/server-program.js';
 export default class Serve extends BaseCommand<Record<string, never>> {
   static override summary = 'Starts an etcd server';
   static override description =
-    'Starts a member with the flags of etcd. With --read-only SOURCE, shows a snapshot, a backup or a data directory to any client of etcd, without changing it: --at-rev N or --to-time T shows an earlier state, --identity and --passphrase-file decrypt a backup, and --without-auth needs no login.';
+    'Starts a member with the flags of etcd. With --read-only SOURCE, shows a snapshot, a backup or a data directory to any client of etcd, without changing it: --rev N or --time T shows an earlier state, --identity and --passphrase-file decrypt a backup, and --without-auth needs no login.';
   static override usage = 'serve [flags of etcd]';
   static override examples = ['<%= config.bin %> serve --data-dir default.etcd'];
   static override section: Section = 'Server commands';

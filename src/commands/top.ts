@@ -28,7 +28,9 @@ import { clusterRecord, clusterReport, listingReport } from '../top/reports.js';
 
 const FLAGS = {
   interval: valueFlag('duration', '2s', 'time between two readings of a cluster'),
-  prefix: valueFlag('string', '', 'start with the keys that have this prefix'),
+  prefix: valueFlag('string', '', 'start with the keys that have this prefix', {
+    mayBeEmpty: true,
+  }),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   'show-secrets': ENCODING_FLAGS['show-secrets'],
   ...SOURCE_FLAGS,

@@ -1,5 +1,6 @@
+import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
+import { boolFlag, type Flags, valueFlag } from '../cli/args/flags.js';
 import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
@@ -9,7 +10,6 @@ import type { ProgramName, Section } from '../cli/programs.js';
 import { SourceCommand } from '../cli/source-command.js';
 
 const FLAGS = {
-  at: valueFlag('uint', '0', 'revision at which the keys existed (0 for the latest of --from)'),
   from: valueFlag(
     'string',
     '',
@@ -19,6 +19,10 @@ const FLAGS = {
   'from-key': boolFlag('bring back all keys from this one on'),
   ...WRITE_FLAGS,
   ...SOURCE_FLAGS,
+  rev: {
+    ...SOURCE_FLAGS.rev,
+    description: 'revision at which the keys existed (default: the latest of --from)',
+  },
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -27,15 +31,24 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back the deleted keys with a prefix as they were at a revision';
   static override description =
-    'Writes the keys that existed at the revision of --at and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption.';
-  static override usage = 'undelete [options] <prefix> [range_end] --at <revision>';
+    'Writes the keys that existed at the revision of --rev and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption.';
+  static override usage = 'undelete [options] <prefix> [range_end] --rev <revision>';
   static override examples = [
-    '<%= config.bin %> undelete /app/ --at 1200',
+    '<%= config.bin %> undelete /app/ --rev 1200',
     '# Older than the last compaction\n<%= config.bin %> undelete /app/ --from backup.db',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
+
+  /** An empty prefix stands for all keys, which an unset variable must not overwrite. */
+  static override argumentMayBeEmpty(index: number, input: ParsedArguments<Flags>): boolean {
+    const { flags, positionals } = input;
+    if (positionals.length > 1 || !flags.overwrite || flags['from-key']) return index === 0;
+    const hint = `${EMPTY_HINT}; to overwrite all keys, add --from-key`;
+    const message = 'the prefix must not be empty with --overwrite';
+    throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+  }
 
   protected override async execute({ flags, positionals }: Input): Promise<void> {
     const [key, end] = positionals;
@@ -45,12 +58,12 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         'undelete needs a prefix and an optional range_end',
       );
     }
-    const state = chosenState(flags, Number(flags.at));
+    const state = chosenState(flags);
     if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
     if (state.revision === undefined && flags.from === '') {
       throw new CommandFailure(
         ExitCode.BadArguments,
-        'undelete needs --at: the revision before the deletion',
+        'undelete needs --rev: the revision before the deletion',
       );
     }
     const format = this.requireFormat('simple', 'json');
@@ -72,7 +85,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         if (!flags['dry-run']) await this.tellDamage(other);
         if (count === 0) {
           this.terminal.error(
-            `${other.name} has none of these keys at revision ${past.revision}; "etcdkit history" shows when they were deleted, and --at takes the revision before\n`,
+            `${other.name} has none of these keys at revision ${past.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
           );
         }
       }

@@ -1,4 +1,4 @@
-import { noArguments } from '../cli/args/argument-count.js';
+import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { valueFlag } from '../cli/args/flags.js';
 import { DatabaseCommand } from '../cli/database-command.js';
@@ -9,7 +9,9 @@ import { type MemberVerdict, verifyMember } from '../offline/verify-member.js';
 import { nodeFs } from '../platform/node-fs.js';
 
 const FLAGS = {
-  'data-dir': valueFlag('string', '', 'Required. The data directory of a stopped member.'),
+  'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {
+    hidden: true,
+  }),
   'wal-dir': valueFlag(
     'string',
     '',
@@ -24,21 +26,22 @@ const FLAGS = {
 export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Checks that the log and the database of a data directory are consistent';
-  static override usage = 'verify';
-  static override examples = ['<%= config.bin %> verify --data-dir default.etcd'];
+  static override usage = 'verify <data dir>';
+  static override examples = ['<%= config.bin %> verify default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
-    noArguments(positionals, 'verify command accepts no arguments');
-    if (flags['data-dir'] === '') {
-      throw new CommandFailure(ExitCode.Error, 'required flag(s) "data-dir" not set');
-    }
+    const named = flags['data-dir'] === '' ? positionals : [flags['data-dir'], ...positionals];
+    const directory = singleArgument(
+      named,
+      'verify requires exactly one argument: the data directory of a stopped member',
+    );
     const format = this.requireFormat('simple', 'json');
     const verdict = await this.reading('verifying', () =>
-      verifyMember(nodeFs, flags['data-dir'], flags['wal-dir']),
+      verifyMember(nodeFs, directory, flags['wal-dir']),
     );
     await this.write(format === 'json' ? json(verdict) : text(verdict));
     if (verdict.problems.length > 0) {

@@ -109,7 +109,7 @@ describe('backup follow', () => {
     expect(verified.stdout).toContain(`the segment ${second} is damaged`);
     const restored = await restore(`--data-dir=${join(root.path, 'damaged')}`);
     expect(restored.exitCode).toBe(1);
-    expect(restored.stderr).toContain(`--to-revision=${states[0]?.revision}`);
+    expect(restored.stderr).toContain(`--rev=${states[0]?.revision}`);
     await writeFile(join(backups, second), content);
   });
 });
@@ -158,7 +158,7 @@ describe('backup restore', () => {
   it.each([
     [['--to-revision=999'], 'the backups do not have revision 999'],
     [['--to-time=2020-01-01T00:00:00Z'], 'no backup was complete at 2020-01-01T00:00:00.000Z'],
-    [['--to-time=yesterday'], 'invalid --to-time "yesterday"'],
+    [['--to-time=yesterday'], 'invalid --time "yesterday"'],
     [['--prefix=/app/'], '--prefix needs --into'],
     [['--into=127.0.0.1:1'], '--into needs the --prefix'],
   ])('refuses %s', async (flags, message) => {

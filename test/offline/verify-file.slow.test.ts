@@ -165,7 +165,17 @@ describe('the check of files written by a real etcd', () => {
     const { stdout, exitCode } = await runCommand(VerifyCommand, ['--data-dir', data]);
     expect(stdout).toMatch(/\nthe log and the database are consistent\n$/);
     expect(exitCode).toBe(0);
+    expect(await runCommand(VerifyCommand, [data])).toMatchObject({ stdout, exitCode });
   });
+
+  it.each([[[]], [['a', 'b']], [['a', '--data-dir=b']]])(
+    'needs one directory: %j',
+    async (argv) => {
+      const { stderr, exitCode } = await runCommand(VerifyCommand, argv);
+      expect(stderr).toContain('verify requires exactly one argument');
+      expect(exitCode).toBe(128);
+    },
+  );
 
   it('reports a database that does not belong to its log', async () => {
     const directory = await tempDir();

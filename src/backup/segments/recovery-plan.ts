@@ -101,7 +101,7 @@ function planRevision(chains: readonly Chain[], revision: number): RecoveryPlan 
 function missingSegments({ end }: Chain, { firstRevision }: Segment): RecoveryError {
   return new RecoveryError(
     `the segments with the revisions ${end.revision + 1} to ${firstRevision - 1} are missing`,
-    `--to-revision=${end.revision} restores the state before them`,
+    `--rev=${end.revision} restores the state before them`,
   );
 }
 
@@ -134,7 +134,7 @@ async function planTime(
     const known = timeText(untilMillis);
     throw new RecoveryError(
       `the backups do not have the changes between ${known} and ${wanted}`,
-      `--to-revision=${end.revision} restores the state of ${known}`,
+      `--rev=${end.revision} restores the state of ${known}`,
     );
   }
   const [first] = chains;
@@ -186,14 +186,14 @@ async function revisionAt(
 function clockJumped(timeMillis: number, revision: number): RecoveryError {
   return new RecoveryError(
     `the clock was set back while the changes around ${timeText(timeMillis)} were recorded`,
-    `restore a revision instead, such as --to-revision=${revision}`,
+    `restore a revision instead, such as --rev=${revision}`,
   );
 }
 
 function unknownTime(timeMillis: number, next: TimeRecord, revision: number): RecoveryError {
   return new RecoveryError(
     `it is unknown whether the changes after revision ${revision} were made before or after ${timeText(timeMillis)}`,
-    `restore a revision instead (--to-revision=${revision} has none of them), or a time from ${timeText(next.millis)} on`,
+    `restore a revision instead (--rev=${revision} has none of them), or a time from ${timeText(next.millis)} on`,
   );
 }
 

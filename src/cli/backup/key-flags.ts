@@ -32,11 +32,13 @@ export const DECRYPTION_FLAGS = {
     'string',
     '',
     'file with the age identity or private SSH key for which the backup is encrypted',
+    { mayBeEmpty: false },
   ),
   'passphrase-file': valueFlag(
     'string',
     '',
     `file with the passphrase of the backup (default: the environment variable ${PASSPHRASE_VARIABLE})`,
+    { mayBeEmpty: false },
   ),
 };
 

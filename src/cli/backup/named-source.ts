@@ -73,7 +73,7 @@ export function namedSource(name: string, options: SourceOptions): NamedSource {
 /** @throws CommandFailure if a state is chosen, which only backups have */
 export function requireNoBackups(name: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;
-  const flag = state.revision === undefined ? '--to-time' : '--to-revision';
+  const flag = state.revision === undefined ? '--time' : '--rev';
   const message = `${flag} needs a directory or bucket of backups, which ${name} is not`;
   throw new CommandFailure(ExitCode.BadArguments, message);
 }

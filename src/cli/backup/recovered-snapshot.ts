@@ -193,7 +193,7 @@ async function rebuild(
   } catch (error) {
     if (!(error instanceof BackupDamage)) throw error;
     const sound = error instanceof SegmentDamage ? error.soundRevision : plan.manifest.revision;
-    const hint = `the changes before it can be restored with --to-revision=${sound}`;
+    const hint = `the changes before it can be restored with --rev=${sound}`;
     throw new CommandFailure(ExitCode.Error, error.message, { cause: error, hint });
   }
   await nodeFs.remove(snapshot);

@@ -23,7 +23,9 @@ const PARTIAL_FLAGS = {
     '',
     'endpoint of a running cluster: put keys back into it and create no data directory',
   ),
-  prefix: valueFlag('string', '', 'prefix of the keys to put back with --into'),
+  prefix: valueFlag('string', '', 'prefix of the keys to put back with --into', {
+    mayBeEmpty: true,
+  }),
   'all-keys': boolFlag('with --into: put back all keys, instead of those of --prefix'),
   'dry-run': boolFlag('with --into: only show the differences'),
   overwrite: boolFlag('with --into: also replace values that may be newer than the backup'),

@@ -16,15 +16,17 @@ export const UNPACK_FLAGS = {
 
 /** Flags that choose one of the states in a directory or bucket of backups. */
 export const STATE_FLAGS = {
-  'to-revision': valueFlag(
+  rev: valueFlag(
     'int',
     '0',
     'take the keys from backups as they were at this revision (default: the latest state)',
+    { aliases: ['to-revision', 'at', 'at-rev'] },
   ),
-  'to-time': valueFlag(
+  time: valueFlag(
     'string',
     '',
     'take the keys from backups as they were at this time: 2026-01-31T12:00:00Z, or without the Z in local time',
+    { aliases: ['to-time'], mayBeEmpty: false },
   ),
 };
 
@@ -39,27 +41,27 @@ export const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
 
 /**
  * Returns the state that the flags choose.
- * @param revision the value of another flag of the command that means the same as `--to-revision`
+ * @param revision a revision that the command line names in another way, such as `SOURCE@N`
  * @throws CommandFailure
  */
 export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
-  const { 'to-revision': toRevision, 'to-time': time } = flags;
-  if (revision !== 0 && toRevision !== 0 && revision !== toRevision) {
-    throw badArguments(`two revisions are given: ${revision} and ${toRevision}`);
+  const { rev, time } = flags;
+  if (revision !== 0 && rev !== 0 && revision !== rev) {
+    throw badArguments(`two revisions are given: ${revision} and ${rev}`);
   }
-  const wanted = revision || toRevision;
+  const wanted = revision || rev;
   if (wanted !== 0 && time !== '') {
-    const other = revision === 0 ? '--to-revision' : 'a revision';
-    throw badArguments(`${other} and --to-time exclude each other`);
+    const other = revision === 0 ? '--rev' : 'a revision';
+    throw badArguments(`${other} and --time exclude each other`);
   }
-  if (wanted < 0) throw badArguments('--to-revision must be above 0');
+  if (wanted < 0) throw badArguments('--rev must be above 0');
   if (time === '') return wanted === 0 ? {} : { revision: wanted };
   const timeMillis = Date.parse(time);
   const [, day] = ISO_TIME.exec(time) ?? [];
   // Date.parse takes the 30th of February for a day in March.
   const isReal = day !== undefined && new Date(day).toJSON()?.startsWith(day);
   if (isReal && !Number.isNaN(timeMillis)) return { timeMillis };
-  throw badArguments(`invalid --to-time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
+  throw badArguments(`invalid --time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
 }
 
 /** Whether a state is the default one. */

@@ -45,7 +45,7 @@ export function storedHistory(
     const older = chains[chains.indexOf(last) - lineage.length]?.manifest;
     if (older !== undefined) {
       terminal.error(
-        `left out the backups up to ${older.name}, because the cluster was restored after it; --to-time reads them\n`,
+        `left out the backups up to ${older.name}, because the cluster was restored after it; --time reads them\n`,
       );
     }
     const to = Math.min(plan.revision, state.revision ?? Infinity);

@@ -32,7 +32,7 @@ export interface DeletionCommand {
 export function undeleteCommand(deletion: DeletionCommand, revision: number): string {
   const { flags, positionals } = deletion;
   const fromKey = flags['from-key'] ? ['--from-key'] : [];
-  const options = [...connectionFlags(deletion), ...fromKey, '--at', `${revision - 1}`];
+  const options = [...connectionFlags(deletion), ...fromKey, '--rev', `${revision - 1}`];
   return commandLine('undelete', options, positionals);
 }
 

@@ -1,5 +1,6 @@
 import { nodeFs } from '../../platform/node-fs.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
+import { type FlagValues, valueFlag } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
@@ -8,11 +9,37 @@ export interface RevisionRange {
   readonly to: number;
 }
 
+/** The flags that select entries by the revisions that they made. */
+export const REVISION_FLAGS = {
+  rev: valueFlag('string', '', 'entries that made these revisions: 1200, 1200..1300 or 1200..'),
+  'start-rev': valueFlag('uint', '0', 'entries that made this revision or a later one'),
+  'end-rev': valueFlag('uint', '0', 'entries that made this revision or an earlier one'),
+};
+
+/**
+ * Returns undefined if the flags name no revisions.
+ * @throws CommandFailure
+ */
+export function chosenRevisions(
+  flags: FlagValues<typeof REVISION_FLAGS>,
+): RevisionRange | undefined {
+  const from = Number(flags['start-rev']) || undefined;
+  const to = Number(flags['end-rev']) || Number.POSITIVE_INFINITY;
+  if (from === undefined && flags['end-rev'] === 0n) {
+    return flags.rev === '' ? undefined : revisionRange(flags.rev);
+  }
+  if (flags.rev !== '') {
+    throw new CommandFailure(ExitCode.BadArguments, '--rev excludes --start-rev and --end-rev');
+  }
+  if (to >= (from ?? 0)) return { from, to };
+  throw new CommandFailure(ExitCode.BadArguments, '--end-rev must not be below --start-rev');
+}
+
 /**
  * Parses the value of `--rev`: `N`, `N..M`, `N..` or `..M`.
  * @throws CommandFailure
  */
-export function revisionRange(text: string): RevisionRange {
+function revisionRange(text: string): RevisionRange {
   const [, from = '', dots, to = ''] = /^(\d*)(\.\.)?(\d*)$/.exec(text) ?? [];
   const first = from === '' ? undefined : Number(from);
   const last = dots === undefined ? first : to === '' ? Number.POSITIVE_INFINITY : Number(to);

@@ -7,7 +7,9 @@ import { CommandFailure, ExitCode } from '../exit.js';
 /** The flags that select entries of a log. */
 export const SEARCH_FLAGS = {
   key: valueFlag('string', '', 'entries that write this key'),
-  prefix: valueFlag('string', '', 'entries that write a key with this prefix'),
+  prefix: valueFlag('string', '', 'entries that write a key with this prefix', {
+    mayBeEmpty: true,
+  }),
   user: valueFlag('string', '', 'entries of requests of this user'),
   kind: valueFlag(
     'string',

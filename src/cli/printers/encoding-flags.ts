@@ -15,9 +15,11 @@ export type ByteEncoding = (typeof BYTE_ENCODINGS)[number];
 export const ENCODING_FLAGS = {
   'key-encoding': valueFlag('string', 'auto', 'print keys as auto, text, base64 or hex', {
     values: BYTE_ENCODINGS,
+    mayBeEmpty: false,
   }),
   'value-encoding': valueFlag('string', 'auto', 'print values as auto, text, base64 or hex', {
     values: BYTE_ENCODINGS,
+    mayBeEmpty: false,
   }),
   'show-secrets': boolFlag('print the contents of Kubernetes Secrets'),
 };

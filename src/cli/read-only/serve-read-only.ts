@@ -4,7 +4,7 @@ import { nodeClock } from '../../platform/node-clock.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
 import type { ServeEnd, ServeHost } from '../../server/serve.js';
 import { parseArguments } from '../args/flag-set.js';
-import type { FlagValues } from '../args/flags.js';
+import { boolFlag, declaredName, type FlagValues, valueFlag } from '../args/flags.js';
 import { namedSource, withLocalPath } from '../backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
@@ -21,12 +21,16 @@ const PEER_URLS = ['http://127.0.0.1:2380'];
  */
 const REFUSED_FLAGS = ['config-file', 'data-dir', 'wal-dir', 'force-new-cluster'];
 
+/** The flags of `serve` that apply only with `--read-only`. */
+const READ_ONLY_FLAGS = {
+  'read-only': valueFlag('string', '', 'snapshot, backups or data directory to serve'),
+  'without-auth': boolFlag('serve the keys without a login'),
+  ...SOURCE_FLAGS,
+};
+
 /** A command line with `--read-only`. */
 export interface ReadOnlyCommand {
-  readonly source: string;
-  readonly atRevision: number | undefined;
-  readonly withoutAuth: boolean;
-  readonly sourceFlags: FlagValues<typeof SOURCE_FLAGS>;
+  readonly sourceFlags: FlagValues<typeof READ_ONLY_FLAGS>;
   /** The remaining flags, which are passed to the server. */
   readonly flags: readonly string[];
 }
@@ -38,35 +42,27 @@ export interface ReadOnlyCommand {
 export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
   const flags: string[] = [];
   const ofSource: string[] = [];
-  const values = new Map<string, string>();
   for (let at = 0; at < argv.length; at++) {
     const word = argv[at] ?? '';
-    const [, name = '', value] = /^--?([\w-]+)(?:=(.*))?$/s.exec(word) ?? [];
-    if (REFUSED_FLAGS.includes(name)) values.set('refused', name);
-    if (name === 'without-auth') values.set(name, value ?? 'true');
-    else if (name === 'read-only' || name === 'at-rev') values.set(name, value ?? argv[++at] ?? '');
-    else if (Object.hasOwn(SOURCE_FLAGS, name))
-      ofSource.push(`--${name}=${value ?? argv[++at] ?? ''}`);
-    else flags.push(word);
+    const [, spelling = '', attached] = /^--?([\w-]+)(?:=(.*))?$/s.exec(word) ?? [];
+    if (REFUSED_FLAGS.includes(spelling))
+      throw badArguments(`--read-only cannot be used with --${spelling}`);
+    const name = declaredName(READ_ONLY_FLAGS, spelling);
+    if (name === undefined) {
+      flags.push(word);
+      continue;
+    }
+    const value = attached ?? (name === 'without-auth' ? 'true' : (argv[++at] ?? ''));
+    if (name === 'rev' && !/^[1-9]\d{0,14}$/.test(value))
+      throw badArguments(`--${spelling} ${value} is not a revision`);
+    ofSource.push(`--${spelling}=${value}`);
   }
-  const source = values.get('read-only') ?? '';
-  const refused = values.get('refused');
-  if (refused !== undefined) throw badArguments(`--read-only cannot be used with --${refused}`);
-  if (source === '') throw badArguments('--read-only needs a snapshot or a data directory');
-  const revision = values.get('at-rev');
-  if (revision !== undefined && !/^[1-9]\d{0,14}$/.test(revision)) {
-    throw badArguments(`--at-rev ${revision} is not a revision`);
-  }
-  const parsed = parseArguments(SOURCE_FLAGS, ofSource);
-  const [empty] = parsed.givenEmpty;
+  const { flags: sourceFlags, givenEmpty } = parseArguments(READ_ONLY_FLAGS, ofSource);
+  if (sourceFlags['read-only'] === '')
+    throw badArguments('--read-only needs a snapshot or a data directory');
+  const [empty] = givenEmpty;
   if (empty !== undefined) throw badArguments(`--${empty} must not be empty`);
-  return {
-    source,
-    atRevision: revision === undefined ? undefined : Number(revision),
-    withoutAuth: values.get('without-auth') === 'true',
-    sourceFlags: parsed.flags,
-    flags,
-  };
+  return { sourceFlags, flags };
 }
 
 /** Returns the value of a flag, which follows after `=` or in the next word. */
@@ -84,11 +80,12 @@ function flagValue(flags: readonly string[], name: string): string | undefined {
  * @throws CommandFailure if the data cannot be read
  */
 export async function serveReadOnly(
-  { source, flags, sourceFlags, atRevision, withoutAuth }: ReadOnlyCommand,
+  { flags, sourceFlags }: ReadOnlyCommand,
   host: ServeHost,
   terminal: Terminal,
 ): Promise<ServeEnd> {
-  const state = chosenState(sourceFlags, atRevision);
+  const { 'read-only': source, 'without-auth': withoutAuth } = sourceFlags;
+  const state = chosenState(sourceFlags);
   const options = { terminal, flags: sourceFlags, format: 'simple', state, readsRevisions: true };
   const { copyData } = await import('../../sources/read-only-copy.js');
   const { planCluster } = await import('../../member/bootstrap/new-member.js');

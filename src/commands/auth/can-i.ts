@@ -34,6 +34,8 @@ export default class AuthCanI extends ClientCommand<typeof FLAGS> {
   static override examples = ['<%= config.bin %> auth can-i alice read /app/settings'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;
+  static override isOwn = true;
+  static override argumentMayBeEmpty = (index: number): boolean => index > 1;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [user, kind, key, end] = input.positionals;

@@ -26,11 +26,11 @@ import { RpcError } from '../../proto/errors.js';
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Creates data directories from a backup, or puts keys back';
   static override description =
-    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --to-revision and --to-time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. With --into, puts the keys with a prefix back into a running cluster instead.';
+    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. With --into, puts the keys with a prefix back into a running cluster instead.';
   static override usage = 'backup restore <directory or file> --data-dir {output dir} [options]';
   static override examples = [
     '<%= config.bin %> backup restore backups --data-dir restored.etcd',
-    '# All members of a Kubernetes cluster, as of a time\n<%= config.bin %> backup restore backups --to-time 2026-01-31T12:00:00Z --all-members --for kubernetes --data-dir restored',
+    '# All members of a Kubernetes cluster, as of a time\n<%= config.bin %> backup restore backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --data-dir restored',
     '# Only some keys\n<%= config.bin %> backup restore backups --into 127.0.0.1:2379 --prefix /app/ --dry-run',
   ];
   static override section: Section = 'Cluster maintenance commands';

@@ -36,7 +36,7 @@ type Outcome =
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Checks whether backups are sound, and whether they can be restored';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --to-revision or --to-time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --rev or --time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
   static override usage = 'backup verify <directory or file>';
   static override examples = [
     '<%= config.bin %> backup verify backups --drill',
@@ -56,7 +56,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     }
     const state = chosenState(flags);
     if (flags.all && !isLatest(state)) {
-      throw new CommandFailure(ExitCode.BadArguments, '--all excludes --to-revision and --to-time');
+      throw new CommandFailure(ExitCode.BadArguments, '--all excludes --rev and --time');
     }
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { backupTargets } = await import('../../cli/backup/backup-location.js');

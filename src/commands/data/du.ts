@@ -20,7 +20,7 @@ const FLAGS = {
   by: valueFlag('string', 'prefix', 'group keys by prefix, or by kind of Kubernetes resource', {
     values: GROUPINGS,
   }),
-  prefix: valueFlag('string', '', 'count only keys with this prefix'),
+  prefix: valueFlag('string', '', 'count only keys with this prefix', { mayBeEmpty: true }),
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   limit: valueFlag(

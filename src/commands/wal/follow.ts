@@ -16,7 +16,12 @@ import { nodeFs } from '../../platform/node-fs.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
-  from: valueFlag('uint', '0', 'index of the first entry; by default only new entries are printed'),
+  'start-index': valueFlag(
+    'uint',
+    '0',
+    'index of the first entry; by default only new entries are printed',
+    { aliases: ['from'] },
+  ),
 };
 
 /** `wal follow`, which only etcdkit has: prints a write-ahead log as it grows. */
@@ -35,7 +40,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'wal follow requires exactly one argument');
     this.requireFormat('simple', 'json', 'jsonl');
     /** False as long as the printed entries may have been written before the command started. */
-    let isNew = !given.has('from');
+    let isNew = !given.has('start-index');
     const dump = new EntryDump({
       terminal: this.terminal,
       write: (content) => this.write(content),
@@ -51,7 +56,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     });
     try {
       await followLog(nodeFs, await findLogDirectory(nodeFs, path), {
-        from: given.has('from') ? Number(flags.from) : undefined,
+        from: given.has('start-index') ? Number(flags['start-index']) : undefined,
         clock: nodeClock,
         signal: abortedBySignals(),
         take: (entry) => dump.take(entry),

@@ -6,7 +6,7 @@ import { CommandFailure } from '../../cli/exit.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';
 import { entryJson, entryRow } from '../../cli/logs/entry-rows.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
-import { revisionRange, revisionsInLog } from '../../cli/logs/revision-range.js';
+import { chosenRevisions, REVISION_FLAGS, revisionsInLog } from '../../cli/logs/revision-range.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
 import type { ProgramName, Section } from '../../cli/programs.js';
 import { searchFilter } from '../../offline/logs/entry-search.js';
@@ -17,7 +17,7 @@ import { nodeFs } from '../../platform/node-fs.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
-  rev: valueFlag('string', '', 'entries that made these revisions: 1200, 1200..1300 or 1200..'),
+  ...REVISION_FLAGS,
   'start-index': valueFlag('uint', '0', 'index of the first entry to read'),
   'end-index': valueFlag('uint', String(2n ** 64n - 1n), 'index before which to stop'),
 };
@@ -49,8 +49,8 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'wal grep requires exactly one argument');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const passes = searchFilter(searchOf(flags));
-    const range = flags.rev === '' ? undefined : revisionRange(flags.rev);
-    /** Maps the index of each wanted entry to its revision. Undefined unless `--rev` is set. */
+    const range = chosenRevisions(flags);
+    /** Maps the index of each wanted entry to its revision. Undefined unless revisions are given. */
     let revisions: ReadonlyMap<number, number> | undefined;
     const files = new KeptSegments(nodeFs);
     const dump = new EntryDump({

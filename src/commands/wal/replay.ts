@@ -24,7 +24,7 @@ const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes'),
   speed: valueFlag('string', '1x', 'factor by which to shorten the recorded pauses, or max'),
   rate: valueFlag('uint', '0', 'writes per second, in place of the recorded times'),
-  from: valueFlag('uint', '0', 'index of the first entry to send'),
+  'start-index': valueFlag('uint', '0', 'index of the first entry to send', { aliases: ['from'] }),
 };
 
 /** Number of writes per second to send if the log does not show the original rate. */
@@ -62,7 +62,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const files = new KeptSegments(nodeFs);
     try {
-      const log = await openWholeLog(nodeFs, files, path, Number(flags.from));
+      const log = await openWholeLog(nodeFs, files, path, Number(flags['start-index']));
       const pace = await this.#pace(files, log, speed, flags);
       await this.withSession(async (session) => {
         const client = await session.client(flags.to.split(','));

@@ -55,6 +55,11 @@ describe('the history in a directory of backups', () => {
     ]);
     expect(revisions(await history(backups, '--limit=3'))).toEqual([3, 5, 7]);
     expect(revisions(await history(backups, '--from=3', '--to=5'))).toEqual([3, 5]);
+    const range = ['--start-rev=3', '--end-rev=5'];
+    expect(revisions(await history('--from', backups, ...range))).toEqual([3, 5]);
+    expect(revisions(await history(backups, '--rev=5'))).toEqual([2, 3, 5]);
+    expect((await history(backups, '--from=4', ...range)).stderr).toContain('two first revisions');
+    expect((await history(backups, '--from=other')).stderr).toContain('two sources are given');
     expect(revisions(await history(backups, '--to=99'))).toEqual([2, 3, 5, 7]);
     expect((await history(backups, '--from=99')).stdout).toMatch(/^no changes up to revision 9/);
   });
