@@ -59,8 +59,15 @@ describe('etcd-dump-db', () => {
     expect(stdout).toMatch(
       /^Shows what a database file contains\.\n\nUsage:\n {2}etcd-dump-db \[command\]\n\nAvailable Commands:\n/,
     );
-    const names = stdout.match(/(?<=^ {2})[a-z-]+(?= .*\.$)/gm);
-    expect(names).toEqual(['hash', 'iterate-bucket', 'list-bucket', 'scan-keys']);
+    const names = stdout.match(/(?<=^ {2})[a-z-]+(?= +[A-Z])/gm);
+    expect(names).toEqual([
+      'completion',
+      'hash',
+      'iterate-bucket',
+      'list-bucket',
+      'scan-keys',
+      'help',
+    ]);
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });
     expect((await run('etcd-dump-db', 'help', 'iterate-bucket')).stdout).toMatch(
       /\n {2}etcd-dump-db iterate-bucket \[data dir or db file path\] \[bucket name\] \[flags\]\n\nExamples:\n[\s\S]*\n\nFlags:\n {6}--decode /,

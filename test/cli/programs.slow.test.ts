@@ -31,7 +31,7 @@ describe('a program', () => {
   it('is named in its help pages', async () => {
     const { stdout, exitCode } = await output('etcdkit', 'help', 'version');
     expect(exitCode).toBe(0);
-    expect(stdout).toContain('Prints the version of etcdkit');
+    expect(stdout).toContain('Shows which release of etcdkit this is');
     expect(stdout).toContain('  etcdkit version [flags]');
   });
 });
@@ -99,8 +99,11 @@ Examples:
   etcdutl hashkv backup.db
 
 Flags:
-  -h, --help      help for hashkv
-      --rev int   hash the history up to this revision; 0 means all of it
+  -h, --help                     help for hashkv
+      --identity string          file with the age identity or private SSH key for which the backup is encrypted
+      --max-unpacked-bytes int   size limit for unpacking a snapshot that has no manifest (default 68719476736)
+      --passphrase-file string   file with the passphrase of the backup (default: the environment variable ETCDKIT_BACKUP_PASSPHRASE)
+      --rev int                  hash the history up to this revision; 0 means all of it
 
 Global Flags:
       --timeout duration   has no effect, because files are read without waiting for a lock (default 10s)
