@@ -148,6 +148,9 @@ function buildShortcut(ids) {
   return buildCommonJs('shortcut', files, {
     stdin: { contents, resolveDir: root },
     entryNames: 'cli/shortcut',
+    // Node.js loads several modules for the first use of `performance`.
+    define: { 'performance.now': '$millis' },
+    banner: { js: 'const $millis=()=>process.uptime()*1000;' },
     alias: { '@oclif/core/command': './src/cli/shortcut-base.ts' },
   });
 }

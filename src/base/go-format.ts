@@ -149,11 +149,14 @@ const NAMED_ESCAPES: ReadonlyMap<number, string> = new Map([
   [0x22, '\\"'],
 ]);
 
-const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]*$/u;
+/** Compiled at its first use, because looking up the Unicode classes slows the start of commands. */
+const PRINTABLE = '^[\\p{L}\\p{M}\\p{N}\\p{P}\\p{S} ]*$';
+let printable: RegExp | undefined;
 
 /** Whether all characters of the text are printable according to Go's `unicode.IsPrint`. */
 export function isPrintable(text: string): boolean {
-  return PRINTABLE.test(text);
+  printable ??= new RegExp(PRINTABLE, 'u');
+  return printable.test(text);
 }
 
 /** Quotes text or bytes like Go's `%q`, including the quotation marks. */

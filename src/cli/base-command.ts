@@ -8,7 +8,7 @@ import { boolFlag, type Flags } from './args/flags.js';
 import { parseGoArguments } from './args/go-flag-set.js';
 import { HelpRequested } from './exit.js';
 import type { ManifestCommands } from './manifest.js';
-import { type OutputFormat, supportedFormat } from './printers/output-format.js';
+import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from './printers/output-format.js';
 import { PROGRAMS, type ProgramName, type Section } from './programs.js';
 import type { SharedClients } from './shared-clients.js';
 import { processTerminal, type Terminal } from './terminal.js';
@@ -148,9 +148,24 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
     return this.#parsed;
   }
 
-  /** @throws CommandFailure if the command does not support the requested output format */
+  /**
+   * The output format. An unknown one counts as `simple` here, because etcd's tools refuse it only
+   * in commands that print a result. Such commands call {@link requireFormat} or get a printer.
+   */
+  protected get format(): OutputFormat {
+    return OUTPUT_FORMATS.find((format) => format === this.#formatName) ?? 'simple';
+  }
+
+  /**
+   * Returns {@link format}, as one of the formats that the command supports; by default all.
+   * @throws CommandFailure if the format is unknown or not supported
+   */
   protected requireFormat(...supported: OutputFormat[]): OutputFormat {
-    return supportedFormat(this.parsedArguments.flags['write-out'], supported);
+    return supportedFormat(this.#formatName, supported.length > 0 ? supported : OUTPUT_FORMATS);
+  }
+
+  get #formatName(): unknown {
+    return this.parsedArguments.flags['write-out'];
   }
 
   /** Writes to stdout and waits until stdout accepts more data. */

@@ -64,6 +64,7 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
       sharedClients: this.invocation.batch?.clients,
     });
     try {
+      // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
       const format = outputFormat(session.flags['write-out']);
       const options = {
         bytes: byteOptions(session.values, given, format),

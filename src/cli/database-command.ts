@@ -12,6 +12,6 @@ export abstract class DatabaseCommand<Declared extends Flags> extends OfflineCom
     label: string,
     work: (onProgress: Progress | undefined) => Promise<T>,
   ): Promise<T> {
-    return withProgress(this.terminal, this.parsedArguments.flags['write-out'], label, work);
+    return withProgress(this.terminal, this.format, label, work);
   }
 }

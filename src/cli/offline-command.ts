@@ -3,7 +3,6 @@ import type { Flags } from './args/flags.js';
 import { BaseCommand } from './base-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import { createPrinter } from './printers/create-printer.js';
-import { outputFormat } from './printers/output-format.js';
 import { type Printer, UnsupportedFormatError } from './printers/printer.js';
 import type { ProgramName } from './programs.js';
 
@@ -18,8 +17,8 @@ export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand
    * @throws CommandFailure; an unknown format is rejected before `work` starts
    */
   protected async print(work: (printer: Printer) => Promise<Uint8Array>): Promise<void> {
-    const { 'write-out': wanted, hex } = this.parsedArguments.flags;
-    const format = outputFormat(wanted);
+    const { hex } = this.parsedArguments.flags;
+    const format = this.requireFormat();
     try {
       this.terminal.out(await work(await createPrinter(format, hex === true)));
     } catch (error) {

@@ -1,6 +1,7 @@
 import { isSystemError } from '../platform/errno.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { fileFailure } from './offline-command.js';
+import type { OutputFormat } from './printers/output-format.js';
 import { ProgressLine } from './progress-line.js';
 import type { Terminal } from './terminal.js';
 
@@ -13,7 +14,7 @@ export type Progress = (done: number, total: number) => void;
  */
 export async function withProgress<T>(
   terminal: Terminal,
-  format: unknown,
+  format: OutputFormat,
   label: string,
   work: (onProgress: Progress | undefined) => Promise<T>,
 ): Promise<T> {
@@ -29,7 +30,7 @@ export async function withProgress<T>(
   }
 }
 
-/** Whether the value of `--write-out` asks for JSON, with which no progress is shown. */
-export function isJson(format: unknown): boolean {
+/** Whether the format is JSON, with which no progress is shown. */
+export function isJson(format: OutputFormat): boolean {
   return format === 'json' || format === 'jsonl';
 }

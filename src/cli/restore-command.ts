@@ -99,7 +99,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
     const { restoreSnapshot, ...errors } = await import('../offline/snapshot-restore.js');
     const progress = new ProgressLine(this.terminal, nodeClock, 'restoring snapshot');
-    const showsProgress = !isJson(this.parsedArguments.flags['write-out']);
+    const showsProgress = !isJson(this.format);
     const run = (signal: AbortSignal) =>
       restoreSnapshot({
         signal,

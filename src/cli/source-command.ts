@@ -29,7 +29,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     label: string,
     work: (onProgress: Progress | undefined) => Promise<T>,
   ): Promise<T> {
-    return withProgress(this.terminal, this.parsedArguments.flags['write-out'], label, work);
+    return withProgress(this.terminal, this.format, label, work);
   }
 
   /**
@@ -50,7 +50,7 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
       this.withSession(async (session) => {
         const sources: KeySource[] = [];
         const progress = new ProgressLine(this.terminal, nodeClock, 'reading');
-        const hasBar = !isJson(this.parsedArguments.flags['write-out']);
+        const hasBar = !isJson(this.format);
         const showLine = (done: number, total: number) => progress.update(done, total);
         const callOptions = () => session.deadline();
         const open = async (source: NamedSource | undefined): Promise<KeySource> => {

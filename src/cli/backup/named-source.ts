@@ -10,6 +10,7 @@ import type { TemporaryDirectory } from '../../platform/temporary-directory.js';
 import { isEndpoint } from '../../sources/endpoint-text.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../offline-command.js';
+import type { OutputFormat } from '../printers/output-format.js';
 import { withProgress } from '../reading.js';
 import type { Terminal } from '../terminal.js';
 import { decryptionKeysOf } from './key-flags.js';
@@ -36,8 +37,7 @@ export interface NamedSource {
 export interface SourceOptions {
   readonly terminal: Terminal;
   readonly flags: UnpackFlags;
-  /** The value of `--write-out`. */
-  readonly format: unknown;
+  readonly format: OutputFormat;
   /** Default: the latest state. */
   readonly state?: RecoveryTarget | undefined;
   /** Whether the command can read an earlier revision from any source by itself. */

@@ -86,7 +86,13 @@ export async function serveReadOnly(
 ): Promise<ServeEnd> {
   const { 'read-only': source, 'without-auth': withoutAuth } = sourceFlags;
   const state = chosenState(sourceFlags);
-  const options = { terminal, flags: sourceFlags, format: 'simple', state, readsRevisions: true };
+  const options = {
+    terminal,
+    flags: sourceFlags,
+    format: 'simple' as const,
+    state,
+    readsRevisions: true,
+  };
   const { copyData } = await import('../../sources/read-only-copy.js');
   const { planCluster } = await import('../../member/bootstrap/new-member.js');
   const { runServe } = await import('../../server/serve.js');

@@ -156,7 +156,7 @@ export default class BackupRestore extends RestoreCommand {
   }
 
   #reading<T>(label: string, work: Parameters<typeof withProgress<T>>[3]): Promise<T> {
-    return withProgress(this.terminal, this.parsedArguments.flags['write-out'], label, work);
+    return withProgress(this.terminal, this.format, label, work);
   }
 }
 

@@ -32,11 +32,10 @@ export default class SnapshotRestore extends RestoreCommand {
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
     this.checkFlags(flags);
-    const format = this.parsedArguments.flags['write-out'];
     const source = namedSource(name, {
       terminal: this.terminal,
       flags,
-      format,
+      format: this.format,
       state: chosenState(flags),
     });
     await withLocalPath(source, async (path) => {

@@ -4,6 +4,7 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { Section } from '../../cli/programs.js';
 import { ProgressLine } from '../../cli/progress-line.js';
+import { isJson } from '../../cli/reading.js';
 import { callFailure, type Session } from '../../cli/session.js';
 import { withSnapshotHint } from '../../cli/snapshot-refusal.js';
 import { ToolLogger } from '../../cli/tool-log.js';
@@ -113,7 +114,7 @@ export default class SnapshotSave extends ClientCommand<NoFlags> {
     onBegin: () => void,
   ): Promise<{ size: number; version: string }> {
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
-    const showsProgress = this.parsedArguments.flags['write-out'] !== 'json';
+    const showsProgress = !isJson(this.format);
     let size = 0;
     let version: string | undefined;
     try {
