@@ -84,7 +84,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   ): Promise<boolean> {
     const { sourceDifferences } = await import('../sources/source-diff.js');
     const range = prefixRange(argumentBytes(flags.prefix));
-    const options = { terminal: this.terminal, flags, format, readsRevisions: true };
+    const options = { terminal: this.terminal, flags, format: this.format, readsRevisions: true };
     const [older, newer] = [left, right].map(({ name, state }) => {
       if (name !== undefined) return namedSource(name, { ...options, state });
       requireNoBackups('the cluster', { timeMillis: state.timeMillis });

@@ -2,20 +2,18 @@ import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { type LoadCommand, runCommandLine } from '../../../src/cli/main.js';
+import { runCommandLine } from '../../../src/cli/main.js';
 import { readManifest } from '../../../src/cli/manifest.js';
 import type { Terminal } from '../../../src/cli/terminal.js';
 import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
 import { Permission, Permission_Type } from '../../../src/proto/gen/authpb/auth.js';
 import { type StartEtcdOptions, startEtcd } from '../../../src/testing.js';
-import type { CommandResult } from '../../support/run-command.js';
+import { type CommandResult, sourceDispatcher } from '../../support/run-command.js';
 import { TEST_CERTIFICATE } from '../../support/test-certificate.js';
 
 const ALL = Buffer.from([0]);
 const DIRECTORY = new URL('../../../src/commands/', import.meta.url);
-
-const load: LoadCommand = (id) => import(new URL(`${id.replaceAll(':', '/')}.ts`, DIRECTORY).href);
 
 /** The words of the commands that etcd's tools do not have. */
 export const OWN_COMMANDS: readonly string[] = [
@@ -44,7 +42,7 @@ export async function run(words: string, argv: readonly string[]): Promise<Ran> 
       stderr += Buffer.from(content).toString();
     },
   };
-  const exitCode = await runCommandLine('etcdkit', [...words.split(' '), ...argv], terminal, load);
+  const exitCode = await runCommandLine(sourceDispatcher('etcdkit'), [...words.split(' '), ...argv], terminal);
   const bytes = Buffer.concat(chunks);
   return { stdout: bytes.toString(), stderr, exitCode, bytes };
 }
