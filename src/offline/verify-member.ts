@@ -3,6 +3,8 @@ import { silentLogger } from '../base/logger.js';
 import type { Fs } from '../platform/fs.js';
 import { DecodeError } from '../proto/decode-error.js';
 import { InternalRaftRequest } from '../proto/gen/etcdserverpb/raft_internal.js';
+import { fieldOf } from '../proto/message-table.js';
+import { BinaryWriter } from '../proto/wire/writer.js';
 import { readRecords } from '../storage/wal/record-reader.js';
 import {
   decodeHardState,
@@ -18,8 +20,8 @@ import { findBucket, readDatabase } from './database.js';
 import { decodeRow } from './decode-row.js';
 import { storageVersionOf, UnknownStorageVersionError } from './storage-version.js';
 
-/** Encoded tag of field 9900 of InternalRaftRequest, with a length-delimited value. */
-const DOWNGRADE_TEST_TAG = Buffer.from([0xe2, 0xea, 0x04]);
+const DOWNGRADE_TEST = fieldOf('etcdserverpb.InternalRaftRequest', 'downgrade_version_test');
+const DOWNGRADE_TEST_TAG = new BinaryWriter().uint32(DOWNGRADE_TEST.tag).finish();
 /** Maximum number of DowngradeVersionTest entries whose versions are remembered. */
 const MAX_DEMANDS = 1000;
 

@@ -9,6 +9,7 @@ import {
 } from '../grpc/transport.js';
 import type { Clock } from '../platform/clock.js';
 import { DecodeError } from '../proto/decode-error.js';
+import { fieldOf } from '../proto/message-table.js';
 import { SERVICES } from '../proto/services.js';
 import { deleteText, putText, rangeText, txnText } from '../proto/text/logged-request.js';
 import { BinaryReader } from '../proto/wire/reader.js';
@@ -123,13 +124,19 @@ const UNKNOWN: Description = { requests: -1, requestBytes: -1, responses: -1, co
 
 const { range, put, deleteRange, txn } = SERVICES.kv;
 
+const COUNT = fieldOf('etcdserverpb.RangeResponse', 'count').tag;
+const DELETED = fieldOf('etcdserverpb.DeleteRangeResponse', 'deleted').tag;
+const SUCCEEDED = fieldOf('etcdserverpb.TxnResponse', 'succeeded').tag;
+const SUCCESS = fieldOf('etcdserverpb.TxnRequest', 'success').number;
+const FAILURE = fieldOf('etcdserverpb.TxnRequest', 'failure').number;
+
 const DESCRIPTIONS: ReadonlyMap<string, Describe> = new Map<string, Describe>([
   [
     range.path,
     (request, response) => ({
       requests: 0,
       requestBytes: request.length,
-      responses: numberField(response, 4, 'last'),
+      responses: numberField(response, COUNT, 'last'),
       content: rangeText(request),
     }),
   ],
@@ -147,7 +154,7 @@ const DESCRIPTIONS: ReadonlyMap<string, Describe> = new Map<string, Describe>([
     (request, response) => ({
       requests: 0,
       requestBytes: request.length,
-      responses: numberField(response, 2, 'first'),
+      responses: numberField(response, DELETED, 'first'),
       content: deleteText(request),
     }),
   ],
@@ -157,7 +164,7 @@ const DESCRIPTIONS: ReadonlyMap<string, Describe> = new Map<string, Describe>([
 /** Counts only the operations of the branch that was executed. */
 function describeTxn(request: Buffer, response: ResponseMessage | undefined): Description {
   if (response === undefined) return { requests: 0, requestBytes: 0, responses: 0, content: '' };
-  const branch = numberField(response, 2, 'first') === 0 ? 3 : 2;
+  const branch = numberField(response, SUCCEEDED, 'first') === 0 ? FAILURE : SUCCESS;
   let requests = 0;
   let requestBytes = 0;
   const reader = new BinaryReader(request);
@@ -181,7 +188,7 @@ function describeTxn(request: Buffer, response: ResponseMessage | undefined): De
  */
 function numberField(
   response: ResponseMessage | undefined,
-  field: number,
+  fieldTag: number,
   part: 'first' | 'last',
 ): number {
   const bytes =
@@ -191,7 +198,7 @@ function numberField(
   try {
     while (reader.pos < reader.len) {
       const tag = reader.tag();
-      if (tag === field << 3) return reader.int64Saturated();
+      if (tag === fieldTag) return reader.int64Saturated();
       reader.skip(tag);
     }
   } catch (error) {

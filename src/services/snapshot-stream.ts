@@ -9,11 +9,12 @@ import {
   openDatabaseImage,
 } from '../member/snapshots/database-image.js';
 import { SnapshotResponse } from '../proto/gen/etcdserverpb/rpc.js';
+import { fieldOf } from '../proto/message-table.js';
 import { writeLengthPrefix } from '../proto/wire/fields.js';
 import { drained } from './methods.js';
 
 /** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
-const BLOB = 3;
+const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
 const BLOB_HEAD_BYTES = 6;
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 

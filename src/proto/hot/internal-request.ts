@@ -1,5 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { widen } from '../../base/margins.js';
+import type { InternalRaftRequest } from '../gen/etcdserverpb/raft_internal.js';
+import { fieldOf, messageTable } from '../message-table.js';
 import {
   optionalBigintFieldSize,
   optionalBytesFieldSize,
@@ -12,53 +14,22 @@ import type { MessageCodec } from '../wire/message.js';
 import { BinaryReader } from '../wire/reader.js';
 import { varintSize, writeVarint } from '../wire/varint.js';
 
-/**
- * Field numbers of etcdserverpb.InternalRaftRequest (etcd: api/etcdserverpb/raft_internal.proto).
- */
-const FIELDS = {
-  /** A request to the v2 store. etcd 3.7 no longer supports it. */
-  v2: 2,
-  range: 3,
-  put: 4,
-  deleteRange: 5,
-  txn: 6,
-  compaction: 7,
-  leaseGrant: 8,
-  leaseRevoke: 9,
-  alarm: 10,
-  leaseCheckpoint: 11,
-  authEnable: 1000,
-  authDisable: 1011,
-  authenticate: 1012,
-  authStatus: 1013,
-  authUserAdd: 1100,
-  authUserDelete: 1101,
-  authUserGet: 1102,
-  authUserChangePassword: 1103,
-  authUserGrantRole: 1104,
-  authUserRevokeRole: 1105,
-  authUserList: 1106,
-  authRoleList: 1107,
-  authRoleAdd: 1200,
-  authRoleDelete: 1201,
-  authRoleGet: 1202,
-  authRoleGrantPermission: 1203,
-  authRoleRevokePermission: 1204,
-  clusterVersionSet: 1300,
-  clusterMemberAttrSet: 1301,
-  downgradeInfoSet: 1302,
-  downgradeVersionTest: 9900,
-} as const;
+const MESSAGE = 'etcdserverpb.InternalRaftRequest';
+const ID_FIELD = fieldOf(MESSAGE, 'ID').number;
+const HEADER_FIELD = fieldOf(MESSAGE, 'header').number;
 
-const ID_FIELD = 1;
-const HEADER_FIELD = 100;
-
-/** The type of request in a log entry. */
-export type InternalRequestKind = keyof typeof FIELDS;
+/** The type of request in a log entry. `v2` is for the v2 store, which etcd 3.7 no longer has. */
+export type InternalRequestKind = Exclude<keyof InternalRaftRequest, 'ID' | 'header'>;
 
 const KIND_BY_FIELD: ReadonlyMap<number, InternalRequestKind> = new Map(
-  Object.entries(FIELDS).map(([kind, field]) => [field, kind as InternalRequestKind]),
+  messageTable(MESSAGE)
+    .fields.filter(({ number }) => number !== ID_FIELD && number !== HEADER_FIELD)
+    .map(({ number, jsonName }) => [number, jsonName as InternalRequestKind]),
 );
+
+const FIELDS = Object.fromEntries(
+  [...KIND_BY_FIELD].map(([field, kind]) => [kind, field]),
+) as Readonly<Record<InternalRequestKind, number>>;
 
 /** The user who sent a request, and the id under which the proposer waits for its result. */
 export interface InternalRequestHeader {

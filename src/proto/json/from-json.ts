@@ -1,20 +1,22 @@
+import {
+  enumNumber,
+  type MessageField,
+  type MessageTable,
+  messageTable,
+  WireType,
+} from '../message-table.js';
 import { MAX_MESSAGE_DEPTH } from '../wire/reader.js';
 import { BinaryWriter } from '../wire/writer.js';
 import { jsonBytes } from './json-bytes.js';
 import { JsonError } from './json-error.js';
 import { jsonInteger, jsonIntegerOf } from './json-numbers.js';
 import { JsonTokens } from './json-tokens.js';
-import { enumNumber, type JsonField, type MessageTable, messageTable } from './message-table.js';
-
-/** Wire types. */
-const VARINT = 0;
-const LENGTH_PREFIXED = 2;
 
 type Value = boolean | bigint | number | string | Buffer | Message;
 
 interface Message {
   readonly table: MessageTable;
-  /** The values, indexed by {@link JsonField.index}. The value of a repeated field is an array. */
+  /** The values, indexed by {@link MessageField.index}. The value of a repeated field is an array. */
   readonly values: (Value | readonly Value[] | undefined)[];
 }
 
@@ -37,7 +39,7 @@ function readMessage(tokens: JsonTokens, table: MessageTable, depth: number): Me
   if (depth > MAX_MESSAGE_DEPTH) throw new JsonError('proto: exceeded max recursion depth');
   if (!tokens.is('{')) throw tokens.unexpected();
   const values: Message['values'] = new Array(table.fields.length);
-  const seen = new Set<JsonField | string>();
+  const seen = new Set<MessageField | string>();
   for (tokens.next(); !tokens.is('}'); tokens.next()) {
     const { start, raw } = tokens;
     const field = table.withName(tokens.text);
@@ -66,7 +68,7 @@ function readMessage(tokens: JsonTokens, table: MessageTable, depth: number): Me
   return { table, values };
 }
 
-function readList(tokens: JsonTokens, field: JsonField, depth: number): readonly Value[] {
+function readList(tokens: JsonTokens, field: MessageField, depth: number): readonly Value[] {
   if (!tokens.is('[')) throw tokens.unexpected();
   const list: Value[] = [];
   for (tokens.next(); !tokens.is(']'); tokens.next()) {
@@ -77,7 +79,7 @@ function readList(tokens: JsonTokens, field: JsonField, depth: number): readonly
 }
 
 /** Returns undefined for an unknown name of an enum value. */
-function readValue(tokens: JsonTokens, field: JsonField, depth: number): Value | undefined {
+function readValue(tokens: JsonTokens, field: MessageField, depth: number): Value | undefined {
   const { kind } = field;
   if (kind === 'message') return readMessage(tokens, messageTable(field.type), depth + 1);
   if (kind === 'enum' && tokens.is('string')) return enumNumber(field, tokens.text);
@@ -88,7 +90,7 @@ function readValue(tokens: JsonTokens, field: JsonField, depth: number): Value |
   return value;
 }
 
-function readScalar(tokens: JsonTokens, kind: JsonField['kind']): Value | undefined {
+function readScalar(tokens: JsonTokens, kind: MessageField['kind']): Value | undefined {
   switch (kind) {
     case 'bool':
       if (tokens.is('true')) return true;
@@ -118,26 +120,22 @@ function writeMessage(writer: BinaryWriter, { table, values }: Message): void {
   }
 }
 
-function writeList(writer: BinaryWriter, field: JsonField, list: readonly Value[]): void {
-  if (wireType(field) === LENGTH_PREFIXED) {
+function writeList(writer: BinaryWriter, field: MessageField, list: readonly Value[]): void {
+  if ((field.tag & 7) === WireType.LengthDelimited) {
     for (const value of list) writeField(writer, field, value);
   } else if (list.length > 0) {
-    writer.uint32((field.number << 3) | LENGTH_PREFIXED).fork();
+    writer.uint32((field.number << 3) | WireType.LengthDelimited).fork();
     for (const value of list) writeValue(writer, field, value);
     writer.join();
   }
 }
 
-function writeField(writer: BinaryWriter, field: JsonField, value: Value): void {
-  writer.uint32((field.number << 3) | wireType(field));
+function writeField(writer: BinaryWriter, field: MessageField, value: Value): void {
+  writer.uint32(field.tag);
   writeValue(writer, field, value);
 }
 
-function wireType({ kind }: JsonField): number {
-  return kind === 'bytes' || kind === 'string' || kind === 'message' ? LENGTH_PREFIXED : VARINT;
-}
-
-function writeValue(writer: BinaryWriter, { kind }: JsonField, value: Value): void {
+function writeValue(writer: BinaryWriter, { kind }: MessageField, value: Value): void {
   if (typeof value === 'string') writer.string(value);
   else if (typeof value === 'boolean') writer.bool(value);
   else if (typeof value === 'number') writer.int32(value);

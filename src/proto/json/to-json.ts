@@ -1,6 +1,6 @@
+import { enumNames, type MessageField, type MessageTable, messageTable } from '../message-table.js';
 import { BinaryReader } from '../wire/reader.js';
 import { MessageSource } from './message-source.js';
-import { enumName, type JsonField, type MessageTable, messageTable } from './message-table.js';
 
 /** Submessages and `bytes` fields larger than this many bytes are written in several steps. */
 const STEP_BYTES = 64 * 1024;
@@ -27,11 +27,11 @@ export function* jsonSteps(pieces: readonly Buffer[], table: MessageTable): Gene
 
 /** Writes the punctuation of an object: braces, names, commas and the brackets of repeated fields. */
 class ObjectFrame {
-  #list: JsonField | undefined;
+  #list: MessageField | undefined;
   #isEmpty = true;
 
   /** Returns the JSON text that precedes a value of the field. */
-  before(field: JsonField): string {
+  before(field: MessageField): string {
     if (field === this.#list) return ',';
     const end = this.#list === undefined ? '' : ']';
     const separator = this.#isEmpty ? '{' : ',';
@@ -113,7 +113,7 @@ function messageText(reader: BinaryReader, length: number, table: MessageTable):
 function fieldText(
   reader: BinaryReader,
   size: number | undefined,
-  field: JsonField,
+  field: MessageField,
   frame: ObjectFrame,
 ): string {
   if (size === undefined) return numberMember(reader, field, frame);
@@ -135,24 +135,24 @@ function fieldText(
   return text;
 }
 
-function numberMember(reader: BinaryReader, field: JsonField, frame: ObjectFrame): string {
+function numberMember(reader: BinaryReader, field: MessageField, frame: ObjectFrame): string {
   const value = numberText(reader, field);
   const isDefault = value === '0' || value === '"0"' || value === 'false';
   return isDefault && !hasPresence(field) ? '' : frame.before(field) + value;
 }
 
 /** Whether the field is written even if it has its default value. */
-function hasPresence({ isRepeated, oneof }: JsonField): boolean {
+function hasPresence({ isRepeated, oneof }: MessageField): boolean {
   return isRepeated || oneof !== undefined;
 }
 
-function numberText(reader: BinaryReader, field: JsonField): string {
+function numberText(reader: BinaryReader, field: MessageField): string {
   switch (field.kind) {
     case 'bool':
       return reader.bool() ? 'true' : 'false';
     case 'enum': {
       const number = reader.int32();
-      const name = number === 0 && !hasPresence(field) ? undefined : enumName(field, number);
+      const name = number === 0 && !hasPresence(field) ? undefined : enumNames(field)[number];
       return name === undefined ? String(number) : `"${name}"`;
     }
     case 'int64':

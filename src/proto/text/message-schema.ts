@@ -1,14 +1,20 @@
 import type { DecodeError } from '../decode-error.js';
+import {
+  enumNames,
+  type FieldName,
+  type MessageField,
+  type MessageName,
+  messageTable,
+  type ScalarKind,
+  WireType,
+} from '../message-table.js';
 import { BinaryReader } from '../wire/reader.js';
-
-/** Types of fields other than messages and enums. */
-export type ScalarType = 'int64' | 'uint64' | 'bool' | 'string' | 'bytes';
 
 /**
  * The type of a field. An enum is given as the list of its value names, indexed by number. A
  * message is given as a function that returns its schema.
  */
-export type FieldType = ScalarType | readonly string[] | (() => MessageSchema);
+export type FieldType = ScalarKind | readonly string[] | (() => MessageSchema);
 
 /** Only one of the fields marked `oneof` is set. That field is shown even if its value is zero. */
 export type FieldRule = 'single' | 'repeated' | 'oneof';
@@ -44,16 +50,32 @@ export interface DecodedMessage {
   readonly unknown: readonly Buffer[];
 }
 
-const WireType = { Varint: 0, Bytes: 2 } as const;
-
-/** Creates a schema from `name: [number, type, rule]`. */
-export function messageSchema(
-  fields: Readonly<Record<string, readonly [number, FieldType, FieldRule?]>>,
+/**
+ * Returns the schema of a message type.
+ * @param first fields that etcd declares before the others, although their numbers are higher
+ */
+export function messageSchema<Message extends MessageName>(
+  message: Message,
+  first: readonly FieldName<Message>[] = [],
 ): MessageSchema {
-  const list = Object.entries(fields).map(([name, [number, type, rule = 'single']]) => {
-    return { name, number, type, rule };
-  });
-  return { fields: list, byNumber: new Map(list.map((field) => [field.number, field])) };
+  const declared = messageTable(message).fields.map(fieldSchema);
+  const isFirst = ({ name }: FieldSchema): boolean => first.some((each) => each === name);
+  const fields = [...declared.filter(isFirst), ...declared.filter((field) => !isFirst(field))];
+  return { fields, byNumber: new Map(fields.map((field) => [field.number, field])) };
+}
+
+function fieldSchema(field: MessageField): FieldSchema {
+  const { name, number, isRepeated, oneof } = field;
+  const rule = isRepeated ? 'repeated' : oneof === undefined ? 'single' : 'oneof';
+  return { name, number, type: fieldType(field), rule };
+}
+
+function fieldType(field: MessageField): FieldType {
+  if (field.kind === 'enum') return enumNames(field);
+  if (field.kind !== 'message') return field.kind;
+  // Created on first use, because a message can contain itself.
+  let schema: MessageSchema | undefined;
+  return () => (schema ??= messageSchema(field.type as MessageName));
 }
 
 /**
@@ -119,10 +141,10 @@ function decodeValues(
 ): FieldValue[] {
   const { type, rule } = field;
   const isNumber = isVarint(type);
-  if (rule === 'repeated' && isNumber && wireType === WireType.Bytes) {
+  if (rule === 'repeated' && isNumber && wireType === WireType.LengthDelimited) {
     return earlier.concat(decodePacked(type, reader, budget));
   }
-  if (wireType !== (isNumber ? WireType.Varint : WireType.Bytes)) {
+  if (wireType !== (isNumber ? WireType.Varint : WireType.LengthDelimited)) {
     throw wrongWireType(field, reader, wireType);
   }
   const value = decodeValue(type, reader, budget);

@@ -1,5 +1,7 @@
-const KEY = (1 << 3) | 2;
-const VALUE = (2 << 3) | 2;
+import { fieldOf } from '../../proto/message-table.js';
+
+const KEY = fieldOf('etcdserverpb.PutRequest', 'key').tag;
+const VALUE = fieldOf('etcdserverpb.PutRequest', 'value').tag;
 const MAX_LENGTH_BYTES = 4;
 /**
  * Maximum size of a request that is copied into a record. For larger requests, the main thread

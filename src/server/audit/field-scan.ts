@@ -1,9 +1,13 @@
 import { DecodeError } from '../../proto/decode-error.js';
+import {
+  enumNames,
+  type FieldName,
+  fieldOf,
+  type MessageField,
+  type MessageName,
+} from '../../proto/message-table.js';
 import { BinaryReader } from '../../proto/wire/reader.js';
 import { bytesMember, textMember } from './json-text.js';
-
-const VARINT = 0;
-const LENGTH_DELIMITED = 2;
 
 /** A message field that may appear in the log. */
 export interface AuditField {
@@ -17,20 +21,27 @@ export interface AuditField {
   readonly list?: string;
 }
 
-function field(
-  number: number,
-  wireType: number,
-  read: AuditField['read'],
-  absent = '',
-): AuditField {
-  return { tag: (number << 3) | wireType, read, absent };
+/** Says how a field is logged. */
+export type FieldFormat = (declared: MessageField) => AuditField;
+
+/** Lists the logged fields of a message type by their names, in the order in which they are logged. */
+export function auditFields<Message extends MessageName>(
+  message: Message,
+  formats: Readonly<Partial<Record<FieldName<Message>, FieldFormat>>>,
+): readonly AuditField[] {
+  const entries = Object.entries(formats) as [FieldName<Message>, FieldFormat][];
+  return entries.map(([name, format]) => format(fieldOf(message, name)));
+}
+
+function field(read: AuditField['read'], absent = ''): FieldFormat {
+  return ({ tag }) => ({ tag, read, absent });
 }
 
 /**
  * Describes a bytes field, written as text if possible (see `json-text.ts`), and omitted if empty.
  */
-export function bytesField(number: number, name: string): AuditField {
-  return field(number, LENGTH_DELIMITED, (reader) => {
+export function bytesField(name: string): FieldFormat {
+  return field((reader) => {
     const length = reader.lengthPrefix();
     const start = reader.pos;
     reader.pos += length;
@@ -39,62 +50,60 @@ export function bytesField(number: number, name: string): AuditField {
 }
 
 /** Describes a string field, written as an empty string if absent. */
-export function textField(number: number, name: string): AuditField {
+export function textField(name: string): FieldFormat {
   const read = (reader: BinaryReader): string => textMember(name, reader.string());
-  return field(number, LENGTH_DELIMITED, read, textMember(name, ''));
+  return field(read, textMember(name, ''));
 }
 
 /** Describes a repeated string field, omitted if empty. */
-export function textListField(number: number, name: string): AuditField {
+export function textListField(name: string): FieldFormat {
   const read = (reader: BinaryReader): string => JSON.stringify(reader.string());
-  return { ...field(number, LENGTH_DELIMITED, read), list: name };
+  return ({ tag }) => ({ tag, read, absent: '', list: name });
 }
 
 /** Describes a number field, omitted if 0. */
-export function numberField(number: number, name: string): AuditField {
-  return field(number, VARINT, (reader) => {
+export function numberField(name: string): FieldFormat {
+  return field((reader) => {
     const value = reader.int64Saturated();
     return value === 0 ? '' : `,"${name}":${value}`;
   });
 }
 
 /** Describes a number field that is written even if it is 0. */
-export function countField(number: number, name: string): AuditField {
+export function countField(name: string): FieldFormat {
   const read = (reader: BinaryReader): string => `,"${name}":${reader.int64Saturated()}`;
-  return field(number, VARINT, read, `,"${name}":0`);
+  return field(read, `,"${name}":0`);
 }
 
 /**
  * Describes the id of a lease or member, written in hexadecimal as etcdctl prints it, and omitted
  * if 0.
  */
-export function idField(number: number, name: string): AuditField {
-  return field(number, VARINT, (reader) => {
+export function idField(name: string): FieldFormat {
+  return field((reader) => {
     const id = reader.uint64();
     return id === 0n ? '' : `,"${name}":"${id.toString(16)}"`;
   });
 }
 
 /** Describes a boolean field, written as false if absent. */
-export function flagField(number: number, name: string): AuditField {
+export function flagField(name: string): FieldFormat {
   const read = (reader: BinaryReader): string => `,"${name}":${reader.bool()}`;
-  return field(number, VARINT, read, `,"${name}":false`);
+  return field(read, `,"${name}":false`);
 }
 
-/**
- * Describes an enum field. `choices` contains the name of each value; values without a name are
- * written as numbers.
- */
-export function choiceField(number: number, name: string, choices: readonly string[]): AuditField {
-  const told = (value: number): string => textMember(name, choices[value] ?? String(value));
-  return field(number, VARINT, (reader) => told(reader.int32()), told(0));
+/** Describes an enum field. Values without a name are written as numbers. */
+export function choiceField(name: string): FieldFormat {
+  return (declared) => {
+    const choices = enumNames(declared);
+    const told = (value: number): string => textMember(name, choices[value] ?? String(value));
+    return field((reader) => told(reader.int32()), told(0))(declared);
+  };
 }
 
 /** Describes a nested message. Only the given `fields` of that message are written. */
-export function messageField(number: number, fields: readonly AuditField[]): AuditField {
-  return field(number, LENGTH_DELIMITED, (reader) =>
-    inMessage(reader, () => readFields(reader, fields)),
-  );
+export function messageField(fields: readonly AuditField[]): FieldFormat {
+  return field((reader) => inMessage(reader, () => readFields(reader, fields)));
 }
 
 /** Reads the nested message at the reader's position. */

@@ -2,17 +2,14 @@ import { GrpcCode } from '../../proto/errors.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 import type { AuditedCall } from './audited-call.js';
 import type { AuditedStreamOptions, Conversation } from './conversation.js';
-import {
-  countField,
-  idField,
-  messageField,
-  numberField,
-  requestMembers,
-  responseMembers,
-} from './field-scan.js';
+import { auditFields, countField, idField, requestMembers, responseMembers } from './field-scan.js';
+import { HEADER } from './method-fields.js';
 
-const REQUEST = [idField(1, 'lease')];
-const RESPONSE = [messageField(1, [numberField(3, 'revision')]), countField(3, 'ttl_seconds')];
+const REQUEST = auditFields('etcdserverpb.LeaseKeepAliveRequest', { ID: idField('lease') });
+const RESPONSE = auditFields('etcdserverpb.LeaseKeepAliveResponse', {
+  header: HEADER,
+  TTL: countField('ttl_seconds'),
+});
 
 interface Renewal {
   readonly members: string;

@@ -1,5 +1,6 @@
 import { DecodeError } from '../../proto/decode-error.js';
 import { grpcCodeName } from '../../proto/errors.js';
+import { fieldOf } from '../../proto/message-table.js';
 import { SERVICES } from '../../proto/services.js';
 import { BinaryReader } from '../../proto/wire/reader.js';
 import { fieldEnd } from './excerpts.js';
@@ -8,7 +9,8 @@ import { LineBuffer } from './line-buffer.js';
 import { METHOD_PATHS, methodNumber, REQUEST_FIELDS, shortMethod } from './method-fields.js';
 import { type ChunkReader, RecordForm } from './record-chunk.js';
 
-const KEY = (1 << 3) | 2;
+/** The key has the same field in a RangeRequest. */
+const KEY = fieldOf('etcdserverpb.PutRequest', 'key').tag;
 /** Largest length that is encoded in one byte. */
 const MAX_SHORT_LENGTH = 0x7f;
 const QUOTE = Buffer.from('"');

@@ -1,9 +1,11 @@
 import { METHODS_BY_PATH, SERVICES } from '../../proto/services.js';
 import {
   type AuditField,
+  auditFields,
   bytesField,
   choiceField,
   countField,
+  type FieldFormat,
   flagField,
   idField,
   messageField,
@@ -16,25 +18,31 @@ import { revisionMember } from './response-revision.js';
 
 const { kv, lease, cluster, maintenance, auth, lock, election, health } = SERVICES;
 
-const KEY = bytesField(1, 'key');
-const RANGE_END = bytesField(2, 'range_end');
-const RANGE = [KEY, RANGE_END, numberField(4, 'at_revision')];
-const LEASE_ID = [idField(1, 'lease')];
-const MEMBER_ID = [idField(1, 'member')];
-const TARGET_USER = [textField(1, 'target_user')];
-const TARGET_ROLE = [textField(1, 'target_role')];
-const USER_AND_ROLE = [textField(1, 'target_user'), textField(2, 'target_role')];
-const PERMISSION = [
-  choiceField(1, 'permission', ['READ', 'WRITE', 'READWRITE']),
-  bytesField(2, 'key'),
-  bytesField(3, 'range_end'),
-];
-const ELECTION = [bytesField(1, 'election')];
-const LEADER_KEY = messageField(1, [
-  bytesField(1, 'election'),
-  bytesField(2, 'key'),
-  idField(4, 'lease'),
-]);
+const KEY = bytesField('key');
+const KEY_RANGE = { key: KEY, range_end: bytesField('range_end') };
+const LEASE = idField('lease');
+const MEMBER = idField('member');
+const USER = textField('target_user');
+const ROLE = textField('target_role');
+const ELECTION = bytesField('election');
+const PEER_URLS = textListField('peer_urls');
+
+const RANGE = auditFields('etcdserverpb.RangeRequest', {
+  ...KEY_RANGE,
+  revision: numberField('at_revision'),
+});
+const USER_OPTIONS = auditFields('authpb.UserAddOptions', {
+  no_password: flagField('no_password'),
+});
+const PERMISSION = auditFields('authpb.Permission', {
+  permType: choiceField('permission'),
+  ...KEY_RANGE,
+});
+const LEADER_KEY = messageField(
+  auditFields('v3electionpb.LeaderKey', { name: ELECTION, key: KEY, lease: LEASE }),
+);
+const LEADER = auditFields('v3electionpb.LeaderRequest', { name: ELECTION });
+const HEALTH = auditFields('grpc.health.v1.HealthCheckRequest', { service: textField('service') });
 
 /**
  * The logged request fields of each method. Nothing else reaches the log, so values, passwords and
@@ -47,59 +55,109 @@ export const REQUEST_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Ma
 >([
   [kv.range.path, RANGE],
   [kv.rangeStream.path, RANGE],
-  [kv.put.path, [KEY, idField(3, 'lease')]],
-  [kv.deleteRange.path, [KEY, RANGE_END]],
-  [kv.compact.path, [countField(1, 'compact_revision')]],
-  [lease.leaseGrant.path, [idField(2, 'lease'), countField(1, 'ttl_seconds')]],
-  [lease.leaseRevoke.path, LEASE_ID],
-  [lease.leaseTimeToLive.path, LEASE_ID],
-  [cluster.memberAdd.path, [textListField(1, 'peer_urls'), flagField(2, 'is_learner')]],
-  [cluster.memberRemove.path, MEMBER_ID],
-  [cluster.memberPromote.path, MEMBER_ID],
-  [cluster.memberUpdate.path, [...MEMBER_ID, textListField(2, 'peer_urls')]],
+  [kv.put.path, auditFields('etcdserverpb.PutRequest', { key: KEY, lease: LEASE })],
+  [kv.deleteRange.path, auditFields('etcdserverpb.DeleteRangeRequest', KEY_RANGE)],
+  [
+    kv.compact.path,
+    auditFields('etcdserverpb.CompactionRequest', { revision: countField('compact_revision') }),
+  ],
+  [
+    lease.leaseGrant.path,
+    auditFields('etcdserverpb.LeaseGrantRequest', { ID: LEASE, TTL: countField('ttl_seconds') }),
+  ],
+  [lease.leaseRevoke.path, auditFields('etcdserverpb.LeaseRevokeRequest', { ID: LEASE })],
+  [lease.leaseTimeToLive.path, auditFields('etcdserverpb.LeaseTimeToLiveRequest', { ID: LEASE })],
+  [
+    cluster.memberAdd.path,
+    auditFields('etcdserverpb.MemberAddRequest', {
+      peerURLs: PEER_URLS,
+      isLearner: flagField('is_learner'),
+    }),
+  ],
+  [cluster.memberRemove.path, auditFields('etcdserverpb.MemberRemoveRequest', { ID: MEMBER })],
+  [cluster.memberPromote.path, auditFields('etcdserverpb.MemberPromoteRequest', { ID: MEMBER })],
+  [
+    cluster.memberUpdate.path,
+    auditFields('etcdserverpb.MemberUpdateRequest', { ID: MEMBER, peerURLs: PEER_URLS }),
+  ],
   [
     maintenance.alarm.path,
-    [
-      choiceField(1, 'action', ['GET', 'ACTIVATE', 'DEACTIVATE']),
-      idField(2, 'member'),
-      choiceField(3, 'alarm', ['NONE', 'NOSPACE', 'CORRUPT']),
-    ],
+    auditFields('etcdserverpb.AlarmRequest', {
+      action: choiceField('action'),
+      memberID: MEMBER,
+      alarm: choiceField('alarm'),
+    }),
   ],
-  [maintenance.hashKV.path, [numberField(1, 'at_revision')]],
-  [maintenance.moveLeader.path, MEMBER_ID],
+  [
+    maintenance.hashKV.path,
+    auditFields('etcdserverpb.HashKVRequest', { revision: numberField('at_revision') }),
+  ],
+  [
+    maintenance.moveLeader.path,
+    auditFields('etcdserverpb.MoveLeaderRequest', { targetID: MEMBER }),
+  ],
   [
     maintenance.downgrade.path,
-    [choiceField(1, 'action', ['VALIDATE', 'ENABLE', 'CANCEL']), textField(2, 'version')],
+    auditFields('etcdserverpb.DowngradeRequest', {
+      action: choiceField('action'),
+      version: textField('version'),
+    }),
   ],
-  [auth.authenticate.path, TARGET_USER],
-  [auth.userAdd.path, [...TARGET_USER, messageField(3, [flagField(1, 'no_password')])]],
-  [auth.userGet.path, TARGET_USER],
-  [auth.userDelete.path, TARGET_USER],
-  [auth.userChangePassword.path, TARGET_USER],
-  [auth.userGrantRole.path, USER_AND_ROLE],
-  [auth.userRevokeRole.path, USER_AND_ROLE],
-  [auth.roleAdd.path, TARGET_ROLE],
-  [auth.roleGet.path, TARGET_ROLE],
-  [auth.roleDelete.path, TARGET_ROLE],
-  [auth.roleGrantPermission.path, [...TARGET_ROLE, messageField(2, PERMISSION)]],
+  [auth.authenticate.path, auditFields('etcdserverpb.AuthenticateRequest', { name: USER })],
+  [
+    auth.userAdd.path,
+    auditFields('etcdserverpb.AuthUserAddRequest', {
+      name: USER,
+      options: messageField(USER_OPTIONS),
+    }),
+  ],
+  [auth.userGet.path, auditFields('etcdserverpb.AuthUserGetRequest', { name: USER })],
+  [auth.userDelete.path, auditFields('etcdserverpb.AuthUserDeleteRequest', { name: USER })],
+  [
+    auth.userChangePassword.path,
+    auditFields('etcdserverpb.AuthUserChangePasswordRequest', { name: USER }),
+  ],
+  [
+    auth.userGrantRole.path,
+    auditFields('etcdserverpb.AuthUserGrantRoleRequest', { user: USER, role: ROLE }),
+  ],
+  [
+    auth.userRevokeRole.path,
+    auditFields('etcdserverpb.AuthUserRevokeRoleRequest', { name: USER, role: ROLE }),
+  ],
+  [auth.roleAdd.path, auditFields('etcdserverpb.AuthRoleAddRequest', { name: ROLE })],
+  [auth.roleGet.path, auditFields('etcdserverpb.AuthRoleGetRequest', { role: ROLE })],
+  [auth.roleDelete.path, auditFields('etcdserverpb.AuthRoleDeleteRequest', { role: ROLE })],
+  [
+    auth.roleGrantPermission.path,
+    auditFields('etcdserverpb.AuthRoleGrantPermissionRequest', {
+      name: ROLE,
+      perm: messageField(PERMISSION),
+    }),
+  ],
   [
     auth.roleRevokePermission.path,
-    [...TARGET_ROLE, bytesField(2, 'key'), bytesField(3, 'range_end')],
+    auditFields('etcdserverpb.AuthRoleRevokePermissionRequest', { role: ROLE, ...KEY_RANGE }),
   ],
-  [lock.lock.path, [bytesField(1, 'lock'), idField(2, 'lease')]],
-  [lock.unlock.path, [KEY]],
-  [election.campaign.path, [...ELECTION, idField(2, 'lease')]],
-  [election.proclaim.path, [LEADER_KEY]],
-  [election.leader.path, ELECTION],
-  [election.observe.path, ELECTION],
-  [election.resign.path, [LEADER_KEY]],
-  [health.check.path, [textField(1, 'service')]],
-  [health.watch.path, [textField(1, 'service')]],
+  [lock.lock.path, auditFields('v3lockpb.LockRequest', { name: bytesField('lock'), lease: LEASE })],
+  [lock.unlock.path, auditFields('v3lockpb.UnlockRequest', { key: KEY })],
+  [
+    election.campaign.path,
+    auditFields('v3electionpb.CampaignRequest', { name: ELECTION, lease: LEASE }),
+  ],
+  [election.proclaim.path, auditFields('v3electionpb.ProclaimRequest', { leader: LEADER_KEY })],
+  [election.leader.path, LEADER],
+  [election.observe.path, LEADER],
+  [election.resign.path, auditFields('v3electionpb.ResignRequest', { leader: LEADER_KEY })],
+  [health.check.path, HEALTH],
+  [health.watch.path, HEALTH],
 ]);
 
 /** The response header: the first field of most responses. */
-const HEADER = messageField(1, [numberField(3, 'revision')]);
-const ONLY_HEADER = [HEADER];
+export const HEADER: FieldFormat = messageField(
+  auditFields('etcdserverpb.ResponseHeader', { revision: numberField('revision') }),
+);
+const RANGE_PIECE = messageField(auditFields('etcdserverpb.RangeResponse', { header: HEADER }));
 
 /**
  * The logged response fields of some methods. For all other methods, only the revision in the
@@ -109,11 +167,29 @@ const RESPONSE_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Map<
   string,
   readonly AuditField[]
 >([
-  [kv.rangeStream.path, [messageField(1, ONLY_HEADER)]],
-  [kv.deleteRange.path, [HEADER, countField(2, 'deleted')]],
-  [kv.txn.path, [HEADER, flagField(2, 'succeeded')]],
-  [lease.leaseGrant.path, [HEADER, idField(2, 'granted_lease')]],
-  [lock.lock.path, [HEADER, bytesField(2, 'key')]],
+  [
+    kv.rangeStream.path,
+    auditFields('etcdserverpb.RangeStreamResponse', { range_response: RANGE_PIECE }),
+  ],
+  [
+    kv.deleteRange.path,
+    auditFields('etcdserverpb.DeleteRangeResponse', {
+      header: HEADER,
+      deleted: countField('deleted'),
+    }),
+  ],
+  [
+    kv.txn.path,
+    auditFields('etcdserverpb.TxnResponse', { header: HEADER, succeeded: flagField('succeeded') }),
+  ],
+  [
+    lease.leaseGrant.path,
+    auditFields('etcdserverpb.LeaseGrantResponse', {
+      header: HEADER,
+      ID: idField('granted_lease'),
+    }),
+  ],
+  [lock.lock.path, auditFields('v3lockpb.LockResponse', { header: HEADER, key: KEY })],
   [health.check.path, []],
   [health.list.path, []],
   [health.watch.path, []],

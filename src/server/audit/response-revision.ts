@@ -1,5 +1,8 @@
-const HEADER = (1 << 3) | 2;
-const REVISION = (3 << 3) | 0;
+import { fieldOf } from '../../proto/message-table.js';
+
+/** The header has the same field in all responses. */
+const HEADER = fieldOf('etcdserverpb.PutResponse', 'header').tag;
+const REVISION = fieldOf('etcdserverpb.ResponseHeader', 'revision').tag;
 
 /**
  * Returns the revision in the header of a response that this server encoded; 0 if there is no

@@ -1,21 +1,35 @@
+import { fieldOf } from '../../proto/message-table.js';
 import { BinaryReader } from '../../proto/wire/reader.js';
-import { type AuditField, bytesField, idField, inMessage, readFields } from './field-scan.js';
+import {
+  type AuditField,
+  auditFields,
+  bytesField,
+  idField,
+  inMessage,
+  readFields,
+} from './field-scan.js';
 
-const COMPARE = (1 << 3) | 2;
-const SUCCESS = (2 << 3) | 2;
-const FAILURE = (3 << 3) | 2;
-const REQUEST_TXN = (4 << 3) | 2;
+const COMPARE = fieldOf('etcdserverpb.TxnRequest', 'compare').tag;
+const SUCCESS = fieldOf('etcdserverpb.TxnRequest', 'success').tag;
+const FAILURE = fieldOf('etcdserverpb.TxnRequest', 'failure').tag;
+const REQUEST_RANGE = fieldOf('etcdserverpb.RequestOp', 'request_range').tag;
+const REQUEST_PUT = fieldOf('etcdserverpb.RequestOp', 'request_put').tag;
+const REQUEST_DELETE = fieldOf('etcdserverpb.RequestOp', 'request_delete_range').tag;
+const REQUEST_TXN = fieldOf('etcdserverpb.RequestOp', 'request_txn').tag;
 
-const KEY = bytesField(1, 'key');
-const RANGE_END = bytesField(2, 'range_end');
-const COMPARED = [bytesField(3, 'key'), bytesField(64, 'range_end')];
+const KEY = bytesField('key');
+const KEY_RANGE = { key: KEY, range_end: bytesField('range_end') };
+const COMPARED = auditFields('etcdserverpb.Compare', KEY_RANGE);
 
 /** Maps the tag of an operation in a RequestOp to the operation's name and logged fields. */
 const OPERATIONS: ReadonlyMap<number, readonly [name: string, fields: readonly AuditField[]]> =
   new Map([
-    [(1 << 3) | 2, ['range', [KEY, RANGE_END]]],
-    [(2 << 3) | 2, ['put', [KEY, idField(3, 'lease')]]],
-    [(3 << 3) | 2, ['delete_range', [KEY, RANGE_END]]],
+    [REQUEST_RANGE, ['range', auditFields('etcdserverpb.RangeRequest', KEY_RANGE)]],
+    [
+      REQUEST_PUT,
+      ['put', auditFields('etcdserverpb.PutRequest', { key: KEY, lease: idField('lease') })],
+    ],
+    [REQUEST_DELETE, ['delete_range', auditFields('etcdserverpb.DeleteRangeRequest', KEY_RANGE)]],
   ]);
 
 /** The logged properties of a transaction. */

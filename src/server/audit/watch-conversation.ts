@@ -1,19 +1,28 @@
 import { etcdError, etcdErrorByMessage, GrpcCode } from '../../proto/errors.js';
+import { fieldOf } from '../../proto/message-table.js';
+import { readWatchAnswer, type WatchAnswer } from '../../proto/watch-answer.js';
 import { BinaryReader } from '../../proto/wire/reader.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 import type { AuditedCall } from './audited-call.js';
 import type { AuditedStreamOptions, Conversation } from './conversation.js';
-import { bytesField, inMessage, membersOrNone, numberField, readFields } from './field-scan.js';
+import {
+  auditFields,
+  bytesField,
+  inMessage,
+  membersOrNone,
+  numberField,
+  readFields,
+} from './field-scan.js';
 
-const CREATE = (1 << 3) | 2;
-const CANCEL = (2 << 3) | 2;
-const PROGRESS = (3 << 3) | 2;
-const CANCEL_ID = (1 << 3) | 0;
-const CREATE_FIELDS = [
-  bytesField(1, 'key'),
-  bytesField(2, 'range_end'),
-  numberField(3, 'start_revision'),
-];
+const CREATE = fieldOf('etcdserverpb.WatchRequest', 'create_request').tag;
+const CANCEL = fieldOf('etcdserverpb.WatchRequest', 'cancel_request').tag;
+const PROGRESS = fieldOf('etcdserverpb.WatchRequest', 'progress_request').tag;
+const CANCEL_ID = fieldOf('etcdserverpb.WatchCancelRequest', 'watch_id').tag;
+const CREATE_FIELDS = auditFields('etcdserverpb.WatchCreateRequest', {
+  key: bytesField('key'),
+  range_end: bytesField('range_end'),
+  start_revision: numberField('start_revision'),
+});
 
 interface Question {
   readonly members: string;
@@ -64,7 +73,7 @@ export class WatchConversation implements Conversation {
 
   response(message: Uint8Array, bytes: number): void {
     this.#responseBytes += bytes;
-    const answer = readResponse(message);
+    const answer = readWatchAnswer(message);
     if (answer.created) this.#created(answer, bytes);
     else if (answer.canceled) this.#cancelled(answer, bytes);
   }
@@ -141,51 +150,6 @@ function readCancelledId(reader: BinaryReader): bigint {
     else reader.skip(tag);
   }
   return id;
-}
-
-interface WatchAnswer {
-  watchId: bigint;
-  revision: number;
-  created: boolean;
-  canceled: boolean;
-  compactRevision: number;
-  reason: string;
-}
-
-/**
- * Reads the fields before the events. This is sufficient because the server encodes fields in
- * order.
- */
-function readResponse(message: Uint8Array): WatchAnswer {
-  const reader = new BinaryReader(message);
-  const answer: WatchAnswer = {
-    watchId: 0n,
-    revision: 0,
-    created: false,
-    canceled: false,
-    compactRevision: 0,
-    reason: '',
-  };
-  while (reader.pos < reader.len) {
-    const tag = reader.tag();
-    const number = tag >>> 3;
-    if (number > 6) break;
-    if (number === 1) inMessage(reader, () => readHeader(reader, answer));
-    else if (number === 2) answer.watchId = reader.int64();
-    else if (number === 3) answer.created = reader.bool();
-    else if (number === 4) answer.canceled = reader.bool();
-    else if (number === 5) answer.compactRevision = reader.int64Saturated();
-    else answer.reason = reader.string();
-  }
-  return answer;
-}
-
-function readHeader(reader: BinaryReader, answer: WatchAnswer): void {
-  while (reader.pos < reader.len) {
-    const tag = reader.tag();
-    if (tag >>> 3 === 3) answer.revision = reader.int64Saturated();
-    else reader.skip(tag);
-  }
 }
 
 function watchId({ watchId: id }: WatchAnswer): string {

@@ -4,8 +4,8 @@ import type { CountedBody } from '../../grpc/transport-options.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 import { encodeJson } from '../../proto/json/from-json.js';
 import { JsonError } from '../../proto/json/json-error.js';
-import type { MessageTable } from '../../proto/json/message-table.js';
 import { JsonValueSplitter } from '../../proto/json/value-splitter.js';
+import type { MessageTable } from '../../proto/message-table.js';
 
 /**
  * Maximum size of the JSON form of a message, relative to the encoded message: base64 takes a third

@@ -1,4 +1,4 @@
-import { type MessageTable, messageTable } from '../../proto/json/message-table.js';
+import { type MessageTable, messageTable } from '../../proto/message-table.js';
 import { type RpcDefinition, type RpcKind, SERVICES } from '../../proto/services.js';
 
 /** The RPC behind a path of the gateway. */

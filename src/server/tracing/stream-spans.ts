@@ -1,6 +1,6 @@
 import type { Span } from '@opentelemetry/api';
 import { WatchRequest } from '../../proto/gen/etcdserverpb/rpc.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+import { readWatchAnswer } from '../../proto/watch-answer.js';
 import { type ReadRequestSpan, type RequestSpan, watchSpan } from './request-spans.js';
 import type { StreamFollower } from './traced-stream.js';
 
@@ -91,7 +91,7 @@ export class WatcherSpans implements SpanFollower {
   }
 
   sent(message: Uint8Array): void {
-    const { watchId, created, canceled } = readAnswer(message);
+    const { watchId, created, canceled } = readWatchAnswer(message);
     if (created) {
       const span = this.#created.shift();
       if (canceled) span?.end();
@@ -106,23 +106,4 @@ export class WatcherSpans implements SpanFollower {
     for (const span of [...this.#created.splice(0), ...this.#open.values()]) span.end();
     this.#open.clear();
   }
-}
-
-const WATCH_ID = (2 << 3) | 0;
-const CREATED = (3 << 3) | 0;
-const CANCELED = (4 << 3) | 0;
-
-/** Reads the id and the flags of a WatchResponse, without decoding its events. */
-function readAnswer(message: Uint8Array) {
-  const reader = new BinaryReader(message);
-  const answer = { watchId: 0n, created: false, canceled: false };
-  while (reader.pos < reader.len) {
-    const tag = reader.tag();
-    if (tag > CANCELED) break;
-    if (tag === WATCH_ID) answer.watchId = reader.int64();
-    else if (tag === CREATED) answer.created = reader.bool();
-    else if (tag === CANCELED) answer.canceled = reader.bool();
-    else reader.skip(tag);
-  }
-  return answer;
 }

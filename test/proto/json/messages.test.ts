@@ -7,8 +7,8 @@ import {
   TxnRequest,
 } from '../../../src/proto/gen/etcdserverpb/rpc.js';
 import { encodeJson } from '../../../src/proto/json/from-json.js';
-import { messageTable } from '../../../src/proto/json/message-table.js';
 import { jsonSteps } from '../../../src/proto/json/to-json.js';
+import { messageTable } from '../../../src/proto/message-table.js';
 
 const json = (name: string, pieces: readonly Buffer[]): string =>
   [...jsonSteps(pieces, messageTable(`etcdserverpb.${name}`))].join('');

@@ -11,8 +11,6 @@ import {
 import * as schemas from '../../../src/proto/text/request-schemas.js';
 
 const PROTOS = join(import.meta.dirname, '../../../src/proto/protos');
-/** Fields of other releases, which our .proto files do not contain. */
-const OTHER_RELEASES = ['v2', 'auth_status'];
 
 interface ProtoField {
   readonly name: string;
@@ -68,10 +66,9 @@ function compare(schema: MessageSchema, name: string, seen = new Set<string>()):
   seen.add(name);
   const declared = messages.get(name);
   expect(declared, name).toBeDefined();
-  const own = schema.fields.filter((field) => !OTHER_RELEASES.includes(field.name));
   const plain = ({ name: field, number, rule }: FieldSchema | ProtoField) =>
     `${number} ${field} ${rule}`;
-  expect(own.map(plain).sort(), name).toEqual((declared ?? []).map(plain).sort());
+  expect(schema.fields.map(plain).sort(), name).toEqual((declared ?? []).map(plain).sort());
   for (const field of declared ?? []) {
     const type = schema.byNumber.get(field.number)?.type;
     if (typeof type === 'function') {

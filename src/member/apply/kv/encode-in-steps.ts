@@ -5,10 +5,15 @@ import { encodeRevisionHeader } from '../../../proto/hot/header.js';
 import { encodePutResponse } from '../../../proto/hot/put.js';
 import { appendRangeSummary } from '../../../proto/hot/range.js';
 import { appendTxnResponse, beginTxnResponse } from '../../../proto/hot/txn.js';
+import { fieldOf } from '../../../proto/message-table.js';
 import { MessagePieces } from '../../../proto/wire/message-pieces.js';
 import type { DeleteRangeResult } from './delete-range.js';
 import { AT_ONCE, type RangeResult } from './range.js';
 import type { BranchResult, OperationResult } from './txn.js';
+
+const HEADER = fieldOf('etcdserverpb.RangeResponse', 'header').number;
+const KVS = fieldOf('etcdserverpb.RangeResponse', 'kvs').number;
+const PREV_KVS = fieldOf('etcdserverpb.DeleteRangeResponse', 'prev_kvs').number;
 
 /** Number of KeyValues appended per step. */
 const STEP_KEYS = 256;
@@ -63,8 +68,8 @@ function* encodeOperation({ kind, value }: OperationResult): Steps<Uint8Array | 
 
 function* encodeRange(header: Uint8Array, result: RangeResult): Steps<MessagePieces> {
   const response = new MessagePieces();
-  response.appendField(1, header);
-  yield* appendKeyValues(response, 2, result.keyValues);
+  response.appendField(HEADER, header);
+  yield* appendKeyValues(response, KVS, result.keyValues);
   appendRangeSummary(response, result.more, result.count);
   return response;
 }
@@ -77,7 +82,7 @@ export function* encodeDeleteInSteps(
   const response = new MessagePieces();
   response.append(encodeDeleteRangeResponse(header, deleted, []));
   response.endPiece();
-  yield* appendKeyValues(response, 3, previous);
+  yield* appendKeyValues(response, PREV_KVS, previous);
   return response;
 }
 

@@ -7,12 +7,15 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../proto/gen/etcdserverpb/rpc.js';
 import { appendRangeKeyValue, appendRangeSummary } from '../../../proto/hot/range.js';
+import { fieldOf } from '../../../proto/message-table.js';
 import { MessagePieces } from '../../../proto/wire/message-pieces.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import { isPlainRange } from './plain-range.js';
 import { encodeEntry, fetchLimitOf, hasFilters, passesFilters } from './range.js';
 import { RowTable } from './row-table.js';
+
+const HEADER = fieldOf('etcdserverpb.RangeResponse', 'header').number;
 
 /** Number of keys read from the index at a time. This takes about 0.1 ms. */
 const STEP_KEYS = 128;
@@ -55,7 +58,7 @@ export async function readRangeInSteps(
   pace: ReadPace,
 ): Promise<MessagePieces> {
   const response = new MessagePieces();
-  response.appendField(1, encodeHeader(reader.revision));
+  response.appendField(HEADER, encodeHeader(reader.revision));
   response.endPiece();
   const atRevision = reader.resolveRevision(request.revision);
   const range: RangeSteps = { reader, request, atRevision, response, pace };

@@ -10,6 +10,7 @@ import {
   ClusterVersionSetRequest,
   DowngradeInfoSetRequest,
 } from "../membershippb/membership.js";
+import { Request } from "./etcdserver.js";
 import {
   AlarmRequest,
   AuthDisableRequest,
@@ -20,6 +21,7 @@ import {
   AuthRoleGrantPermissionRequest,
   AuthRoleListRequest,
   AuthRoleRevokePermissionRequest,
+  AuthStatusRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
   AuthUserDeleteRequest,
@@ -56,6 +58,8 @@ export interface EmptyResponse {
 
 export interface InternalRaftRequest {
   ID: bigint;
+  /** up to 3.6 */
+  v2: Request | undefined;
   range: RangeRequest | undefined;
   put: PutRequest | undefined;
   deleteRange: DeleteRangeRequest | undefined;
@@ -70,7 +74,11 @@ export interface InternalRaftRequest {
   leaseCheckpoint: LeaseCheckpointRequest | undefined;
   header: RequestHeader | undefined;
   authEnable: AuthEnableRequest | undefined;
-  authDisable: AuthDisableRequest | undefined;
+  authDisable:
+    | AuthDisableRequest
+    | undefined;
+  /** since 3.5 */
+  authStatus: AuthStatusRequest | undefined;
   authenticate: InternalAuthenticateRequest | undefined;
   authUserAdd: AuthUserAddRequest | undefined;
   authUserDelete: AuthUserDeleteRequest | undefined;
@@ -257,6 +265,7 @@ export const EmptyResponse: MessageCodec<EmptyResponse> = {
 function createBaseInternalRaftRequest(): InternalRaftRequest {
   return {
     ID: 0n,
+    v2: undefined,
     range: undefined,
     put: undefined,
     deleteRange: undefined,
@@ -269,6 +278,7 @@ function createBaseInternalRaftRequest(): InternalRaftRequest {
     header: undefined,
     authEnable: undefined,
     authDisable: undefined,
+    authStatus: undefined,
     authenticate: undefined,
     authUserAdd: undefined,
     authUserDelete: undefined,
@@ -298,6 +308,9 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
   encode(message: InternalRaftRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
       writer.uint32(8).uint64(message.ID);
+    }
+    if (message.v2 !== undefined) {
+      Request.encode(message.v2, writer.uint32(18).fork()).join();
     }
     if (message.range !== undefined) {
       RangeRequest.encode(message.range, writer.uint32(26).fork()).join();
@@ -334,6 +347,9 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
     }
     if (message.authDisable !== undefined) {
       AuthDisableRequest.encode(message.authDisable, writer.uint32(8090).fork()).join();
+    }
+    if (message.authStatus !== undefined) {
+      AuthStatusRequest.encode(message.authStatus, writer.uint32(8106).fork()).join();
     }
     if (message.authenticate !== undefined) {
       InternalAuthenticateRequest.encode(message.authenticate, writer.uint32(8098).fork()).join();
@@ -406,6 +422,14 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
           }
 
           message.ID = reader.uint64();
+          continue;
+        }
+        case 2: {
+          if (tag !== 18) {
+            break;
+          }
+
+          message.v2 = Request.decode(reader, reader.lengthPrefix());
           continue;
         }
         case 3: {
@@ -502,6 +526,14 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
           }
 
           message.authDisable = AuthDisableRequest.decode(reader, reader.lengthPrefix());
+          continue;
+        }
+        case 1013: {
+          if (tag !== 8106) {
+            break;
+          }
+
+          message.authStatus = AuthStatusRequest.decode(reader, reader.lengthPrefix());
           continue;
         }
         case 1012: {

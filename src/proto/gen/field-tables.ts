@@ -7,7 +7,7 @@
 export type FieldRow = readonly [number, string, string, string?];
 
 /** The fields of each message, in the order of their declaration. */
-export const MESSAGE_FIELDS: Readonly<Record<string, readonly FieldRow[]>> = {
+export const MESSAGE_FIELDS = {
   'authpb.UserAddOptions': [
     [1, 'no_password', 'bool'],
   ],
@@ -25,6 +25,29 @@ export const MESSAGE_FIELDS: Readonly<Record<string, readonly FieldRow[]>> = {
   'authpb.Role': [
     [1, 'name', 'bytes'],
     [2, 'keyPermission', 'authpb.Permission', 'repeated'],
+  ],
+  'etcdserverpb.Request': [
+    [1, 'ID', 'uint64'],
+    [2, 'Method', 'string'],
+    [3, 'Path', 'string'],
+    [4, 'Val', 'string'],
+    [5, 'Dir', 'bool'],
+    [6, 'PrevValue', 'string'],
+    [7, 'PrevIndex', 'uint64'],
+    [8, 'PrevExist', 'bool'],
+    [9, 'Expiration', 'int64'],
+    [10, 'Wait', 'bool'],
+    [11, 'Since', 'uint64'],
+    [12, 'Recursive', 'bool'],
+    [13, 'Sorted', 'bool'],
+    [14, 'Quorum', 'bool'],
+    [15, 'Time', 'int64'],
+    [16, 'Stream', 'bool'],
+    [17, 'Refresh', 'bool'],
+  ],
+  'etcdserverpb.Metadata': [
+    [1, 'NodeID', 'uint64'],
+    [2, 'ClusterID', 'uint64'],
   ],
   'mvccpb.KeyValue': [
     [1, 'key', 'bytes'],
@@ -443,6 +466,163 @@ export const MESSAGE_FIELDS: Readonly<Record<string, readonly FieldRow[]>> = {
   'etcdserverpb.AuthRoleRevokePermissionResponse': [
     [1, 'header', 'etcdserverpb.ResponseHeader'],
   ],
+  'membershippb.RaftAttributes': [
+    [1, 'peer_urls', 'string', 'repeated'],
+    [2, 'is_learner', 'bool'],
+  ],
+  'membershippb.Attributes': [
+    [1, 'name', 'string'],
+    [2, 'client_urls', 'string', 'repeated'],
+  ],
+  'membershippb.Member': [
+    [1, 'ID', 'uint64'],
+    [2, 'raft_attributes', 'membershippb.RaftAttributes'],
+    [3, 'member_attributes', 'membershippb.Attributes'],
+  ],
+  'membershippb.ClusterVersionSetRequest': [
+    [1, 'ver', 'string'],
+  ],
+  'membershippb.ClusterMemberAttrSetRequest': [
+    [1, 'member_ID', 'uint64'],
+    [2, 'member_attributes', 'membershippb.Attributes'],
+  ],
+  'membershippb.DowngradeInfoSetRequest': [
+    [1, 'enabled', 'bool'],
+    [2, 'ver', 'string'],
+  ],
+  'etcdserverpb.RequestHeader': [
+    [1, 'ID', 'uint64'],
+    [2, 'username', 'string'],
+    [3, 'auth_revision', 'uint64'],
+  ],
+  'etcdserverpb.InternalAuthenticateRequest': [
+    [1, 'name', 'string'],
+    [2, 'password', 'string'],
+    [3, 'simple_token', 'string'],
+  ],
+  'etcdserverpb.EmptyResponse': [],
+  'etcdserverpb.InternalRaftRequest': [
+    [1, 'ID', 'uint64'],
+    [2, 'v2', 'etcdserverpb.Request'],
+    [3, 'range', 'etcdserverpb.RangeRequest'],
+    [4, 'put', 'etcdserverpb.PutRequest'],
+    [5, 'delete_range', 'etcdserverpb.DeleteRangeRequest'],
+    [6, 'txn', 'etcdserverpb.TxnRequest'],
+    [7, 'compaction', 'etcdserverpb.CompactionRequest'],
+    [8, 'lease_grant', 'etcdserverpb.LeaseGrantRequest'],
+    [9, 'lease_revoke', 'etcdserverpb.LeaseRevokeRequest'],
+    [10, 'alarm', 'etcdserverpb.AlarmRequest'],
+    [11, 'lease_checkpoint', 'etcdserverpb.LeaseCheckpointRequest'],
+    [100, 'header', 'etcdserverpb.RequestHeader'],
+    [1000, 'auth_enable', 'etcdserverpb.AuthEnableRequest'],
+    [1011, 'auth_disable', 'etcdserverpb.AuthDisableRequest'],
+    [1013, 'auth_status', 'etcdserverpb.AuthStatusRequest'],
+    [1012, 'authenticate', 'etcdserverpb.InternalAuthenticateRequest'],
+    [1100, 'auth_user_add', 'etcdserverpb.AuthUserAddRequest'],
+    [1101, 'auth_user_delete', 'etcdserverpb.AuthUserDeleteRequest'],
+    [1102, 'auth_user_get', 'etcdserverpb.AuthUserGetRequest'],
+    [1103, 'auth_user_change_password', 'etcdserverpb.AuthUserChangePasswordRequest'],
+    [1104, 'auth_user_grant_role', 'etcdserverpb.AuthUserGrantRoleRequest'],
+    [1105, 'auth_user_revoke_role', 'etcdserverpb.AuthUserRevokeRoleRequest'],
+    [1106, 'auth_user_list', 'etcdserverpb.AuthUserListRequest'],
+    [1107, 'auth_role_list', 'etcdserverpb.AuthRoleListRequest'],
+    [1200, 'auth_role_add', 'etcdserverpb.AuthRoleAddRequest'],
+    [1201, 'auth_role_delete', 'etcdserverpb.AuthRoleDeleteRequest'],
+    [1202, 'auth_role_get', 'etcdserverpb.AuthRoleGetRequest'],
+    [1203, 'auth_role_grant_permission', 'etcdserverpb.AuthRoleGrantPermissionRequest'],
+    [1204, 'auth_role_revoke_permission', 'etcdserverpb.AuthRoleRevokePermissionRequest'],
+    [1300, 'cluster_version_set', 'membershippb.ClusterVersionSetRequest'],
+    [1301, 'cluster_member_attr_set', 'membershippb.ClusterMemberAttrSetRequest'],
+    [1302, 'downgrade_info_set', 'membershippb.DowngradeInfoSetRequest'],
+    [9900, 'downgrade_version_test', 'etcdserverpb.DowngradeVersionTestRequest'],
+  ],
+  'grpc.health.v1.HealthCheckRequest': [
+    [1, 'service', 'string'],
+  ],
+  'grpc.health.v1.HealthCheckResponse': [
+    [1, 'status', 'grpc.health.v1.HealthCheckResponse.ServingStatus'],
+  ],
+  'grpc.health.v1.HealthListRequest': [],
+  'grpc.health.v1.HealthListResponse': [
+    [1, 'statuses', 'grpc.health.v1.HealthListResponse.StatusesEntry', 'repeated'],
+  ],
+  'grpc.health.v1.HealthListResponse.StatusesEntry': [
+    [1, 'key', 'string'],
+    [2, 'value', 'grpc.health.v1.HealthCheckResponse'],
+  ],
+  'leasepb.Lease': [
+    [1, 'ID', 'int64'],
+    [2, 'TTL', 'int64'],
+    [3, 'RemainingTTL', 'int64'],
+  ],
+  'leasepb.LeaseInternalRequest': [
+    [1, 'LeaseTimeToLiveRequest', 'etcdserverpb.LeaseTimeToLiveRequest'],
+  ],
+  'leasepb.LeaseInternalResponse': [
+    [1, 'LeaseTimeToLiveResponse', 'etcdserverpb.LeaseTimeToLiveResponse'],
+  ],
+  'raftpb.Entry': [
+    [1, 'Type', 'raftpb.EntryType'],
+    [2, 'Term', 'uint64'],
+    [3, 'Index', 'uint64'],
+    [4, 'Data', 'bytes'],
+  ],
+  'raftpb.SnapshotMetadata': [
+    [1, 'conf_state', 'raftpb.ConfState'],
+    [2, 'index', 'uint64'],
+    [3, 'term', 'uint64'],
+  ],
+  'raftpb.Snapshot': [
+    [1, 'data', 'bytes'],
+    [2, 'metadata', 'raftpb.SnapshotMetadata'],
+  ],
+  'raftpb.Message': [
+    [1, 'type', 'raftpb.MessageType'],
+    [2, 'to', 'uint64'],
+    [3, 'from', 'uint64'],
+    [4, 'term', 'uint64'],
+    [5, 'logTerm', 'uint64'],
+    [6, 'index', 'uint64'],
+    [7, 'entries', 'raftpb.Entry', 'repeated'],
+    [8, 'commit', 'uint64'],
+    [9, 'snapshot', 'raftpb.Snapshot'],
+    [10, 'reject', 'bool'],
+    [11, 'rejectHint', 'uint64'],
+    [12, 'context', 'bytes'],
+    [13, 'vote', 'uint64'],
+    [14, 'responses', 'raftpb.Message', 'repeated'],
+  ],
+  'raftpb.HardState': [
+    [1, 'term', 'uint64'],
+    [2, 'vote', 'uint64'],
+    [3, 'commit', 'uint64'],
+  ],
+  'raftpb.ConfState': [
+    [1, 'voters', 'uint64', 'repeated'],
+    [2, 'learners', 'uint64', 'repeated'],
+    [3, 'voters_outgoing', 'uint64', 'repeated'],
+    [4, 'learners_next', 'uint64', 'repeated'],
+    [5, 'auto_leave', 'bool'],
+  ],
+  'raftpb.ConfChange': [
+    [1, 'id', 'uint64'],
+    [2, 'type', 'raftpb.ConfChangeType'],
+    [3, 'node_id', 'uint64'],
+    [4, 'context', 'bytes'],
+  ],
+  'raftpb.ConfChangeSingle': [
+    [1, 'type', 'raftpb.ConfChangeType'],
+    [2, 'node_id', 'uint64'],
+  ],
+  'raftpb.ConfChangeV2': [
+    [1, 'transition', 'raftpb.ConfChangeTransition'],
+    [2, 'changes', 'raftpb.ConfChangeSingle', 'repeated'],
+    [3, 'context', 'bytes'],
+  ],
+  'snappb.snapshot': [
+    [1, 'crc', 'uint32'],
+    [2, 'data', 'bytes'],
+  ],
   'v3electionpb.CampaignRequest': [
     [1, 'name', 'bytes'],
     [2, 'lease', 'int64'],
@@ -492,7 +672,17 @@ export const MESSAGE_FIELDS: Readonly<Record<string, readonly FieldRow[]>> = {
   'v3lockpb.UnlockResponse': [
     [1, 'header', 'etcdserverpb.ResponseHeader'],
   ],
-};
+  'walpb.Record': [
+    [1, 'type', 'int64'],
+    [2, 'crc', 'uint32'],
+    [3, 'data', 'bytes'],
+  ],
+  'walpb.Snapshot': [
+    [1, 'index', 'uint64'],
+    [2, 'term', 'uint64'],
+    [3, 'conf_state', 'raftpb.ConfState'],
+  ],
+} as const;
 
 /** The values of each enum. */
 export const ENUM_VALUES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
@@ -506,4 +696,9 @@ export const ENUM_VALUES: Readonly<Record<string, Readonly<Record<string, number
   'etcdserverpb.WatchCreateRequest.FilterType': { NOPUT: 0, NODELETE: 1 },
   'etcdserverpb.AlarmRequest.AlarmAction': { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 },
   'etcdserverpb.DowngradeRequest.DowngradeAction': { VALIDATE: 0, ENABLE: 1, CANCEL: 2 },
+  'grpc.health.v1.HealthCheckResponse.ServingStatus': { UNKNOWN: 0, SERVING: 1, NOT_SERVING: 2, SERVICE_UNKNOWN: 3 },
+  'raftpb.EntryType': { EntryNormal: 0, EntryConfChange: 1, EntryConfChangeV2: 2 },
+  'raftpb.MessageType': { MsgHup: 0, MsgBeat: 1, MsgProp: 2, MsgApp: 3, MsgAppResp: 4, MsgVote: 5, MsgVoteResp: 6, MsgSnap: 7, MsgHeartbeat: 8, MsgHeartbeatResp: 9, MsgUnreachable: 10, MsgSnapStatus: 11, MsgCheckQuorum: 12, MsgTransferLeader: 13, MsgTimeoutNow: 14, MsgReadIndex: 15, MsgReadIndexResp: 16, MsgPreVote: 17, MsgPreVoteResp: 18, MsgStorageAppend: 19, MsgStorageAppendResp: 20, MsgStorageApply: 21, MsgStorageApplyResp: 22, MsgForgetLeader: 23 },
+  'raftpb.ConfChangeType': { ConfChangeAddNode: 0, ConfChangeRemoveNode: 1, ConfChangeUpdateNode: 2, ConfChangeAddLearnerNode: 3 },
+  'raftpb.ConfChangeTransition': { ConfChangeTransitionAuto: 0, ConfChangeTransitionJointImplicit: 1, ConfChangeTransitionJointExplicit: 2 },
 };
