@@ -6,17 +6,17 @@ import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
 import { CommandBench } from './command-bench.js';
 import { FilesBench } from './files-bench.js';
+import { FlagBench } from './flag-bench.js';
 import type { LoadResult } from './load/job.js';
 import { runLoad } from './load-process.js';
 import { OfflineBench } from './offline-bench.js';
 import type { BenchOptions, ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
-import { type CostPair, costFigures, type Figure, plainFigure, rateFigure } from './results.js';
+import { type Figure, plainFigure, rateFigure } from './results.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
 import type { ToolName } from './tool-process.js';
 import { verifySemantics } from './verify.js';
 import {
-  AUDITED_WORKLOADS,
   cacheWarmUp,
   fillLoad,
   grantLoad,
@@ -32,7 +32,6 @@ const MEBIBYTE = 2 ** 20;
 const PAUSE_MILLIS = 500;
 const MEMORY_TARGET = { most: 0.7 };
 const RESTART_TARGET = { most: 0.6 };
-const AUDIT_TARGET = { least: 0.9 };
 
 /** The programs that the benchmark starts. */
 export interface BenchPrograms {
@@ -52,6 +51,7 @@ export class Bench {
   readonly #directory: string;
   readonly #servers = new Set<ServerProcess>();
   readonly #clusterRates: ClusterBench;
+  readonly #flags: FlagBench;
   readonly #files: FilesBench;
   readonly #backups: BackupBench;
   readonly #offline: OfflineBench;
@@ -78,13 +78,14 @@ export class Bench {
       options,
       directory: this.#directory,
       progress,
-      create: (kind, label) => this.#create(kind, label),
+      create: (kind, label, flags = []) => this.#create(kind, label, { flags }),
       end: (server) => this.#end(server),
       tool: (kind, name) => this.#tool(kind, name),
       load: (server, load) => this.#load(server, load),
       attempt: (what, work) => this.#attempt(what, work),
       pause,
     };
+    this.#flags = new FlagBench(parts);
     this.#files = new FilesBench(parts);
     this.#backups = new BackupBench(parts);
     this.#offline = new OfflineBench(parts);
@@ -99,9 +100,7 @@ export class Bench {
   async run(): Promise<Figure[]> {
     const figures: Figure[] = [];
     for (const group of this.#groups()) figures.push(...(await this.#rates(group)));
-    if (this.#options.only.includes('audit') && this.#options.servers.includes('ours')) {
-      figures.push(...(await this.#auditCost()));
-    }
+    figures.push(...(await this.#flags.run()));
     if (this.#options.only.includes('cluster')) figures.push(...(await this.#clusterRates.run()));
     if (this.#options.only.includes('million')) figures.push(...(await this.#memoryAndRestart()));
     if (this.#options.only.some((name) => name === 'files' || name === 'snapshot'))
@@ -208,61 +207,6 @@ export class Bench {
         target: target === undefined ? undefined : { least: target },
       },
       results,
-    );
-  }
-
-  /**
-   * Measures the cost of the audit log by comparing two etcdkit servers, with the log on and off.
-   */
-  async #auditCost(): Promise<Figure[]> {
-    const figures: Figure[] = [];
-    await this.#attempt('ours, audit', async () => {
-      const without = await this.#create('ours', 'unaudited');
-      const file = join(this.#directory, 'audit.log');
-      const audited = await this.#create('ours', 'audited', { flags: [`--audit-log=${file}`] });
-      for (const server of [without, audited]) {
-        await server.start();
-        await this.#load(server, fillLoad(this.#options.keys));
-      }
-      for (const workload of AUDITED_WORKLOADS) {
-        figures.push(...(await this.#auditCostOf(workload, audited, without)));
-      }
-    });
-    for (const server of this.#servers) await this.#end(server);
-    return figures;
-  }
-
-  async #auditCostOf(
-    { title, unit, load }: RateWorkload,
-    audited: ServerProcess,
-    without: ServerProcess,
-  ): Promise<Figure[]> {
-    const { seconds, keys, runs } = this.#options;
-    const pairs: CostPair[] = [];
-    for (let run = 0; run < runs; run++) {
-      const order = run % 2 === 0 ? [audited, without] : [without, audited];
-      const results = new Map<ServerProcess, LoadResult>();
-      for (const server of order) {
-        await pause();
-        results.set(server, await this.#load(server, load({ seconds, keys, run })));
-      }
-      const [first, second] = [results.get(audited), results.get(without)];
-      if (first !== undefined && second !== undefined) {
-        pairs.push({ with: first, without: second });
-        const rates = [first, second].map((result) =>
-          Math.round(result.completed / result.seconds),
-        );
-        this.#progress(`${title}: ${rates[0]} ${unit} with an audit log, ${rates[1]} without`);
-      }
-    }
-    return costFigures(
-      {
-        workload: 'audit',
-        title: `${title}: share of the rate that remains with an audit log`,
-        unit,
-        target: AUDIT_TARGET,
-      },
-      pairs,
     );
   }
 

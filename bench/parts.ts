@@ -11,7 +11,11 @@ export interface BenchParts {
   readonly directory: string;
   readonly progress: (text: string) => void;
   /** Creates a server without starting it. */
-  readonly create: (kind: ServerKind, label: string) => Promise<ServerProcess>;
+  readonly create: (
+    kind: ServerKind,
+    label: string,
+    flags?: readonly string[],
+  ) => Promise<ServerProcess>;
   readonly end: (server: ServerProcess) => Promise<void>;
   readonly tool: (kind: ServerKind, name: ToolName) => ServerProgram;
   readonly load: (server: ServerProcess, load: Load) => Promise<LoadResult>;

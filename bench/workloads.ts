@@ -28,6 +28,7 @@ export const WORKLOAD_NAMES = [
   'large-put',
   'large-get',
   'audit',
+  'transport',
   'million',
   'cluster',
   'snapshot',
@@ -268,6 +269,11 @@ export const RATE_WORKLOADS: readonly RateWorkload[] = [
 const AUDITED_NAMES: readonly WorkloadName[] = ['put', 'get', 'get-serializable'];
 export const AUDITED_WORKLOADS: readonly RateWorkload[] = RATE_WORKLOADS.filter(({ name }) =>
   AUDITED_NAMES.includes(name),
+);
+
+/** The workloads that are measured with both values of `--grpc-transport`. */
+export const TRANSPORT_WORKLOADS: readonly RateWorkload[] = RATE_WORKLOADS.filter(({ name }) =>
+  ['put', 'get'].includes(name),
 );
 
 /**
