@@ -24,6 +24,7 @@ import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { SourceCommand } from '../cli/source-command.js';
+import { type Colours, coloursFor } from '../platform/colours.js';
 import { nodeFs } from '../platform/node-fs.js';
 import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
 import { prefixRange } from '../sources/source.js';
@@ -96,6 +97,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       right.state.timeMillis === undefined &&
       (left.name === undefined || !(await needsUnpacking(left.name)));
     const names = isShared ? [older] : [older, newer];
+    const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
     const counts = { added: 0, removed: 0, changed: 0 };
     await this.withSources(names, range, async ([first, second = first]) => {
       if (first === undefined || second === undefined) return;
@@ -106,7 +108,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
         for (const difference of batch) counts[difference.kind]++;
         const lines = batch.map((each) =>
           format === undefined
-            ? textOf(each, flags)
+            ? textOf(each, flags, colours)
             : differenceRecord(each, format, flags['show-secrets']),
         );
         await this.write(lines.join(''));
@@ -144,15 +146,28 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
 
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const;
 
-function textOf(difference: ContentDifference, flags: FlagValues<typeof FLAGS>): string {
+/** Colours a line by its first character. Keys and values in it are escaped already. */
+function coloured(line: string, { green, red, yellow, cyan }: Colours): string {
+  const styles: Record<string, Colours> = { '+': green, '-': red, '~': yellow, '@': cyan };
+  return styles[line.charAt(0)]?.(line) ?? line;
+}
+
+function textOf(
+  difference: ContentDifference,
+  flags: FlagValues<typeof FLAGS>,
+  colours: Colours,
+): string {
   const { kind, before, after } = difference;
   const key = shownKey(difference.key);
   const facts = [before, after].flatMap((keyValue) => (keyValue ? [factsOf(keyValue)] : []));
-  if (flags.summary) return `${SIGNS[kind]} ${key} (${facts.join(' -> ')})\n`;
+  if (flags.summary) {
+    return `${coloured(`${SIGNS[kind]} ${key} (${facts.join(' -> ')})`, colours)}\n`;
+  }
   const nameOf = (keyValue: KeyValue | undefined) =>
     keyValue === undefined ? '/dev/null' : `${key}\t${factsOf(keyValue)}`;
   const lines = contentDiff(before, after, flags['show-secrets']);
-  return `${[`--- ${nameOf(before)}`, `+++ ${nameOf(after)}`, ...lines].join('\n')}\n`;
+  const names = colours.bold(`--- ${nameOf(before)}\n+++ ${nameOf(after)}`);
+  return `${[names, ...lines.map((line) => coloured(line, colours))].join('\n')}\n`;
 }
 
 function factsOf({ modRevision, version, value, lease }: KeyValue): string {

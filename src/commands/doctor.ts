@@ -9,6 +9,7 @@ import { withProgress } from '../cli/reading.js';
 import type { Session } from '../cli/session.js';
 import { writeTextFile } from '../cli/text-file.js';
 import type { DirectoryFacts, Facts } from '../doctor/facts.js';
+import { coloursFor } from '../platform/colours.js';
 import { nodeFs } from '../platform/node-fs.js';
 import { isEndpoint } from '../sources/endpoint-text.js';
 
@@ -54,8 +55,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         await writeTextFile(flags.bundle, bundleJson(facts, flags['key-names'], diagnose));
       }
       const verdicts = diagnose(facts);
+      const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
       await this.write(
-        format === 'json' ? reportJson(facts, verdicts) : reportText(facts, verdicts),
+        format === 'json' ? reportJson(facts, verdicts) : reportText(facts, verdicts, colours),
       );
       if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
     });

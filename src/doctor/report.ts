@@ -1,12 +1,22 @@
 import { humanizeBytes, isPrintable, quoteGo } from '../base/go-format.js';
+import { type Colours, NO_COLOURS } from '../platform/colours.js';
 import { answering, nameOf, OTHER_FLAGS, startCommand } from './advice.js';
 import type { DirectoryFacts, Facts } from './facts.js';
 import { isReplaced } from './member-state.js';
 import type { Step, Verdict } from './verdict.js';
 
+/** A line of the report, with a colour if it should stand out. */
+type Line =
+  | string
+  | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
+
 /** Formats the result for a terminal. */
-export function reportText(facts: Facts, verdicts: readonly Verdict[]): string {
-  const lines = [
+export function reportText(
+  facts: Facts,
+  verdicts: readonly Verdict[],
+  colours: Colours = NO_COLOURS,
+): string {
+  const lines: Line[] = [
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
     ...(verdicts.length === 0
       ? [
@@ -16,26 +26,34 @@ export function reportText(facts: Facts, verdicts: readonly Verdict[]): string {
       : []),
     ...facts.omissions
       .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
-      .map((text) => `Not examined: ${text}`),
+      .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
   ];
-  // Quote unprintable lines: member names and keys may contain control characters.
-  const safe = lines.map((line) => (isPrintable(line) ? line : quoteGo(line)));
-  return `${safe.join('\n').trimEnd()}\n`;
+  const shown = lines.map((line) =>
+    typeof line === 'string' ? safe(line) : colours[line.colour](safe(line.text)),
+  );
+  return `${shown.join('\n').trimEnd()}\n`;
 }
 
-function verdictLines({ title, evidence, next }: Verdict, number: number): readonly string[] {
+/** Quotes an unprintable line: member names and keys may contain control characters. */
+function safe(line: string): string {
+  return isPrintable(line) ? line : quoteGo(line);
+}
+
+function verdictLines({ title, evidence, next }: Verdict, number: number): readonly Line[] {
   return [
-    `${number}. ${title}`,
+    { text: `${number}. ${title}`, colour: 'red' },
     ...evidence.map((text) => `   - ${text}`),
     ...next.flatMap(stepLines),
   ];
 }
 
-function stepLines({ text, command }: Step): readonly string[] {
-  return command === undefined ? [`   ${text}.`] : [`   ${text}:`, `     ${command}`];
+function stepLines({ text, command }: Step): readonly Line[] {
+  return command === undefined
+    ? [`   ${text}.`]
+    : [`   ${text}:`, { text: `     ${command}`, colour: 'cyan' }];
 }
 
-function healthyLines(facts: Facts): readonly string[] {
+function healthyLines(facts: Facts): readonly Line[] {
   const servers = answering(facts);
   if (servers.length === 0) return [];
   const versions = new Set(servers.map(({ status }) => status?.version));
@@ -43,14 +61,17 @@ function healthyLines(facts: Facts): readonly string[] {
   const members = servers.length === 1 ? '1 member' : `${servers.length} members`;
   const database = humanizeBytes(Math.max(...sizes));
   return [
-    `No problem found: ${members}, version ${[...versions].join(' and ')}, database ${database}.`,
+    {
+      text: `No problem found: ${members}, version ${[...versions].join(' and ')}, database ${database}.`,
+      colour: 'green',
+    },
   ];
 }
 
-function soundLines(facts: Facts, directory: DirectoryFacts): readonly string[] {
+function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   const { path, isInUse, self, members } = directory;
   if (isInUse) return [`A server is using ${path}: let the doctor ask it at its endpoint.`];
-  if (self === undefined) return [`No problem found in ${path}.`];
+  if (self === undefined) return [{ text: `No problem found in ${path}.`, colour: 'green' }];
   if (isReplaced(facts, directory)) {
     return [
       `${path} is no longer needed: ${nameOf(self)} has joined the cluster again without it.`,
@@ -63,8 +84,11 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly string[] 
       ? ''
       : ` It serves when ${needed} of ${others.join(', ')} also ${needed === 1 ? 'runs' : 'run'}.`;
   return [
-    `No problem found in ${path}. Start the member ${OTHER_FLAGS}.${waits}`,
-    `  ${startCommand(directory, self)}`,
+    {
+      text: `No problem found in ${path}. Start the member ${OTHER_FLAGS}.${waits}`,
+      colour: 'green',
+    },
+    { text: `  ${startCommand(directory, self)}`, colour: 'cyan' },
   ];
 }
 

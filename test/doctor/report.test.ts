@@ -1,8 +1,10 @@
+import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { busiestClients, parseConnections } from '../../src/doctor/collect/client-traffic.js';
 import { observations, parseMetrics, total } from '../../src/doctor/metrics.js';
 import { bundleJson, reportText } from '../../src/doctor/report.js';
 import { diagnose } from '../../src/doctor/rules/diagnose.js';
+import { BASIC_COLOURS } from '../../src/platform/colours.js';
 import { cluster, member, server, silentServer } from './facts.js';
 
 describe('the report', () => {
@@ -20,6 +22,9 @@ describe('the report', () => {
     const members = [member(1), member(2), member(3, { name: 'm\x1b[31m3' })];
     const facts = cluster([server(1), server(2), silentServer(3)], { members });
     expect(reportText(facts, diagnose(facts))).not.toContain('\x1b');
+    const coloured = reportText(facts, diagnose(facts), BASIC_COLOURS);
+    expect(coloured).toContain('\x1b[31m"1. m\\x1b[31m3 does not run"\x1b[39m');
+    expect(stripVTControlCharacters(coloured)).toBe(reportText(facts, diagnose(facts)));
   });
 });
 

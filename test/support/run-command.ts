@@ -16,6 +16,8 @@ export interface CommandOptions {
   readonly stdin?: string;
   /** Whether stderr is a terminal. Default: no. */
   readonly errorIsTerminal?: boolean;
+  /** Whether stdout is a terminal. Default: no. */
+  readonly outIsTerminal?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -29,13 +31,19 @@ export interface CommandResult {
 export async function runCommand(
   command: CommandClass,
   argv: readonly string[],
-  { stdin = '', errorIsTerminal = false, environment = {} }: CommandOptions = {},
+  {
+    stdin = '',
+    errorIsTerminal = false,
+    outIsTerminal = false,
+    environment = {},
+  }: CommandOptions = {},
 ): Promise<CommandResult> {
   const output = { stdout: '', stderr: '' };
   const terminal = {
     environment,
     stdin: Readable.from(stdin === '' ? [] : [stdin], { objectMode: false }),
     errorIsTerminal,
+    outIsTerminal,
     out: (content: string | Uint8Array) => {
       output.stdout += Buffer.from(content).toString();
     },

@@ -28,5 +28,5 @@ it('breaks long texts into lines', () => {
 it('writes no control characters, and no styles if colour is off', () => {
   const line = [{ text: 'a\x1b[31m\x07\u202e\u009bb', style: 'bad' as const }, { text: 'rest' }];
   expect(ansiLine(line, 80, false)).toBe('a\ufffd[31m\ufffd\ufffd\ufffdbrest');
-  expect(ansiLine(line, 3, true)).toBe('\x1b[31ma\ufffd…\x1b[m');
+  expect(ansiLine(line, 3, true)).toBe('\x1b[31ma\ufffd…\x1b[39m');
 });

@@ -1,7 +1,7 @@
-import { Chalk } from 'chalk';
 import { isError } from '../../base/errors.js';
 import type { LogFields, LogLevel } from '../../base/logger.js';
 import { safeJsonString } from '../../base/plain-value.js';
+import { BASIC_COLOURS, NO_COLOURS } from '../../platform/colours.js';
 
 /** One log line before it is formatted. */
 export interface LogEntry {
@@ -55,7 +55,7 @@ export const encodeConsole: LogEncoder = (entry) => {
  * @param hasColours colour the level by severity, and dim less important parts
  */
 export function terminalEncoder(hasColours: boolean): LogEncoder {
-  const chalk = new Chalk({ level: hasColours ? 1 : 0 });
+  const chalk = hasColours ? BASIC_COLOURS : NO_COLOURS;
   const { dim } = chalk;
   const levels: Readonly<Record<LogLevel, (text: string) => string>> = {
     debug: chalk.gray,

@@ -1,13 +1,13 @@
+import { BASIC_COLOURS } from '../../platform/colours.js';
 import { clipped, type Line, lineText, type Style, textWidth } from '../view/line.js';
 
-/** Codes that select a style. `selected` is inverted, so it is visible on every background. */
-const CODES: Readonly<Record<Style, string>> = {
-  title: '\x1b[1m',
-  dim: '\x1b[2m',
-  selected: '\x1b[7m',
-  bad: '\x1b[31m',
+/** `selected` is inverted, so it is visible on every background. */
+const STYLES: Readonly<Record<Style, (text: string) => string>> = {
+  title: BASIC_COLOURS.bold,
+  dim: BASIC_COLOURS.dim,
+  selected: BASIC_COLOURS.inverse,
+  bad: BASIC_COLOURS.red,
 };
-const USUAL = '\x1b[m';
 
 /** Matches control characters and other invisible characters, which a terminal could interpret. */
 const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu;
@@ -24,7 +24,7 @@ export function ansiLine(line: Line, columns: number, hasColour: boolean): strin
   for (const { text, style } of spans) {
     const safe = clipped(text.replace(UNPRINTABLE, '\ufffd'), left);
     left -= textWidth(safe);
-    shown += style === undefined || !hasColour ? safe : `${CODES[style]}${safe}${USUAL}`;
+    shown += style === undefined || !hasColour ? safe : STYLES[style](safe);
   }
   return shown;
 }
