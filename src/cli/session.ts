@@ -3,6 +3,7 @@ import type { CallOptions } from '../client/caller.js';
 import { Client, type ClientOptions } from '../client/client.js';
 import { type ConnectionDiagnosis, diagnosisText } from '../client/diagnosis.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../client/errors.js';
+import type { Connector } from '../client/transport/connection-options.js';
 import { nodeClock } from '../platform/node-clock.js';
 import type { Flags } from './args/flags.js';
 import { authOptions, clientTls } from './client-config.js';
@@ -109,6 +110,18 @@ export class Session {
   /** Returns a second session with the same settings. Both must be closed. */
   another(): Session {
     return new Session(this.values, this.endpoints, this.#shared, this.#sharedClients);
+  }
+
+  /**
+   * Like {@link client}, with connections that `connector` makes.
+   * @throws CommandFailure
+   */
+  async clientThrough(connector: Connector): Promise<Client> {
+    try {
+      return await this.#open({ ...this.#shared, endpoints: this.endpoints, connector });
+    } catch (error) {
+      throw callFailure(error, ExitCode.BadConnection);
+    }
   }
 
   /** The TLS settings that the flags ask for. */

@@ -20,7 +20,7 @@ import { LeaseClient } from './lease-client.js';
 import { MaintenanceClient } from './maintenance-client.js';
 import { type Environment, withProxies } from './proxy.js';
 import { type BytesInput, bytesOf, prefixRange } from './request-fields.js';
-import type { ClientTlsOptions } from './transport/connection-options.js';
+import type { ClientTlsOptions, Connector } from './transport/connection-options.js';
 import { type ConnectionChange, Http2Transport } from './transport/http2-transport.js';
 import { WatchClient } from './watch-client.js';
 
@@ -70,6 +70,8 @@ export interface ClientOptions extends CredentialOptions {
    * Receives a debug message for each attempt of a unary call, and a warning if the attempt fails.
    */
   readonly logger?: Logger;
+  /** Makes the connections. Default: etcdkit's own HTTP/2 code. */
+  readonly connector?: Connector;
   readonly clock?: Clock;
   readonly random?: Random;
 }
@@ -128,6 +130,7 @@ export class Client {
     this.#transport = new Http2Transport(endpoints, {
       clock: this.#clock,
       random,
+      connector: options.connector,
       onConnectionChange: options.onConnectionChange,
       connectWaitMillis: options.connectWaitMillis,
       tls: options.tls ?? {},

@@ -119,6 +119,11 @@ export function canceledError(): CallError {
   return new CallError(GrpcCode.Canceled, 'context canceled', { contextEnded: true });
 }
 
+/** Creates the error for a call whose client is closed. */
+export function closingError(): CallError {
+  return new CallError(GrpcCode.Canceled, 'grpc: the client connection is closing');
+}
+
 /** Creates the error for a call that waited too long for a connection. */
 export function unreachableError(diagnoses: readonly ConnectionDiagnosis[]): CallError {
   const [first] = diagnoses;
@@ -155,6 +160,11 @@ const NOT_IN_CLIENT_LOOKUP: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>(
 
 /** The messages of {@link RollbackError}, with which our gRPC proxy cancels watches. */
 const ROLLBACK_TEXT = /^the cluster (has gone back from revision|now has another history)/;
+
+/** Returns a status code that a server sent, or Unknown if gRPC does not define it. */
+export function knownCode(code: number): GrpcCode {
+  return Object.values(GrpcCode).find((known) => known === code) ?? GrpcCode.Unknown;
+}
 
 /** Returns the error for a gRPC status from the server. */
 export function errorFromStatus(code: GrpcCode, message: string): RpcError {

@@ -98,11 +98,12 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.BadArguments, text);
     }
     const { httpRequest } = await import('../client/http-request.js');
+    const { grpcJsConnector } = await import('../client/transport/grpc-js-connection.js');
     const server = { endpoint, tls: session.tls, environment: this.terminal.environment };
     return {
       endpoint,
       subject: {
-        client: await session.client(),
+        client: await session.clientThrough(grpcJsConnector),
         clock: nodeClock,
         random: nodeRandom,
         http: (call, signal) => httpRequest(server, call, signal),

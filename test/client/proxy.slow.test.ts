@@ -6,6 +6,7 @@ import { Client, type ClientOptions } from '../../src/client/client.js';
 import { parseEndpoints } from '../../src/client/endpoint.js';
 import { diagnosesOf } from '../../src/client/errors.js';
 import { withProxies } from '../../src/client/proxy.js';
+import { grpcJsConnector } from '../../src/client/transport/grpc-js-connection.js';
 import { RangeResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
 import { answer, type FakeGrpcServer, startFakeServer } from '../support/fake-grpc-server.js';
 import { listenOnLoopback } from '../support/loopback.js';
@@ -144,6 +145,15 @@ describe('calls through a proxy', () => {
     const tls = { ca: TEST_CERTIFICATE, serverName: 'localhost' };
     const client = connectBy(address, 'https://etcd.invalid:2379', { tls });
     expect((await client.kv.range({ key: Buffer.from('k') })).count).toBe(7);
+  });
+
+  it.each(['http', 'https'])('work with grpc-js, too (%s)', async (scheme) => {
+    const { asked, address } = await startProxy((await serve(scheme === 'https')).endpoint);
+    const tls = { ca: TEST_CERTIFICATE, serverName: 'localhost' };
+    const options = { tls, connector: grpcJsConnector };
+    const client = connectBy(address, `${scheme}://etcd.invalid:2379`, options);
+    expect((await client.kv.range({ key: Buffer.from('k') })).count).toBe(7);
+    expect(asked.map(({ url }) => url)).toEqual(['etcd.invalid:2379']);
   });
 
   it('report the server failure, even if the proxy refuses the diagnostic connection', async () => {

@@ -1,5 +1,6 @@
 import { Client } from '../../src/client/client.js';
 import { httpRequest } from '../../src/client/http-request.js';
+import { grpcJsConnector } from '../../src/client/transport/grpc-js-connection.js';
 import { AREA_NAMES } from '../../src/conformance/check.js';
 import type { Report } from '../../src/conformance/report.js';
 import { type CheckOptions, runChecks } from '../../src/conformance/run-checks.js';
@@ -14,7 +15,7 @@ export async function checkServer(
   endpoint: string,
   options: Partial<CheckOptions> = {},
 ): Promise<Report> {
-  const client = new Client({ endpoints: [endpoint] });
+  const client = new Client({ endpoints: [endpoint], connector: grpcJsConnector });
   try {
     return await runChecks({
       endpoint,

@@ -1,5 +1,12 @@
 import type { Clock } from '../../platform/clock.js';
-import type { MessageLimits } from './http2-call.js';
+import type { Endpoint } from '../endpoint.js';
+import type { CallListener, CallStart, TransportCall } from './transport.js';
+
+/** Size limits in bytes. */
+export interface MessageLimits {
+  readonly maxSendBytes: number;
+  readonly maxReceiveBytes: number;
+}
 
 /** TLS settings of a client. Certificates and keys are PEM. */
 export interface ClientTlsOptions {
@@ -26,4 +33,30 @@ export interface ConnectionOptions extends MessageLimits {
   readonly pingsWhenIdle?: boolean | undefined;
   /** How long to wait for the answer to a ping before the connection counts as broken. */
   readonly keepaliveTimeoutMillis: number;
+}
+
+/** A connection on which calls can be opened until it is lost or the server sends GOAWAY. */
+export interface Connection {
+  readonly isUsable: boolean;
+  /** Calls `listener` once when no more calls can be opened on this connection. */
+  onUnusable(listener: () => void): void;
+  /** Calls `listener` once when the last call has ended and the connection is closed. */
+  onClosed(listener: () => void): void;
+  openCall(start: CallStart, listener: CallListener): TransportCall;
+  /** Opens no more calls, and closes the connection once the open calls have ended. */
+  finish(): void;
+  /** Closes the connection and ends all its calls. */
+  destroy(): void;
+}
+
+/** Makes connections with another implementation of HTTP/2 and gRPC than the client's own. */
+export interface Connector {
+  /** Tells connectors apart where the options of clients are compared as JSON. */
+  readonly name: string;
+  /** @throws ConnectFailure */
+  readonly connect: (
+    endpoint: Endpoint,
+    options: ConnectionOptions,
+    signal: AbortSignal,
+  ) => Promise<Connection>;
 }

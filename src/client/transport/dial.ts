@@ -13,6 +13,7 @@ export const CONNECT_TIMEOUT_MILLIS = 20_000;
 
 /**
  * Opens the tunnel for {@link dial} if the endpoint has a proxy.
+ * @param connected an existing connection to the proxy
  * @throws TunnelError
  */
 export async function tunnelTo(
@@ -20,11 +21,12 @@ export async function tunnelTo(
   clock: Clock,
   signal: AbortSignal,
   timeoutMillis: number = CONNECT_TIMEOUT_MILLIS,
+  connected?: Socket,
 ): Promise<Socket | undefined> {
   if (proxy === undefined || target.kind !== 'tcp') return undefined;
   const { openTunnel } = await import('./tunnel.js');
   const host = target.host.includes(':') ? `[${target.host}]` : target.host;
-  return openTunnel(proxy, `${host}:${target.port}`, { clock, timeoutMillis, signal });
+  return openTunnel(proxy, `${host}:${target.port}`, { clock, timeoutMillis, signal }, connected);
 }
 
 /**

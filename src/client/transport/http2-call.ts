@@ -3,16 +3,11 @@ import { frameMessage } from '../../grpc/framing/message-prefix.js';
 import { GrpcCode, type RpcError } from '../../proto/errors.js';
 import type { CallContext } from '../call-context.js';
 import { CallError } from '../errors.js';
+import type { MessageLimits } from './connection-options.js';
 import type { ClientStream, Headers } from './http2/client-stream.js';
 import { MessageDecoder } from './message-decoder.js';
 import { errorFromHttpStatus, errorFromReset, statusFromHeaders } from './status.js';
 import type { CallListener, TransportCall } from './transport.js';
-
-/** Size limits in bytes. */
-export interface MessageLimits {
-  readonly maxSendBytes: number;
-  readonly maxReceiveBytes: number;
-}
 
 /** A gRPC call on an HTTP/2 stream. */
 export class Http2Call implements TransportCall {

@@ -1,15 +1,15 @@
 import type { Timer } from '../../platform/clock.js';
 import { GrpcCode } from '../../proto/errors.js';
 import type { Endpoint } from '../endpoint.js';
-import { CallError } from '../errors.js';
-import type { ConnectionOptions } from './connection-options.js';
+import { CallError, closingError } from '../errors.js';
+import type { Connection, ConnectionOptions } from './connection-options.js';
 import type { ClientSession } from './http2/client-session.js';
 import type { Headers } from './http2/client-stream.js';
 import { Http2Call } from './http2-call.js';
 import type { CallListener, CallStart, TransportCall } from './transport.js';
 
-/** A connection on which calls can be opened until it is lost or the server sends GOAWAY. */
-export class Http2Connection {
+/** A connection with etcdkit's own HTTP/2 code. */
+export class Http2Connection implements Connection {
   readonly endpoint: Endpoint;
   readonly #session: ClientSession;
   readonly #options: ConnectionOptions;
@@ -31,7 +31,6 @@ export class Http2Connection {
     session.on('close', () => this.#fail(connectionLost('EOF')));
   }
 
-  /** Calls `listener` once when no more calls can be opened on this connection. */
   onUnusable(listener: () => void): void {
     this.#lostListener = listener;
     if (!this.#usable) {
@@ -39,7 +38,6 @@ export class Http2Connection {
     }
   }
 
-  /** Calls `listener` once when the last call has ended and the connection is closed. */
   onClosed(listener: () => void): void {
     if (this.#session.destroyed) {
       listener();
@@ -61,15 +59,13 @@ export class Http2Connection {
     );
   }
 
-  /** Opens no more calls, and closes the connection once the open calls have ended. */
   finish(): void {
     this.#retire();
     this.#session.close();
   }
 
-  /** Closes the connection and ends all its calls. */
   destroy(): void {
-    this.#fail(new CallError(GrpcCode.Canceled, 'grpc: the client connection is closing'));
+    this.#fail(closingError());
     this.#session.destroy();
   }
 

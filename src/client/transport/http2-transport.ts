@@ -1,13 +1,11 @@
 import type { Timer } from '../../platform/clock.js';
 import type { Random } from '../../platform/random.js';
-import { GrpcCode } from '../../proto/errors.js';
 import type { CallContext } from '../call-context.js';
 import { type ConnectionDiagnosis, SILENCE } from '../diagnosis.js';
 import type { Endpoint } from '../endpoint.js';
-import { CallError, unreachableError } from '../errors.js';
+import { closingError, unreachableError } from '../errors.js';
 import { ConnectFailure, connectEndpoint } from './connect-endpoint.js';
-import type { ConnectionOptions } from './connection-options.js';
-import type { Http2Connection } from './http2-connection.js';
+import type { Connection, ConnectionOptions, Connector } from './connection-options.js';
 import type { CallListener, CallStart, ClientTransport, TransportCall } from './transport.js';
 
 /** First pause between two attempts to connect to an endpoint. */
@@ -31,6 +29,7 @@ export interface ConnectionChange {
 
 export interface Http2TransportOptions extends ConnectionOptions {
   readonly random: Random;
+  readonly connector?: Connector | undefined;
   /** How long a call may wait for a connection. If undefined, the call waits until its deadline. */
   readonly connectWaitMillis?: number | undefined;
   readonly onConnectionChange?: ((change: ConnectionChange) => void) | undefined;
@@ -105,7 +104,7 @@ export class Http2Transport implements ClientTransport {
     await this.#usable(context);
   }
 
-  async #usable(context: CallContext): Promise<Http2Connection> {
+  async #usable(context: CallContext): Promise<Connection> {
     let hasWaited = false;
     let patience: Timer | undefined;
     try {
@@ -147,7 +146,7 @@ export class Http2Transport implements ClientTransport {
   }
 
   /** Returns the next usable connection in round-robin order. */
-  #pick(): Http2Connection | undefined {
+  #pick(): Connection | undefined {
     for (let tried = 0; tried < this.#slots.length; tried++) {
       const slot = this.#slots[this.#next];
       this.#next = (this.#next + 1) % this.#slots.length;
@@ -176,10 +175,6 @@ export class Http2Transport implements ClientTransport {
   }
 }
 
-function closingError(): CallError {
-  return new CallError(GrpcCode.Canceled, 'grpc: the client connection is closing');
-}
-
 interface SlotOwner {
   /** Whether a call is waiting for a connection. */
   isNeeded(): boolean;
@@ -191,7 +186,7 @@ interface SlotOwner {
  * attempt begins once a pause has passed and a call needs the connection.
  */
 class EndpointSlot {
-  connection: Http2Connection | undefined;
+  connection: Connection | undefined;
   /** Why the last finished attempt failed; undefined if it succeeded or no attempt has finished. */
   failure: ConnectionDiagnosis | undefined;
   readonly #endpoint: Endpoint;
@@ -199,7 +194,7 @@ class EndpointSlot {
   readonly #owner: SlotOwner;
   readonly #abort = new AbortController();
   /** Connections that take no new calls but still have open calls, for example after a GOAWAY. */
-  readonly #retired = new Set<Http2Connection>();
+  readonly #retired = new Set<Connection>();
   #pauseMillis = RECONNECT_MIN_MILLIS;
   /** Start of the last connection attempt, on the monotonic clock. */
   #attemptedAt = Number.NaN;
@@ -262,7 +257,8 @@ class EndpointSlot {
   #connect(): void {
     this.#attemptedAt = this.#options.clock.monotonicMillis();
     this.#tell('CONNECTING');
-    connectEndpoint(this.#endpoint, this.#options, this.#abort.signal).then(
+    const connect = this.#options.connector?.connect ?? connectEndpoint;
+    connect(this.#endpoint, this.#options, this.#abort.signal).then(
       (connection) => this.#connected(connection),
       (error: unknown) => this.#failed(error),
     );
@@ -279,7 +275,7 @@ class EndpointSlot {
     this.#retired.clear();
   }
 
-  #connected(connection: Http2Connection): void {
+  #connected(connection: Connection): void {
     if (this.#abort.signal.aborted) {
       connection.destroy();
       return;
@@ -292,7 +288,7 @@ class EndpointSlot {
     this.#owner.onReady();
   }
 
-  #lost(connection: Http2Connection): void {
+  #lost(connection: Connection): void {
     this.connection = undefined;
     this.#attemptedAt = Number.NaN;
     if (this.#abort.signal.aborted) return;

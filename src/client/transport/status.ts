@@ -1,6 +1,6 @@
 import { Http2Code } from '../../grpc/framing/frames.js';
 import { GrpcCode, type RpcError } from '../../proto/errors.js';
-import { CallError, errorFromStatus } from '../errors.js';
+import { CallError, errorFromStatus, knownCode } from '../errors.js';
 import type { Headers } from './http2/client-stream.js';
 
 /**
@@ -17,10 +17,6 @@ export function statusFromHeaders(headers: Headers): RpcError | 'ok' | undefined
     knownCode(code),
     typeof message === 'string' ? percentDecode(message) : '',
   );
-}
-
-function knownCode(code: number): GrpcCode {
-  return Object.values(GrpcCode).find((known) => known === code) ?? GrpcCode.Unknown;
 }
 
 /** Decodes the percent encoding of `grpc-message`. Malformed escapes are kept. */

@@ -16,12 +16,14 @@ export interface TunnelBounds {
 
 /**
  * Opens a connection to `address` (`host:port`) through a proxy with HTTP CONNECT.
+ * @param connected an existing connection to the proxy
  * @throws TunnelError
  */
 export function openTunnel(
   proxy: HttpProxy,
   address: string,
   bounds: TunnelBounds,
+  connected?: Socket,
 ): Promise<Socket> {
   const { host, port, authorization } = proxy;
   const fail = (problem: string): TunnelError =>
@@ -32,7 +34,7 @@ export function openTunnel(
       port,
       method: 'CONNECT',
       path: address,
-      agent: false,
+      ...(connected === undefined ? { agent: false } : { createConnection: () => connected }),
       signal: bounds.signal,
       headers: {
         host: address,
