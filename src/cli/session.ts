@@ -1,6 +1,6 @@
 import { type Logger, silentLogger } from '../base/logger.js';
 import type { CallOptions } from '../client/caller.js';
-import { Client, type ClientOptions } from '../client/client.js';
+import { Client, type ClientOptions, type InternalClientOptions } from '../client/client.js';
 import { type ConnectionDiagnosis, diagnosisText } from '../client/diagnosis.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../client/errors.js';
 import type { Connector } from '../client/transport/connection-options.js';
@@ -146,7 +146,9 @@ export class Session {
     }
   }
 
-  async #open(options: ClientOptions & { readonly endpoints: readonly string[] }): Promise<Client> {
+  async #open(
+    options: InternalClientOptions & { readonly endpoints: readonly string[] },
+  ): Promise<Client> {
     const shared = this.#sharedClients?.get(options);
     const client = shared ?? new Client(options);
     this.#clients.set(client, options.endpoints);

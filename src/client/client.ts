@@ -70,10 +70,14 @@ export interface ClientOptions extends CredentialOptions {
    * Receives a debug message for each attempt of a unary call, and a warning if the attempt fails.
    */
   readonly logger?: Logger;
-  /** Makes the connections. Default: etcdkit's own HTTP/2 code. */
-  readonly connector?: Connector;
   readonly clock?: Clock;
   readonly random?: Random;
+}
+
+/** Options that only etcdkit's own commands set. They are not part of the package's interface. */
+export interface InternalClientOptions extends ClientOptions {
+  /** Makes the connections. Default: etcdkit's own HTTP/2 code. */
+  readonly connector?: Connector;
 }
 
 /** Options of {@link Client.put}. */
@@ -119,7 +123,7 @@ export class Client {
   /**
    * @throws ClientConfigError if there are no endpoints or the size limits contradict each other
    */
-  constructor(options: ClientOptions) {
+  constructor(options: InternalClientOptions) {
     checkOptions(options);
     this.#tls = options.tls !== undefined;
     this.#environment = options.environment ?? nodeEnvironment;
