@@ -130,6 +130,7 @@ async function buildProgram() {
   const commandIds = programs.map((name) => [name, idsOf((each) => each.programs.includes(name))]);
   await buildCommonJs('start', [], {
     entryPoints: { 'cli/start': 'src/cli/start.ts' },
+    minifyIdentifiers: true,
     define: {
       COMMAND_IDS: JSON.stringify(Object.fromEntries(commandIds)),
       SHORTCUT_IDS: JSON.stringify(shortcutIds),
@@ -148,6 +149,7 @@ function buildShortcut(ids) {
   return buildCommonJs('shortcut', files, {
     stdin: { contents, resolveDir: root },
     entryNames: 'cli/shortcut',
+    minifyIdentifiers: true,
     // Node.js loads several modules for the first use of `performance`.
     define: { 'performance.now': '$millis' },
     banner: { js: 'const $millis=()=>process.uptime()*1000;' },

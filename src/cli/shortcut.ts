@@ -1,7 +1,8 @@
-import type { FoundCommand } from './args/command-tree.js';
+import { findCommand } from './args/command-tree.js';
 import type { Invocation } from './base-command.js';
 import { type Dispatcher, runCommandLine } from './main.js';
 import { readManifest } from './manifest.js';
+import { treeOfWords } from './program-tree.js';
 import type { ProgramName } from './programs.js';
 import { exitAfterFlush, processTerminal } from './terminal.js';
 
@@ -13,13 +14,17 @@ type CommandClass = new (
 /**
  * Runs a command that has `hasShortcut` without oclif, then ends the process.
  * @param classes the classes of these commands, by id
+ * @param ids the ids of all commands of the program
+ * @returns false, at once, if the command line names another command
  */
 export async function runShortcut(
   classes: Readonly<Record<string, CommandClass>>,
   program: ProgramName,
+  ids: readonly string[],
   argv: readonly string[],
-  found: FoundCommand,
-): Promise<void> {
+): Promise<boolean> {
+  const found = findCommand(treeOfWords(program, ids, argv), argv);
+  if (!Object.hasOwn(classes, found.node.id ?? '')) return false;
   const dispatcher: Dispatcher = {
     program,
     get commands() {
@@ -29,4 +34,5 @@ export async function runShortcut(
     run: (id, rest, invocation) => new (classes[id] as CommandClass)(rest, invocation).run(),
   };
   exitAfterFlush(await runCommandLine(dispatcher, argv, processTerminal));
+  return true;
 }

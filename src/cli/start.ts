@@ -2,11 +2,9 @@ import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { CodeLoader, type Require } from '../platform/code-loader.js';
 import { restoreArguments } from './args/argument-bytes.js';
-import { type FoundCommand, findCommand } from './args/command-tree.js';
 import { wantsDebug } from './debug-flag.js';
 import { endBySignals } from './first-process.js';
 import type * as oclifProgram from './oclif-program.js';
-import { treeOfWords } from './program-tree.js';
 import type { ProgramName } from './programs.js';
 
 /** The build takes these from oclif's manifest, which is too large to read before the shortcut. */
@@ -15,7 +13,7 @@ declare const SHORTCUT_IDS: readonly string[];
 
 /** The exports of shortcut.cjs: `runShortcut`, with the commands filled in. */
 interface Shortcut {
-  run(program: ProgramName, argv: readonly string[], found: FoundCommand): Promise<void>;
+  run(program: ProgramName, ids: readonly string[], argv: readonly string[]): Promise<boolean>;
 }
 
 /**
@@ -36,15 +34,33 @@ export async function start(program: ProgramName): Promise<void> {
     const loaded: typeof oclifProgram = require(join(__dirname, 'oclif-program.cjs'));
     return loaded.runWithOclif(program, argv, plugins);
   }
-  const found = findCommand(treeOfWords(program, COMMAND_IDS[program], argv), argv);
-  const id = found.node.id ?? '';
-  const isShortcut = SHORTCUT_IDS.includes(id);
-  const file = join(__dirname, isShortcut ? 'shortcut.cjs' : 'oclif-program.cjs');
-  const loader = new CodeLoader(file, dirname(__dirname), ['@oclif/core']);
-  process.once('exit', (code) => loader.keepCompiled(code === 0 ? id : `${id} failed`));
-  if (isShortcut) return (loader.load() as Shortcut).run(program, argv, found);
+  const ids = COMMAND_IDS[program];
+  const id = likelyCommand(ids, argv);
+  let loader: CodeLoader;
+  const loaderOf = (name: string): CodeLoader =>
+    new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core']);
+  process.once('exit', (code) => loader?.keepCompiled(code === 0 ? id : `${id} failed`));
+  if (SHORTCUT_IDS.includes(id)) {
+    loader = loaderOf('shortcut.cjs');
+    if (await (loader.load() as Shortcut).run(program, ids, argv)) return;
+  }
+  loader = loaderOf('oclif-program.cjs');
   skipSystemProbes(loader.require);
   return (loader.load() as typeof oclifProgram).runWithOclif(program, argv, plugins);
+}
+
+/**
+ * Guesses the id of the command, to choose what to load. The exact rules take too long to compile
+ * here, outside the cache. A wrong guess only costs time.
+ */
+function likelyCommand(ids: readonly string[], argv: readonly string[]): string {
+  const all = `\n${ids.join('\n')}\n`;
+  let group = '';
+  for (const word of argv) {
+    if (ids.includes(group + word)) return group + word;
+    if (all.includes(`\n${group}${word}:`)) group += `${word}:`;
+  }
+  return '';
 }
 
 /** Returns the arguments. On Linux, bytes that are not UTF-8 are preserved. */

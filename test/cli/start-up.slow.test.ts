@@ -22,7 +22,8 @@ describe('the shortcut', () => {
     ['put', 'a', 'grün'],
     ['put', '--ignore-value'],
     ['get', 'a', '-w', 'jsonl'],
-    ['-w', 'table', 'ge', 'a'],
+    ['-w', 'table', 'get', 'a'],
+    ['--key', 'get', 'version'],
     ['get', '--help'],
     ['get', '--bogus'],
     ['txn'],
@@ -58,7 +59,7 @@ describe('the shortcut', () => {
       }
     };
     const [short, long] = await Promise.all([results(''), results(installed.example)]);
-    expect(short.map(({ exitCode }) => exitCode)).toEqual([0, 128, 0, 4, 0, 1, 0, 0, 1, 0]);
+    expect(short.map(({ exitCode }) => exitCode)).toEqual([0, 128, 0, 4, 0, 0, 1, 0, 0, 1, 0]);
     expect(long).toEqual(short);
   });
 

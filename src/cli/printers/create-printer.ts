@@ -1,9 +1,6 @@
 import { type ByteOptions, DEFAULT_BYTE_OPTIONS } from './encoding-flags.js';
-import { FieldsPrinter } from './fields-printer.js';
-import { JsonPrinter } from './json-printer.js';
 import type { OutputFormat } from './output-format.js';
 import type { Printer } from './printer.js';
-import { ProtobufPrinter } from './protobuf-printer.js';
 import { SimplePrinter } from './simple-printer.js';
 
 /** Options that only some formats use. */
@@ -30,12 +27,18 @@ export async function createPrinter(
         return new TerminalPrinter();
       }
       return new SimplePrinter(hex);
-    case 'json':
+    case 'json': {
+      const { JsonPrinter } = await import('./json-printer.js');
       return new JsonPrinter(hex);
-    case 'fields':
+    }
+    case 'fields': {
+      const { FieldsPrinter } = await import('./fields-printer.js');
       return new FieldsPrinter(hex);
-    case 'protobuf':
+    }
+    case 'protobuf': {
+      const { ProtobufPrinter } = await import('./protobuf-printer.js');
       return new ProtobufPrinter();
+    }
     case 'table': {
       const { TablePrinter } = await import('./table-printer.js');
       return new TablePrinter();

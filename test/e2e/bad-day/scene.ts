@@ -42,7 +42,11 @@ export async function run(words: string, argv: readonly string[]): Promise<Ran> 
       stderr += Buffer.from(content).toString();
     },
   };
-  const exitCode = await runCommandLine(sourceDispatcher('etcdkit'), [...words.split(' '), ...argv], terminal);
+  const exitCode = await runCommandLine(
+    sourceDispatcher('etcdkit'),
+    [...words.split(' '), ...argv],
+    terminal,
+  );
   const bytes = Buffer.concat(chunks);
   return { stdout: bytes.toString(), stderr, exitCode, bytes };
 }
