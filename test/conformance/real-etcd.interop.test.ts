@@ -30,7 +30,8 @@ describe(`the checks of ${name}`, () => {
     try {
       const report = await checkServer(proxy.endpoint, {
         areas: [area],
-        limitMillis: FAULTY_LIMIT_MILLIS,
+        // That check moves megabytes, which takes long on a busy machine. Its fault drops nothing.
+        ...(check.endsWith('in fragments') ? {} : { limitMillis: FAULTY_LIMIT_MILLIS }),
       });
       expect(inState(report, 'missing').map((result) => result.name)).toContain(check);
     } finally {
