@@ -60,6 +60,13 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    * that scripts call hundreds of times. Such a command cannot use the members of oclif's `Command`.
    */
   static hasShortcut = false;
+  /** Set by a command that etcd lacks but `etcdctl` offers, so that it refuses empty values. */
+  static isOwn: boolean | undefined;
+
+  /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
+  static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
+    return false;
+  }
 
   readonly invocation: Invocation;
   /** Whether the first argument begins another command line, which has flags of its own. */
@@ -132,14 +139,6 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
     const input = parseArguments({ ...declared, ...HELP_FLAG }, this.argv, this.hasFlagsFirst);
     if (input.flags.help) throw new HelpRequested();
     return batch === undefined ? input : withGlobalFlags(input, batch.input, program);
-  }
-
-  /** Set by a command that etcd does not have, although `programs` includes a tool of etcd. */
-  static isOwn: boolean | undefined;
-
-  /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
-  static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
-    return false;
   }
 
   /** The parsed command line with all flags, including those that the type of `execute` omits. */

@@ -10,7 +10,7 @@ import {
 } from '../cli/backup/named-source.js';
 import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import type { SourcePart } from '../cli/backup/stored-history.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { keyRange } from '../cli/kv/key-range.js';
@@ -83,8 +83,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [key, argument] = positionals;
     if (key === undefined || positionals.length > 2) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
+      throw badArguments(
         'history needs a key and an optional snapshot, data directory or endpoint',
       );
     }
@@ -173,12 +172,12 @@ function sourceAndStart(
   if (revision === undefined) {
     if (argument === undefined) return { name: from, first: Number(start) };
     const message = `two sources are given: ${from} and ${argument}`;
-    throw new CommandFailure(ExitCode.BadArguments, message);
+    throw badArguments(message);
   }
   if (start === 0n || start === revision) return { name: argument, first: Number(revision) };
   const hint = `for a source whose name is a number, write ./${from}`;
   const message = `two first revisions are given: ${revision} and ${start}`;
-  throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+  throw badArguments(message, { hint });
 }
 
 /** Returns what to read: several backups of a directory or bucket, and otherwise one source. */

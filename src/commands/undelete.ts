@@ -3,7 +3,7 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { boolFlag, type Flags, valueFlag } from '../cli/args/flags.js';
 import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import type { ProgramName, Section } from '../cli/programs.js';
@@ -47,24 +47,18 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     if (positionals.length > 1 || !flags.overwrite || flags['from-key']) return index === 0;
     const hint = `${EMPTY_HINT}; to overwrite all keys, add --from-key`;
     const message = 'the prefix must not be empty with --overwrite';
-    throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+    throw badArguments(message, { hint });
   }
 
   protected override async execute({ flags, positionals }: Input): Promise<void> {
     const [key, end] = positionals;
     if (key === undefined || positionals.length > 2) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        'undelete needs a prefix and an optional range_end',
-      );
+      throw badArguments('undelete needs a prefix and an optional range_end');
     }
     const state = chosenState(flags);
     if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
     if (state.revision === undefined && flags.from === '') {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        'undelete needs --rev: the revision before the deletion',
-      );
+      throw badArguments('undelete needs --rev: the revision before the deletion');
     }
     const format = this.requireFormat('simple', 'json');
     const range = keyRange(key, end, {

@@ -44,6 +44,25 @@ describe('an empty value', () => {
     );
   });
 
+  it("is refused by the flags that etcdkit adds to etcd's tools", async () => {
+    const ofEtcd = `
+      addr advertise-client-url cacert cert cert-file client-crl-file consistency data-dir
+      dest-cacert dest-cert dest-key dest-password dest-prefix dest-user discovery-srv
+      discovery-srv-name download-ver endpoints entry-type experimental-leasing-prefix fields format
+      format-value initial-advertise-peer-urls initial-cluster initial-cluster-token key key-file
+      lease listen-addr listen-cipher-suites load metrics-addr name namespace new-user-password
+      order output parse-format peer-urls prefix resolver-prefix sort-by start-snap stream-decoder
+      target-version tls-max-version tls-min-version trusted-ca-file wal-dir`.split(/\s+/);
+    const accepted: string[] = [];
+    for (const [words, command] of commands) {
+      for (const name of isOwn(command) ? [] : Object.keys(command.flags)) {
+        if (ofEtcd.includes(name)) continue;
+        if (await acceptsEmpty(words, name)) accepted.push(`${words} --${name}`);
+      }
+    }
+    expect(accepted).toEqual([]);
+  });
+
   it.each([
     ['del', 'save-to', false],
     ['get', 'key-encoding', false],

@@ -1,4 +1,4 @@
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, type CommandFailure } from '../exit.js';
 import type { ParsedArguments } from './flag-set.js';
 import type { Flags } from './flags.js';
 
@@ -41,5 +41,5 @@ export function refuseEmptyValues(
 }
 
 function refusal(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message, { hint: EMPTY_HINT });
+  return badArguments(message, { hint: EMPTY_HINT });
 }

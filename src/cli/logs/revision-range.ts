@@ -1,7 +1,7 @@
 import { nodeFs } from '../../platform/node-fs.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
 import { type FlagValues, valueFlag } from '../args/flags.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
   /** Undefined means the oldest revision that has not been compacted. */
@@ -29,10 +29,10 @@ export function chosenRevisions(
     return flags.rev === '' ? undefined : revisionRange(flags.rev);
   }
   if (flags.rev !== '') {
-    throw new CommandFailure(ExitCode.BadArguments, '--rev excludes --start-rev and --end-rev');
+    throw badArguments('--rev excludes --start-rev and --end-rev');
   }
   if (to >= (from ?? 0)) return { from, to };
-  throw new CommandFailure(ExitCode.BadArguments, '--end-rev must not be below --start-rev');
+  throw badArguments('--end-rev must not be below --start-rev');
 }
 
 /**
@@ -45,7 +45,7 @@ function revisionRange(text: string): RevisionRange {
   const last = dots === undefined ? first : to === '' ? Number.POSITIVE_INFINITY : Number(to);
   if (last !== undefined && last >= (first ?? 0)) return { from: first, to: last };
   const message = '--rev must be a revision or a range such as 1200..1300';
-  throw new CommandFailure(ExitCode.BadArguments, message);
+  throw badArguments(message);
 }
 
 /**
