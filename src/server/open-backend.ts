@@ -22,10 +22,10 @@ export interface OpenBackendOptions {
 export async function openServerBackend(options: OpenBackendOptions): Promise<Backend> {
   const { config, platform, logger, metrics, directory, onFatal } = options;
   const backend = await platform.openBackend({
+    ...config,
     directory,
     batchIntervalMillis: config.backendBatchMillis,
     batchLimit: config.backendBatchLimit,
-    unsafeNoFsync: config.unsafeNoFsync,
     locksMemory: config.memoryMlock,
     metrics: metrics.backend,
     logger,

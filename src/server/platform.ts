@@ -101,18 +101,13 @@ export const nodePlatform: ServerPlatform = {
     const { LmdbBackend } = await import('../storage/backend/lmdb.js');
     const onMapped = request.locksMemory ? await openMemoryLock() : undefined;
     return LmdbBackend.open({
+      ...request,
       onMapped,
       // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
       onCheckProgress: checkProgress(request),
-      directory: request.directory,
       clock: nodeClock,
       noSync: request.unsafeNoFsync,
-      batchIntervalMillis: request.batchIntervalMillis,
-      batchLimit: request.batchLimit,
-      metrics: request.metrics,
-      logger: request.logger,
-      onFatal: request.onFatal,
     });
   },
   async lockDirectory(directory) {

@@ -81,6 +81,7 @@ export function createMember(
 function createNode(options: OpenMemberOptions, id: bigint, storage: MemoryStorage): RawNode {
   const { random, logger, settings } = options;
   return new RawNode({
+    ...settings,
     id,
     electionTick: settings.electionTicks,
     heartbeatTick: 1,
@@ -91,6 +92,5 @@ function createNode(options: OpenMemberOptions, id: bigint, storage: MemoryStora
     maxSizePerMessage: MAX_MESSAGE_BYTES,
     maxInflightMessages: MAX_INFLIGHT_MESSAGES,
     checkQuorum: true,
-    preVote: settings.preVote,
   });
 }

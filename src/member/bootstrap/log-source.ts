@@ -38,11 +38,11 @@ export interface LogSource {
 export function logOptions(options: OpenMemberOptions): LogOptions {
   const { fs, clock, logger, directories, settings, metrics } = options;
   return {
+    ...settings,
     fs,
     directory: directories.wal,
     clock,
     logger: logger.at('wal/writer.ts'),
-    unsafeNoFsync: settings.unsafeNoFsync,
     segmentBytes: settings.walSegmentBytes,
     metrics: metrics?.wal,
   };

@@ -18,7 +18,7 @@ import {
 import { readWalWithRepair } from '../../storage/wal/repair.js';
 import { haveWal } from '../../storage/wal/segments.js';
 import { WalError } from '../../storage/wal/wal-error.js';
-import { type WalMetrics, WalWriter, type WalWriterOptions } from '../../storage/wal/writer.js';
+import { type WalMetrics, WalWriter } from '../../storage/wal/writer.js';
 
 export interface LogOptions {
   readonly fs: Fs;
@@ -60,7 +60,7 @@ export function logExists({ fs, directory }: LogOptions): Promise<boolean> {
 /** Creates the log of a new member. */
 export function createLog(options: LogOptions, identity: WalIdentity): Promise<WalWriter> {
   const { fs, directory } = options;
-  return WalWriter.create(fs, directory, encodeWalIdentity(identity), writerOptions(options));
+  return WalWriter.create(fs, directory, encodeWalIdentity(identity), options);
 }
 
 /**
@@ -88,7 +88,7 @@ export async function readLog(options: LogOptions): Promise<ExistingLog> {
       if (contents.hardState !== undefined) storage.setHardState(contents.hardState);
       return storage;
     },
-    resume: () => WalWriter.resume(fs, directory, contents.tail, writerOptions(options)),
+    resume: () => WalWriter.resume(fs, directory, contents.tail, options),
   };
 }
 
@@ -107,15 +107,4 @@ function identityOf(directory: string, metadata: Buffer): WalIdentity {
       offset: 0,
     },
   );
-}
-
-function writerOptions(options: LogOptions): WalWriterOptions {
-  const { clock, logger, unsafeNoFsync, segmentBytes, metrics } = options;
-  return {
-    clock,
-    logger,
-    unsafeNoFsync,
-    segmentBytes,
-    metrics,
-  };
 }
