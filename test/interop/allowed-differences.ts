@@ -72,6 +72,12 @@ export const ownExamples: Difference = {
   actual: stdout((text) => text.replace(/\nExamples:\n(?: {2}.*\n)+/, '')),
 };
 
+export const ownCommand: Difference = {
+  isOurOwn: true,
+  because: 'the etcdctl of etcdkit also has the command batch',
+  actual: stdout((text) => text.replace(/^ {2}batch .*\n/m, '')),
+};
+
 export const completionScript: Difference = {
   isOurOwn: true,
   because: 'etcdkit has its own scripts for the shells, which also complete keys',

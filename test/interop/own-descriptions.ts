@@ -7,7 +7,7 @@ export const DESCRIPTION = 'Description';
 const FLAG = /^( +(?:-\w, )?--[a-z-]+(?: \w+)? {2,})\S.*?( \(default .*\))?$/gm;
 /** A command in a list, then its description, then the hint that follows a group. */
 const COMMAND = /^( {2}(?!etcdctl )[a-z][a-z-]* +)\S.*?(\. Use `.*)?$/gm;
-const TEXT_BEFORE_USAGE = /^\S[\s\S]*?(?=\n\nUsage:\n)/;
+const TEXT_BEFORE_USAGE = /^[\s\S]+?(?=\n\nUsage:\n)/;
 
 /**
  * Replaces the descriptions in help pages and completions, which etcdkit words in its own way.

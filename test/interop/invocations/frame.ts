@@ -3,6 +3,7 @@ import {
   errorOnce,
   groupHelp,
   helpFlags,
+  ownCommand,
   ownExamples,
   rootHelp,
   usageMoved,
@@ -15,9 +16,9 @@ const DEAD = ['--endpoints={refusing}', '--dial-timeout=1s', '--command-timeout=
 
 /** Global flags, environment variables, help and unknown commands. */
 export const FRAME = [
-  run([], { name: 'no command', program: [rootHelp] }),
-  run('--help', { program: [rootHelp] }),
-  run('help', { program: [rootHelp] }),
+  run([], { name: 'no command', program: [rootHelp, ownCommand] }),
+  run('--help', { program: [rootHelp, ownCommand] }),
+  run('help', { program: [rootHelp, ownCommand] }),
   run('version', { varies: ['versions'] }),
   run('put --help', { program: [helpFlags, ownExamples] }),
   run('txn -h', { program: [helpFlags, ownExamples] }),
@@ -48,7 +49,7 @@ export const FRAME = [
   run(['get', 'k', ...DEAD], { name: 'get from nobody', program: [brokenLayer] }),
   run(['put', 'k', 'v', ...DEAD], { name: 'put to nobody', program: [brokenLayer] }),
   run('get -- k', { setup: ONE }),
-  run('-- get k', { program: [rootHelp] }),
+  run('-- get k', { program: [rootHelp, ownCommand] }),
   run('get -- -k --prefix', { setup: [put('-k', 'v')] }),
   run('get k -w simple', { setup: ONE }),
   run('get k -wjson', { setup: ONE }),
