@@ -19,12 +19,12 @@ export interface ToolRun {
 }
 
 /** Runs a command until it ends. Rejects with its error output if it fails. */
-export function runTool(program: ServerProgram, args: readonly string[]): Promise<ToolRun> {
+export function runTool(program: ServerProgram, args: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<ToolRun> {
   return new Promise((resolve, reject) => {
     const started = performance.now();
     const child = spawn(program.command, [...program.args, ...args], {
       stdio: ['ignore', 'ignore', 'pipe'],
-      env: { ...process.env, ETCDCTL_API: '3' },
+      env: { ...process.env, ETCDCTL_API: '3', ...environment },
     });
     let peak = 0;
     let errors = '';
