@@ -36,18 +36,28 @@ export class CommandBench {
       const endpoints = `--endpoints=127.0.0.1:${server.port}`;
       for (let round = 0; round < rounds; round++) {
         for (const [kind, list] of millis) {
-          list.push((await runTool(tool(kind, 'etcdctl'), [endpoints, 'get', 'key'])).seconds * 1000);
+          list.push(
+            (await runTool(tool(kind, 'etcdctl'), [endpoints, 'get', 'key'])).seconds * 1000,
+          );
         }
       }
-      if (millis.has('ours')) starts.push(...(await startFigures(tool('ours', 'etcdctl'), endpoints, rounds)));
+      if (millis.has('ours'))
+        starts.push(...(await startFigures(tool('ours', 'etcdctl'), endpoints, rounds)));
       await end(server);
     });
     const title = 'etcdctl get, whole process';
-    return [plainFigure({ workload: 'command', title, unit: 'ms', target: undefined }, millis), ...starts];
+    return [
+      plainFigure({ workload: 'command', title, unit: 'ms', target: undefined }, millis),
+      ...starts,
+    ];
   }
 }
 
-async function startFigures(etcdctl: ServerProgram, endpoints: string, rounds: number): Promise<Figure[]> {
+async function startFigures(
+  etcdctl: ServerProgram,
+  endpoints: string,
+  rounds: number,
+): Promise<Figure[]> {
   const figures: Figure[] = [];
   for (const { words, target } of LIMITS) {
     const args = [endpoints, ...words];
@@ -61,7 +71,10 @@ async function startFigures(etcdctl: ServerProgram, endpoints: string, rounds: n
     }
     const title = `  CPU of ${words.join(' ')}, beside \`node -e 0\``;
     const values = new Map<ServerKind, number[]>([['ours', [ours / rounds]]]);
-    figures.push({ ...plainFigure({ workload: 'command', title, unit: 'ms', target }, values), ratio: ours / empty });
+    figures.push({
+      ...plainFigure({ workload: 'command', title, unit: 'ms', target }, values),
+      ratio: ours / empty,
+    });
   }
   return figures;
 }
@@ -77,6 +90,9 @@ async function cpuMillis(program: ServerProgram, args: readonly string[]): Promi
 /** Returns the user and system time of the child processes that have ended. */
 function ticksOfChildren(): number {
   const stat = readFileSync('/proc/self/stat', 'latin1');
-  const [user, system] = stat.slice(stat.lastIndexOf(')') + 2).split(' ').slice(13, 15);
+  const [user, system] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(13, 15);
   return Number(user) + Number(system);
 }

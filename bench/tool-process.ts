@@ -19,7 +19,11 @@ export interface ToolRun {
 }
 
 /** Runs a command until it ends. Rejects with its error output if it fails. */
-export function runTool(program: ServerProgram, args: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<ToolRun> {
+export function runTool(
+  program: ServerProgram,
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv = {},
+): Promise<ToolRun> {
   return new Promise((resolve, reject) => {
     const started = performance.now();
     const child = spawn(program.command, [...program.args, ...args], {

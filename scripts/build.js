@@ -10,6 +10,7 @@
  *   dist/cli/server.cjs                      the server
  *   dist/server/..., dist/offline/...        programs for worker threads
  *   dist/commonjs/, dist/types/              the exports of the package and their types
+ *   dist/node/                               the same exports for Node.js, with the compile cache
  *   dist/index.js, testing.js                the same exports as ES modules, for bundlers
  *   dist/chunks/...                          code that is shared or loaded on demand
  *
@@ -187,11 +188,21 @@ async function addBooleanDefaults(plugin) {
 async function buildLibrary() {
   const entryPoints = LIBRARY.map((name) => `src/${name}.ts`);
   const [outputs] = await Promise.all([
-    buildCommonJs('library', ['src/index.ts'], { entryPoints, entryNames: 'commonjs/[name]' }),
+    buildCommonJs('library', ['src/index.ts'], {
+      entryPoints: [...entryPoints, 'src/platform/typical-run.ts'],
+      entryNames: 'commonjs/[name]',
+    }),
+    buildCommonJs('load', [], { entryPoints: { 'node/load': 'src/load-library.ts' } }),
     buildModules({ entryPoints, splitting: true, chunkNames: 'chunks/[name]-[hash]' }),
   ]);
   for (const name of LIBRARY) {
-    writeImportable(`dist/commonjs/${name}`, outputs[`dist/commonjs/${name}.cjs`].exports);
+    const file = `${name}.cjs`;
+    const load = `require('./load.cjs').loadLibrary('${file}', () => require('../commonjs/${file}'))`;
+    const { exports } = outputs[`dist/commonjs/${file}`];
+    // Node.js finds the names for `import` by scanning for such assignments.
+    const lines = exports.map((each) => `exports.${each} = library.${each};\n`);
+    writeOutput(`dist/node/${file}`, `'use strict';\nconst library = ${load};\n${lines.join('')}`);
+    writeImportable(`dist/node/${name}`, exports);
   }
   // For the type declarations in this folder.
   writeOutput('dist/commonjs/package.json', '{ "type": "commonjs" }\n');

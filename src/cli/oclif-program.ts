@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Config, Plugin } from '@oclif/core/config';
 import type { Hook, Hooks } from '@oclif/core/interfaces';
@@ -52,8 +54,9 @@ class StrictConfig extends Config {
 async function loadConfig(pluginNames: string): Promise<Config> {
   // Otherwise NODE_ENV decides whether oclif looks for TypeScript sources.
   settings.enableAutoTranspile = false;
-  const root = fileURLToPath(new URL('../..', import.meta.url));
-  const own = new Plugin({ root, isRoot: true });
+  const root = join(fileURLToPath(import.meta.url), '../../..');
+  const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const own = new Plugin({ root, pjson, isRoot: true });
   await withoutCollation(() => own.load());
   const plugins = [own, ...(await loadPlugins(pluginNames, own.root))];
   // If oclif is given the plugins, it does not search for others.

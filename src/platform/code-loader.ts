@@ -79,6 +79,7 @@ export class CodeLoader {
   readonly #loaded = new Map<string, LoadedFile>();
   readonly #nodeRequire: NodeJS.Require;
   #isOutdated = false;
+  #hasSaved = false;
 
   /**
    * @param entry the path of the first file; the cache is stored beside it
@@ -110,10 +111,12 @@ export class CodeLoader {
   /**
    * Saves the code that has been compiled so far, unless the cache already covers this kind of
    * run. V8 compiles a function when it first runs, so each new kind of run adds to the cache.
+   * A process saves at most once.
    */
   keepCompiled(run: string): void {
     const runs = this.#isOutdated ? [] : this.#index.runs;
-    if (this.#cache === 'unusable' || runs.includes(run)) return;
+    if (this.#cache === 'unusable' || this.#hasSaved || runs.includes(run)) return;
+    this.#hasSaved = true;
     writeWhole(this.#cachePath, () => {
       const files: CacheIndex['files'] = {};
       let offset = 0;

@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.js';
+import { ranTypically } from '../platform/typical-run.js';
 import type { ServerPlatform } from '../server/platform.js';
 import type { EtcdServer } from '../server/server.js';
 import { ActionQueue } from './action-queue.js';
@@ -101,6 +102,7 @@ export class TestServer implements TestMember {
       const server = this.#running;
       this.#running = undefined;
       await server?.stop();
+      if (server !== undefined) ranTypically();
     });
   }
 
