@@ -91,7 +91,7 @@ export class S3Client {
   }
 
   /** Waits before the next attempt. Rejects if the signal is aborted. */
-  async pause(failures: number, signal = new AbortController().signal): Promise<void> {
+  async pause(failures: number, signal: AbortSignal = new AbortController().signal): Promise<void> {
     const { clock, random } = this.#options;
     const longest = doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, failures);
     await pause(longest * (0.5 + random.float() / 2), { clock, signal });
