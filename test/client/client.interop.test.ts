@@ -133,6 +133,7 @@ describe.skipIf(!hasRealEtcd)('client against a real etcd', () => {
     try {
       const deadlineMillis = both.deadlineIn(5_000);
       await both.kv.put({ key: bytes('f'), value: bytes('1') }, { deadlineMillis });
+      expect(etcd.ctl(['get', 'f']).toString()).toBe('f\n1\n');
     } finally {
       both.close();
     }
@@ -142,7 +143,9 @@ describe.skipIf(!hasRealEtcd)('client against a real etcd', () => {
     const user = new Client({ endpoints: [etcd.endpoint], user: 'root', password: 'x' });
     try {
       await user.authenticate();
-      await user.kv.range({ key: bytes('a') });
+      await client.kv.put({ key: bytes('open'), value: bytes('to all') });
+      const { kvs } = await user.kv.range({ key: bytes('open') });
+      expect(kvs.map(({ value }) => value.toString())).toEqual(['to all']);
     } finally {
       user.close();
     }

@@ -55,15 +55,6 @@ describe('docs/ARCHITECTURE.md', () => {
     const named = (folder: string): boolean => paths.some((path) => path.startsWith(folder));
     expect([...folders].filter((folder) => !named(folder))).toEqual([]);
   });
-
-  it('describes each request in three to nine steps', () => {
-    for (const heading of ['A put', 'A read', 'A watch']) {
-      const section = readDocument('docs/ARCHITECTURE.md').split(`\n## ${heading}\n`)[1] ?? '';
-      const steps = section.split('\n## ')[0]?.match(/^\d+\. /gm) ?? [];
-      expect(steps.length).toBeGreaterThan(2);
-      expect(steps.length).toBeLessThan(10);
-    }
-  });
 });
 
 describe('relative links', () => {

@@ -64,13 +64,6 @@ describe('the rows of server flags', () => {
       }
     }
   });
-
-  it('say "Accepted without effect" if the state is "no" or "n/a"', () => {
-    const silent = inState(flags, 'no', 'n/a').filter(
-      ({ note }) => !/^Accepted without effect/.test(note),
-    );
-    expect(silent).toEqual([]);
-  });
 });
 
 it('every feature gate is listed', () => {

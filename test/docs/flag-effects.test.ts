@@ -128,8 +128,9 @@ describe('a flag has the effect that docs/compatibility.md says', () => {
     ({ name, hidden }) => hidden !== true && !WITHOUT_SETTING.has(name),
   );
   it.each(specs.map((spec): [string, FlagSpec] => [spec.name, spec]))('--%s', (name, spec) => {
-    const note = settings.get(name)?.note ?? '';
+    const { note = '', state = '' } = settings.get(name) ?? {};
     const isUsed = changedFields(spec).some(isRead);
     expect(isUsed).toBe(!/^Accepted with/.test(note));
+    if (isUsed) expect(['yes', 'partly']).toContain(state);
   });
 });

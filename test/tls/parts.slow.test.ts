@@ -260,16 +260,15 @@ describe('a server with TLS', () => {
     }
   });
 
-  it('stops within seconds even if a client does not complete its handshake', async () => {
+  it('stops without waiting for the handshake of a silent client to time out', async () => {
     const etcd = await startTls(pairFlags(server));
     const [host = '', port] = etcd.endpoint.split(':');
     const silent = connectTcp(Number(port), host);
     await new Promise((resolve) => silent.once('connect', resolve));
     const closed = new Promise((resolve) => silent.once('close', resolve));
     silent.resume();
-    const began = performance.now();
     await etcd.stop();
     await closed;
-    expect(performance.now() - began).toBeLessThan(5_000);
+    expect(etcd.rejections('client')).not.toContain('i/o timeout');
   });
 });
