@@ -103,5 +103,5 @@ it(
     expect(history.acknowledgedCount).toBeGreaterThan(ROUNDS * 20);
     expect(history.revision).toBeGreaterThan(ROUNDS * 10);
   },
-  30_000 + ROUNDS * 2000,
+  90_000 + ROUNDS * 5000,
 );

@@ -1,85 +1,149 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import * as library from '../../src/index.js';
 import * as testing from '../../src/testing.js';
-import { binaryPath } from '../support/binary.js';
+import type { Program } from '../support/binary.js';
 import { fixturePath } from '../support/fixtures.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-/** The interfaces of release 0.1.0, and the contents of a data directory that it wrote. */
-const { data, ...offered } = JSON.parse(readFileSync(fixturePath('etcdkit-0.1.0.json'), 'utf8'));
+/** Returns the interfaces of a release, and the contents of a data directory that it wrote. */
+const recorded = (name: string) =>
+  JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
+const first = recorded('0.1.0');
+const second = recorded('49d086c7');
 
-describe('everything that release 0.1.0 had still exists:', () => {
+const RELEASES = [
+  { name: '0.1.0', offered: first, archive: 'etcdkit-0.1.0.data-dir.tar.gz' },
+  { name: '49d086c7', offered: second, archive: 'etcdkit-49d086c7.tar.gz' },
+];
+
+function expectMembers(object: unknown, names: readonly string[]): void {
+  expect(names.filter((name) => !(name in Object(object)))).toEqual([]);
+}
+
+describe.each(RELEASES)('everything that release $name had still exists:', (release) => {
+  const { offered } = release;
+
   it('exports and methods of the library', () => {
-    expect(Object.keys(library)).toEqual(expect.arrayContaining(offered.exports['.']));
-    expect(Object.keys(testing)).toEqual(expect.arrayContaining(offered.exports['./testing']));
-    const client = new library.Client({ endpoints: ['127.0.0.1:1'] });
-    const { own, ...services } = offered.client;
-    for (const name of own) expect(client, name).toHaveProperty(name);
-    for (const [service, methods] of Object.entries<string[]>(services)) {
-      for (const name of methods) expect(client, name).toHaveProperty([service, name]);
+    expectMembers(library, offered.exports['.']);
+    expectMembers(testing, offered.exports['./testing']);
+    for (const [name, methods] of Object.entries<string[]>(offered.classes ?? {})) {
+      expect(Reflect.get(library, name), name).toBeTypeOf('function');
+      expectMembers(Reflect.get(library, name).prototype, methods);
     }
-    client.close();
+    const client = new library.Client({ endpoints: ['127.0.0.1:1'] });
+    onTestFinished(() => client.close());
+    const { own, ...services } = offered.client;
+    expectMembers(client, own);
+    for (const [service, methods] of Object.entries<string[]>(services)) {
+      expectMembers(Reflect.get(client, service), methods);
+    }
   });
 
   it('configuration fields and flags of the server', async () => {
     const parsed = library.parseServerConfig([], {}, () => '');
     if (parsed.kind === 'exit') throw new Error(parsed.stderr);
-    expect(Object.keys(parsed.config)).toEqual(expect.arrayContaining(offered.configuration));
-    const help = (await runBinary('etcd', ['--help'])).stdout.toString();
-    const missing = offered.serverFlags.filter((flag: string) => !help.includes(`--${flag} `));
-    expect(missing).toEqual([]);
+    expectMembers(parsed.config, offered.configuration);
+    const isUnknown = (flag: string): boolean => {
+      const result = library.parseServerConfig([`--${flag}=`, '--version'], {}, () => '');
+      return result.kind === 'exit' && result.stderr.includes('flag provided but not defined');
+    };
+    expect([...offered.serverFlags, 'no-such-flag'].filter(isUnknown)).toEqual(['no-such-flag']);
   });
 
-  it('commands and their flags', () => {
-    expect(existsSync(binaryPath('etcdkit'))).toBe(true);
-    const { commands } = JSON.parse(readFileSync('oclif.manifest.json', 'utf8'));
-    for (const [id, { flags }] of Object.entries<{ flags: string[] }>(offered.commands)) {
-      expect(commands, id).toHaveProperty([id]);
-      const names = Object.entries<{ char?: string }>(commands[id].flags).map(([name, { char }]) =>
-        char === undefined ? name : `${name} ${char}`,
-      );
-      expect(names, id).toEqual(expect.arrayContaining(flags));
-    }
+  it('the data in its data directory', async () => {
+    const { data } = offered;
+    const directory = await tempDir();
+    execFileSync('tar', ['-xzf', fixturePath(release.archive), '-C', directory]);
+    const etcd = await testing.startEtcd({
+      storage: { directory: join(directory, 'data') },
+      flags: ['--name=m'],
+    });
+    onTestFinished(() => etcd.stop());
+    for (const path of first.paths) expect((await fetch(etcd.url + path)).status, path).toBe(200);
+
+    const login = (user: string) => {
+      const endpoints = [etcd.endpoint];
+      const client = new library.Client({ endpoints, user, password: `${user}pw` });
+      onTestFinished(() => client.close());
+      return client;
+    };
+    const root = login('root');
+    const all = await root.kv.range({ key: Buffer.of(0), rangeEnd: Buffer.of(0) });
+    expect(all).toMatchObject({ count: data.keys, header: { revision: data.revision } });
+    expect(String(all.header?.clusterId)).toBe(data.clusterId);
+    expect(String(all.header?.memberId)).toBe(data.memberId);
+    expect(await root.maintenance.hashKv(data.revision)).toMatchObject({
+      hash: data.hash,
+      compactRevision: data.compactRevision,
+    });
+    expect(await root.lease.timeToLive({ ID: 77n, keys: true })).toMatchObject({
+      grantedTTL: 1_000_000,
+      keys: [Buffer.from('leased')],
+    });
+
+    const alice = login('alice');
+    await alice.kv.range({ key: Buffer.from('key/1') });
+    await expect(alice.kv.range({ key: Buffer.from('leased') })).rejects.toMatchObject({
+      reason: 'PermissionDenied',
+    });
   });
 });
 
-it('a server serves all data from a data directory that release 0.1.0 wrote', async () => {
-  const directory = await tempDir();
-  execFileSync('tar', ['-xzf', fixturePath('etcdkit-0.1.0.data-dir.tar.gz'), '-C', directory]);
-  const etcd = await testing.startEtcd({
-    storage: { directory: join(directory, 'data') },
-    flags: ['--name=m'],
-  });
+it('the help of the server lists the flags of release 0.1.0', async () => {
+  const help = (await runBinary('etcd', ['--help'])).stdout.toString();
+  expect(first.serverFlags.filter((flag: string) => !help.includes(`--${flag} `))).toEqual([]);
+});
+
+it('servers and clusters for tests have the methods of release 49d086c7', async () => {
+  const etcd = await testing.startEtcd();
   onTestFinished(() => etcd.stop());
-  for (const path of offered.paths) expect((await fetch(etcd.url + path)).status, path).toBe(200);
+  expectMembers(etcd, second.testing.etcd);
+  const cluster = await testing.startCluster();
+  onTestFinished(() => cluster.stop());
+  expectMembers(cluster, second.testing.cluster);
+  expectMembers(cluster.members[0], second.testing.member);
+});
 
-  const login = (user: string) => {
-    const endpoints = [etcd.endpoint];
-    const client = new library.Client({ endpoints, user, password: `${user}pw` });
-    onTestFinished(() => client.close());
-    return client;
-  };
-  const root = login('root');
-  const all = await root.kv.range({ key: Buffer.of(0), rangeEnd: Buffer.of(0) });
-  expect(all).toMatchObject({ count: data.keys, header: { revision: data.revision } });
-  expect(String(all.header?.clusterId)).toBe(data.clusterId);
-  expect(String(all.header?.memberId)).toBe(data.memberId);
-  expect(await root.maintenance.hashKv(data.revision)).toMatchObject({
-    hash: data.hash,
-    compactRevision: data.compactRevision,
-  });
-  expect(await root.lease.timeToLive({ ID: 77n, keys: true })).toMatchObject({
-    grantedTTL: 1_000_000,
-    keys: [Buffer.from('leased')],
+describe('the commands and flags of earlier releases', () => {
+  /** Programs that stop reading their flags at `--help`. */
+  const GO_STYLE = ['etcd-dump-logs', 'etcd-dump-metrics'];
+
+  /** With `--help` the program parses all flags, hidden ones too, but does not run the command. */
+  async function parse(command: string, flags: string) {
+    const [program = '', ...words] = command.split(' ');
+    const given = flags.split(' ').filter((flag) => flag !== '');
+    const argv = GO_STYLE.includes(program) ? [...given, '--help'] : ['--help', ...given];
+    const { exitCode, stdout, stderr } = await runBinary(program as Program, [...words, ...argv]);
+    return { exitCode, text: `${stderr}${stdout}` };
+  }
+
+  it.each(['etcdkit get', 'etcd-dump-logs'])(
+    '%s --help refuses an unknown flag',
+    async (command) => {
+      const { exitCode, text } = await parse(command, '--no-such-flag');
+      expect(text).toContain('-no-such-flag');
+      expect(exitCode).not.toBe(0);
+    },
+  );
+
+  it.concurrent.each(Object.entries<string>(second.commandLines))('%s', async (command, flags) => {
+    const { exitCode, text } = await parse(command, flags);
+    expect(exitCode, text).toBe(0);
+    // An unknown subcommand prints the page of its group.
+    const named = GO_STYLE.find((program) => command.startsWith(program)) ?? command;
+    expect(text).toContain(command === 'etcdkit serve' ? 'etcd' : named);
   });
 
-  const alice = login('alice');
-  await alice.kv.range({ key: Buffer.from('key/1') });
-  await expect(alice.kv.range({ key: Buffer.from('leased') })).rejects.toMatchObject({
-    reason: 'PermissionDenied',
+  it('include those of release 0.1.0', () => {
+    for (const [id, { flags }] of Object.entries<{ flags: string[] }>(first.commands)) {
+      const line = second.commandLines[`etcdkit ${id.replaceAll(':', ' ')}`];
+      expect(line, id).toBeDefined();
+      const names = line.split(' ').map((word: string) => word.replace(/^-+|=.*/g, ''));
+      expect(names, id).toEqual(expect.arrayContaining(flags.flatMap((flag) => flag.split(' '))));
+    }
   });
 });
