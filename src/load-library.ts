@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { runInThisContext } from 'node:vm';
 import { CodeLoader } from './platform/code-loader.js';
@@ -18,7 +17,7 @@ export function loadLibrary(name: string, load: () => unknown): unknown {
     const dist = dirname(__dirname);
     const entry = join(dist, 'commonjs/typical-run.cjs');
     // If a user has bundled the package, the file is missing and its code is in the bundle.
-    if (process.sourceMapsEnabled || !existsSync(entry)) return load();
+    if (process.sourceMapsEnabled || !CodeLoader.canLoad(entry)) return load();
     const created = new CodeLoader(entry, dist);
     (created.load() as typeof typicalRun).onTypicalRun(() => created.keepCompiled('server'));
     loader = created;

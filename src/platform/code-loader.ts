@@ -103,6 +103,11 @@ export class CodeLoader {
     this.require = this.#requireIn(entry, this.#recordOf(entry));
   }
 
+  /** Whether an entry file exists. */
+  static canLoad(entry: string): boolean {
+    return existsSync(entry);
+  }
+
   /** Returns the exports of the entry file. */
   load(): unknown {
     return this.#load(this.#entry);
