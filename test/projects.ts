@@ -9,7 +9,7 @@ export const TIERS = [
   'interop',
   /** Tests of whole commands and of the built program. */
   'e2e',
-  /** Other tests that start a program or take more than a second. */
+  /** Other tests that start a program or take more than a few seconds. */
   'slow',
   /** A few short tests that show that the built program works. */
   'smoke',

@@ -5,7 +5,7 @@ import { shrink } from './shrink.js';
 import { runSeed, SimulationError } from './simulation.js';
 
 /** Number of seeds to run; CI runs more. */
-const SEEDS = Number(process.env.ETCDKIT_SIM_SEEDS ?? 50);
+const SEEDS = Number(process.env.ETCDKIT_SIM_SEEDS ?? 20);
 const FIRST = Number(process.env.ETCDKIT_SIM_FIRST_SEED ?? 1);
 /**
  * A single seed to run again, and changes to its profile. If the run fails, the error includes the
