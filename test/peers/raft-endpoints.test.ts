@@ -84,7 +84,10 @@ describe('the stream endpoint', () => {
   it('streams to the latest request and closes the previous request', async () => {
     member.transport.addPeer(SENDER, [`http://${await refusingEndpoint()}`]);
     const first = ask('/raft/stream/message/ab').catch((error: Error) => error.message);
-    await until('the stream is open', () => member.transport.activeSince(SENDER) !== undefined);
+    // The peer counts as active only until the next attempt to dial it fails.
+    await until('the stream is open', () =>
+      member.logger.has('established TCP streaming connection with remote peer'),
+    );
     const second = ask('/raft/stream/message/ab').catch((error: Error) => error.message);
     expect(await first).toMatch(/aborted|socket hang up/);
     expect(member.logger.has('closed TCP streaming connection with remote peer')).toBe(true);
