@@ -11,6 +11,21 @@ import type { ProgramName } from './programs.js';
 declare const COMMAND_IDS: Readonly<Record<ProgramName, readonly string[]>>;
 declare const SHORTCUT_IDS: readonly string[];
 
+/** Modules that take long to load. oclif or many commands import them, but few runs use them. */
+const SELDOM_USED = [
+  'lilconfig',
+  'minimatch',
+  'tinyglobby',
+  'node:child_process',
+  'node:crypto',
+  'node:http',
+  'node:readline',
+  'node:tls',
+  'node:tty',
+  'node:worker_threads',
+  'node:zlib',
+];
+
 /** The exports of shortcut.cjs: `runShortcut`, with the commands filled in. */
 interface Shortcut {
   run(program: ProgramName, ids: readonly string[], argv: readonly string[]): Promise<boolean>;
@@ -38,7 +53,7 @@ export async function start(program: ProgramName): Promise<void> {
   const id = likelyCommand(ids, argv);
   let loader: CodeLoader;
   const loaderOf = (name: string): CodeLoader =>
-    new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core']);
+    new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core'], SELDOM_USED);
   process.once('exit', (code) => loader?.keepCompiled(code === 0 ? id : `${id} failed`));
   if (SHORTCUT_IDS.includes(id)) {
     loader = loaderOf('shortcut.cjs');

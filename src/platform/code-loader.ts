@@ -71,6 +71,7 @@ export class CodeLoader {
   readonly #entry: string;
   readonly #root: string;
   readonly #packages: readonly string[];
+  readonly #onDemand: readonly string[];
   readonly #cachePath: string;
   /** Stays open, because files are loaded on demand and another process may replace the cache. */
   readonly #cache: number | 'missing' | 'unusable';
@@ -85,11 +86,18 @@ export class CodeLoader {
    * @param entry the path of the first file; the cache is stored beside it
    * @param root the directory with the program's own files
    * @param packages the packages to cache, with their dependencies. Node.js loads other packages
+   * @param onDemand modules that export an object, and are loaded when it is first used
    */
-  constructor(entry: string, root: string, packages: readonly string[] = []) {
+  constructor(
+    entry: string,
+    root: string,
+    packages: readonly string[] = [],
+    onDemand: readonly string[] = [],
+  ) {
     this.#entry = entry;
     this.#root = `${root}${sep}`;
     this.#packages = packages;
+    this.#onDemand = onDemand;
     this.#nodeRequire = createRequire(entry);
     this.#cachePath = `${entry}.${process.version}-${process.arch}${this.#flags()}.cache`;
     this.#cache = openTrusted(this.#cachePath, entry);
@@ -215,7 +223,7 @@ export class CodeLoader {
       paths[name] = createRequire(parent).resolve(name);
       return paths[name];
     };
-    const require = (name: string): unknown => {
+    const load = (name: string): unknown => {
       if (!isPath(name) && isBuiltin(name)) return this.#nodeRequire(name);
       const isCached =
         !parent.startsWith(this.#root) ||
@@ -223,8 +231,31 @@ export class CodeLoader {
         this.#packages.some((each) => `${name}/`.startsWith(`${each}/`));
       return isCached ? this.#load(resolve(name)) : this.#nodeRequire(name);
     };
+    const require = (name: string): unknown =>
+      this.#onDemand.includes(name) ? loadedOnDemand(() => load(name) as object) : load(name);
     return Object.assign(require, { resolve });
   }
+}
+
+/** Returns a read-only view of the exports of a module, which loads the module at its first use. */
+function loadedOnDemand(load: () => object): object {
+  let loaded: object | undefined;
+  const exports = (): object => {
+    loaded ??= load();
+    return loaded;
+  };
+  return new Proxy(
+    {},
+    {
+      get: (_, name) => Reflect.get(exports(), name),
+      has: (_, name) => name in exports(),
+      ownKeys: () => Reflect.ownKeys(exports()),
+      getOwnPropertyDescriptor(_, name) {
+        const found = Reflect.getOwnPropertyDescriptor(exports(), name);
+        return found && { ...found, configurable: true };
+      },
+    },
+  );
 }
 
 function isPath(name: string): boolean {

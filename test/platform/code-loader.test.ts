@@ -55,6 +55,23 @@ describe('CodeLoader', () => {
     expect([answer(), answer()]).toEqual([-45, -45]);
   });
 
+  it('loads a seldom used module only when its exports are used', () => {
+    write(
+      'dist/code.cjs',
+      "exports.seldom = require('cached'); exports.state = require('./state.cjs');",
+    );
+    write('dist/state.cjs', 'exports.loads = 0;');
+    write(
+      'node_modules/cached/index.js',
+      "require('../../dist/state.cjs').loads++; exports.answer = 44;",
+    );
+    const loader = new CodeLoader(join(directory, 'code.cjs'), directory, ['cached'], ['cached']);
+    const { seldom, state } = loader.load() as { seldom: object; state: object };
+    expect(state).toEqual({ loads: 0 });
+    expect({ ...seldom }).toEqual({ answer: 44 });
+    expect(state).toEqual({ loads: 1 });
+  });
+
   it('does not let a copy of the program load the packages of the original', () => {
     write('dist/code.cjs', "exports.answer = () => require('cached');");
     write('node_modules/cached/index.js', 'module.exports = 44;');
