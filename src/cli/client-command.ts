@@ -1,8 +1,8 @@
+import { type Flags, INHERITED_GROUP } from '../base/flags/declaration.js';
 import type { CallOptions } from '../client/caller.js';
 import type { Client } from '../client/client.js';
 import { diagnosisText } from '../client/diagnosis.js';
 import { nodeClock } from '../platform/node-clock.js';
-import { type Flags, INHERITED_GROUP } from './args/flags.js';
 import { BaseCommand } from './base-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import { createPrinter } from './printers/create-printer.js';

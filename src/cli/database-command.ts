@@ -1,4 +1,4 @@
-import type { Flags } from './args/flags.js';
+import type { Flags } from '../base/flags/declaration.js';
 import { OfflineCommand } from './offline-command.js';
 import { type Progress, withProgress } from './reading.js';
 

@@ -1,5 +1,5 @@
+import type { Flags } from '../base/flags/declaration.js';
 import { isErrno } from '../platform/errno.js';
-import type { Flags } from './args/flags.js';
 import { DatabaseCommand } from './database-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 

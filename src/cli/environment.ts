@@ -1,7 +1,7 @@
+import type { Flags } from '../base/flags/declaration.js';
 import { assignFlag } from '../base/flags/flag-set.js';
 import { formatGoMillis } from '../base/go-format.js';
 import type { Logger } from '../base/logger.js';
-import type { Flags } from './args/flags.js';
 import { CommandFailure, ExitCode } from './exit.js';
 
 const PREFIX = 'ETCDCTL_';

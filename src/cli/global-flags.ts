@@ -1,4 +1,4 @@
-import { boolFlag, type FlagValues, valueFlag } from './args/flags.js';
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { ETCD_FORMATS, OUTPUT_FORMATS } from './printers/output-format.js';
 
 /** Declares the flag for the output format. */

@@ -1,11 +1,12 @@
+import { boolFlag, type Flags } from '../base/flags/declaration.js';
 import type { CommandNode, FoundCommand } from './args/command-tree.js';
-import { boolFlag, type Flags } from './args/flags.js';
 import {
   type HelpFlag,
   helpFlag,
   type ManifestCommand,
   type ManifestCommands,
 } from './manifest.js';
+import { columns } from './printers/columns.js';
 import {
   GROUPS,
   type GroupCommand,
@@ -110,10 +111,9 @@ export function flagUsages(flags: readonly HelpFlag[]): string {
       const head = `${short}--${flag.name}${valueName === '' ? '' : ` ${valueName}`}`;
       const fallback = flag.shownDefault === undefined ? '' : ` (default ${flag.shownDefault})`;
       const text = flag.description.replace(/`([^`]*)`/, '$1');
-      return { head, text: `${text}${fallback}` };
+      return [head, `${text}${fallback}`];
     });
-  const width = Math.max(...rows.map((row) => row.head.length));
-  return rows.map((row) => `${row.head.padEnd(width)}   ${row.text}\n`).join('');
+  return columns(rows, { gap: '   ' });
 }
 
 interface Description {

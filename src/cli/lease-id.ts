@@ -1,5 +1,5 @@
 import { errorMessage } from '../base/errors.js';
-import { parseGoInt } from './args/flag-values.js';
+import { parseGoInt } from '../base/flags/flag-values.js';
 import { CommandFailure, ExitCode } from './exit.js';
 
 /**

@@ -1,4 +1,4 @@
-import { argumentText } from './args/argument-bytes.js';
+import { argumentText } from '../base/argument-bytes.js';
 
 const NEWLINE = 0x0a;
 

@@ -1,6 +1,6 @@
+import { boolFlag, type Flags } from '../base/flags/declaration.js';
 import { type FoundCommand, UnknownCommandError } from './args/command-tree.js';
 import { ParseError, parseArguments } from './args/flag-set.js';
-import { boolFlag, type Flags } from './args/flags.js';
 import type { BatchContext, Invocation } from './base-command.js';
 import { wantsDebug } from './debug-flag.js';
 import { ExitCode, HelpRequested } from './exit.js';

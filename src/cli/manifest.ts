@@ -6,7 +6,7 @@ import {
   type Flags,
   INHERITED_GROUP,
   valueFlag,
-} from './args/flags.js';
+} from '../base/flags/declaration.js';
 import type { ProgramName, Section } from './programs.js';
 
 /**

@@ -1,6 +1,6 @@
 import { errorMessage } from '../base/errors.js';
+import { parseGoUint } from '../base/flags/flag-values.js';
 import { singleArgument } from './args/argument-count.js';
-import { parseGoUint } from './args/flag-values.js';
 import { CommandFailure, ExitCode } from './exit.js';
 
 /**

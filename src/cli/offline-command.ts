@@ -1,5 +1,4 @@
-import { fileErrorText } from '../platform/file-error-text.js';
-import type { Flags } from './args/flags.js';
+import type { Flags } from '../base/flags/declaration.js';
 import { BaseCommand } from './base-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import { createPrinter } from './printers/create-printer.js';
@@ -26,11 +25,4 @@ export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand
       throw new CommandFailure(ExitCode.BadFeature, error.message);
     }
   }
-}
-
-/** Turns a failed file operation into a failure with Go's message. */
-export function fileFailure(operation: string, path: string, error: unknown): CommandFailure {
-  return new CommandFailure(ExitCode.Error, fileErrorText(operation, path, error), {
-    cause: error,
-  });
 }

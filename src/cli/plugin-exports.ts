@@ -1,12 +1,12 @@
 /** `etcdkit/plugin`: what a plugin needs to add commands. See docs/plugins.md. */
 
+export { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 export { CallError } from '../client/errors.js';
 export * from '../client/messages.js';
 export { prefixRange } from '../client/request-fields.js';
 export { compare, operation } from '../client/transactions.js';
 export { EtcdError, GrpcCode, RpcError } from '../proto/errors.js';
 export type { ParsedArguments } from './args/flag-set.js';
-export { boolFlag, type Flags, valueFlag } from './args/flags.js';
 export { BaseCommand } from './base-command.js';
 export { ClientCommand, type ClientContext, type DeadlineRule } from './client-command.js';
 export { CommandFailure, ExitCode } from './exit.js';

@@ -1,5 +1,5 @@
+import type { Flags } from '../base/flags/declaration.js';
 import type { CommandNode } from './args/command-tree.js';
-import type { Flags } from './args/flags.js';
 import type { ManifestCommands } from './manifest.js';
 import { GROUPS, PROGRAMS, type ProgramName } from './programs.js';
 

@@ -1,4 +1,4 @@
-import { boolFlag, type Flags } from './args/flags.js';
+import { boolFlag, type Flags } from '../base/flags/declaration.js';
 import {
   DUMP_DB_GLOBAL_FLAGS,
   DUMP_LOGS_GLOBAL_FLAGS,

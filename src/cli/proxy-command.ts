@@ -1,5 +1,5 @@
+import type { Flags } from '../base/flags/declaration.js';
 import type { ProxyHost, ProxyStartError } from '../proxy/proxy-host.js';
-import type { Flags } from './args/flags.js';
 import { BaseCommand } from './base-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
 import type { ProgramName, Section } from './programs.js';

@@ -1,6 +1,6 @@
 import { isSystemError } from '../platform/errno.js';
 import { nodeClock } from '../platform/node-clock.js';
-import { fileFailure } from './offline-command.js';
+import { fileFailure } from './file-failure.js';
 import type { OutputFormat } from './printers/output-format.js';
 import { ProgressLine } from './progress-line.js';
 import type { Terminal } from './terminal.js';

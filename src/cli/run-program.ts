@@ -1,8 +1,8 @@
 import { execa } from 'execa';
+import { argumentBytes } from '../base/argument-bytes.js';
 import { quoteGo } from '../base/go-format.js';
 import { isErrno } from '../platform/errno.js';
 import { fileErrorText } from '../platform/file-error-text.js';
-import { argumentBytes } from './args/argument-bytes.js';
 import { ExitCode } from './exit.js';
 
 /** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */

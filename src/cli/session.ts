@@ -1,3 +1,4 @@
+import type { Flags } from '../base/flags/declaration.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import type { CallOptions } from '../client/caller.js';
 import { Client, type ClientOptions, type InternalClientOptions } from '../client/client.js';
@@ -5,7 +6,6 @@ import { type ConnectionDiagnosis, diagnosisText } from '../client/diagnosis.js'
 import { ClientConfigError, diagnosesOf, errorText } from '../client/errors.js';
 import type { Connector } from '../client/transport/connection-options.js';
 import { nodeClock } from '../platform/node-clock.js';
-import type { Flags } from './args/flags.js';
 import { authOptions, clientTls } from './client-config.js';
 import { applyEnvironment, debugLines } from './environment.js';
 import { CommandFailure, ExitCode } from './exit.js';

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { Flags } from '../base/flags/declaration.js';
 import type { Client } from '../client/client.js';
 import { SnapshotFile, SnapshotSaveError } from '../offline/snapshot-save.js';
 import { isSystemError } from '../platform/errno.js';
@@ -8,11 +9,10 @@ import { temporaryDirectory } from '../platform/temporary-directory.js';
 import { isEndpoint } from '../sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
-import type { Flags } from './args/flags.js';
 import { type NamedSource, withSourceName } from './backup/named-source.js';
 import { ClientCommand } from './client-command.js';
 import { CommandFailure, ExitCode } from './exit.js';
-import { fileFailure } from './offline-command.js';
+import { fileFailure } from './file-failure.js';
 import { ProgressLine } from './progress-line.js';
 import { isJson, type Progress, withProgress } from './reading.js';
 import { callFailure, type Session } from './session.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { restoreArguments } from '../base/argument-bytes.js';
 import { CodeLoader, type Require } from '../platform/code-loader.js';
-import { restoreArguments } from './args/argument-bytes.js';
 import { wantsDebug } from './debug-flag.js';
 import { endBySignals } from './first-process.js';
 import type * as oclifProgram from './oclif-program.js';

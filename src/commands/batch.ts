@@ -1,6 +1,6 @@
+import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, type Flags, valueFlag } from '../cli/args/flags.js';
 import { BaseCommand, type BatchContext } from '../cli/base-command.js';
 import { BatchTerminal, KeptOutput, outputFields } from '../cli/batch/batch-terminal.js';
 import { checkedLines } from '../cli/batch/checked-lines.js';

@@ -1,6 +1,6 @@
+import { boolFlag } from '../base/flags/declaration.js';
+import { clampToSafe, parseGoInt } from '../base/flags/flag-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { clampToSafe, parseGoInt } from '../cli/args/flag-values.js';
-import { boolFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { Section } from '../cli/programs.js';

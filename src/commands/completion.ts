@@ -1,7 +1,7 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import { boolFlag } from '../base/flags/declaration.js';
 import { quoteGo } from '../base/go-format.js';
-import { argumentBytes } from '../cli/args/argument-bytes.js';
 import { type ParsedArguments, ParseError } from '../cli/args/flag-set.js';
-import { boolFlag } from '../cli/args/flags.js';
 import { BaseCommand } from '../cli/base-command.js';
 import { completionScript, SHELLS } from '../cli/completion/scripts.js';
 import type { ProgramName } from '../cli/programs.js';

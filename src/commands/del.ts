@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { ClientCommand, type ClientContext } from '../cli/client-command.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/kv/range-warning.js';

@@ -1,8 +1,8 @@
 import type { RecoveryTarget } from '../backup/segments/recovery-plan.js';
+import { argumentBytes } from '../base/argument-bytes.js';
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../base/plain-value.js';
-import { argumentBytes } from '../cli/args/argument-bytes.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, type FlagValues, valueFlag } from '../cli/args/flags.js';
 import { namedSource, needsUnpacking, requireNoBackups } from '../cli/backup/named-source.js';
 import {
   chosenState,

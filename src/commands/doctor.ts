@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { connectionFlags } from '../cli/keys/undo-command.js';

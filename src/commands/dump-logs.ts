@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import type { Invocation } from '../cli/base-command.js';
 import { DatabaseCommand } from '../cli/database-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';

@@ -1,6 +1,6 @@
 import { errorMessage } from '../base/errors.js';
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { BaseCommand } from '../cli/base-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { metricDocumentation } from '../cli/metric-families.js';

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
+import { valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { valueFlag } from '../cli/args/flags.js';
 import {
   namedSource,
   needsUnpacking,
@@ -9,8 +9,9 @@ import {
 } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { fileFailure } from '../cli/file-failure.js';
 import { ignoringSignals } from '../cli/interruption.js';
-import { fileFailure, OfflineCommand } from '../cli/offline-command.js';
+import { OfflineCommand } from '../cli/offline-command.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { nodeFs } from '../platform/node-fs.js';
 import type { StartClusterOptions, TestCluster } from '../testing.js';

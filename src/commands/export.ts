@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import { isError } from '../base/errors.js';
+import { valueFlag } from '../base/flags/declaration.js';
 import { humanizeBytes } from '../base/go-format.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { valueFlag } from '../cli/args/flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { fileFailure, OfflineCommand } from '../cli/offline-command.js';
+import { fileFailure } from '../cli/file-failure.js';
+import { OfflineCommand } from '../cli/offline-command.js';
 import type { ProgramName, Section } from '../cli/programs.js';
 import { ProgressLine } from '../cli/progress-line.js';
 import { ToolLogger } from '../cli/tool-log.js';

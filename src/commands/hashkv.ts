@@ -1,5 +1,5 @@
+import { valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { valueFlag } from '../cli/args/flags.js';
 import { namedSource, withLocalPath } from '../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../cli/database-command.js';

@@ -1,7 +1,7 @@
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, type FlagValues, valueFlag } from '../cli/args/flags.js';
 import {
   namedSource,
   needsUnpacking,

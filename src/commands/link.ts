@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path';
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { BaseCommand } from '../cli/base-command.js';
 import {
   DROP_IN_NAMES,

@@ -1,7 +1,7 @@
 import { aborted } from '../base/aborted.js';
-import { argumentBytes } from '../cli/args/argument-bytes.js';
+import { argumentBytes } from '../base/argument-bytes.js';
+import { valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { valueFlag } from '../cli/args/flags.js';
 import { ClientCommand, type ClientContext } from '../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { ignoringSignals } from '../cli/interruption.js';

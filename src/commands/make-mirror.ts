@@ -1,7 +1,7 @@
-import { argumentBytes } from '../cli/args/argument-bytes.js';
+import { argumentBytes } from '../base/argument-bytes.js';
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, type FlagValues, valueFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { userOptions } from '../cli/client-config.js';
 import { ConnectionNotices } from '../cli/connection-notices.js';

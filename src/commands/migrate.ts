@@ -1,6 +1,6 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { parseGoInt } from '../base/flags/flag-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { parseGoInt } from '../cli/args/flag-values.js';
-import { boolFlag, valueFlag } from '../cli/args/flags.js';
 import { DatabaseCommand } from '../cli/database-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ProgramName, Section } from '../cli/programs.js';

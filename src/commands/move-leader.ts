@@ -1,7 +1,7 @@
 import { errorMessage } from '../base/errors.js';
+import { parseGoUint } from '../base/flags/flag-values.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { parseGoUint } from '../cli/args/flag-values.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { Section } from '../cli/programs.js';

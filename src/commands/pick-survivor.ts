@@ -1,4 +1,4 @@
-import { argumentBytes } from '../cli/args/argument-bytes.js';
+import { argumentBytes } from '../base/argument-bytes.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { shellWord } from '../cli/args/shell-word.js';
 import { DatabaseCommand } from '../cli/database-command.js';

@@ -1,6 +1,6 @@
 import { ReadStream } from 'node:tty';
+import { type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { type FlagValues, valueFlag } from '../cli/args/flags.js';
 import { type NamedSource, namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';

@@ -1,6 +1,6 @@
 import { utf8Stream } from '../base/decode-text.js';
+import { boolFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag } from '../cli/args/flags.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { LineReader } from '../cli/line-reader.js';

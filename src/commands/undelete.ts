@@ -1,6 +1,6 @@
+import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { boolFlag, type Flags, valueFlag } from '../cli/args/flags.js';
 import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { badArguments } from '../cli/exit.js';

@@ -5,7 +5,7 @@ import { workerProgram } from '../platform/worker-program.js';
  * The worker program. It reports whether the file named by `workerData` ends with the hash of its
  * content.
  */
-export const HASH_THREAD_PROGRAM = 'offline/hash-worker.js';
+export const HASH_THREAD_PROGRAM = 'tools/hash-worker.js';
 /**
  * Minimum size in bytes of a file that is checked on another thread. For smaller files, starting
  * the thread takes longer than computing the hash.

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import { boolFlag } from '../../src/base/flags/declaration.js';
 import type { ParsedArguments } from '../../src/cli/args/flag-set.js';
-import { boolFlag } from '../../src/cli/args/flags.js';
 import { BaseCommand, type Invocation } from '../../src/cli/base-command.js';
 import { HelpRequested } from '../../src/cli/exit.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { boolFlag, valueFlag } from '../../src/base/flags/declaration.js';
 import type { LogFields } from '../../src/base/logger.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { boolFlag, valueFlag } from '../../src/cli/args/flags.js';
 import { applyEnvironment, debugLines, variableOf } from '../../src/cli/environment.js';
 
 const FLAGS = {

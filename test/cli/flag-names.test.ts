@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import type { Flags } from '../../src/base/flags/declaration.js';
 import { parseArguments } from '../../src/cli/args/flag-set.js';
-import type { Flags } from '../../src/cli/args/flags.js';
 import type { BaseCommand } from '../../src/cli/base-command.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../src/cli/logs/revision-range.js';
 import { readOnlyCommand } from '../../src/cli/read-only/serve-read-only.js';

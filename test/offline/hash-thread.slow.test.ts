@@ -11,7 +11,7 @@ import { tempDir } from '../support/temp-dir.js';
 import { bboltImage } from './support.js';
 
 /** The compiled worker program. */
-const program = new URL('../dist/offline/hash-worker.js', pathToFileURL(binaryPath('etcdctl')));
+const program = new URL('../dist/tools/hash-worker.js', pathToFileURL(binaryPath('etcdctl')));
 const never = new AbortController().signal;
 
 async function snapshot(change: (bytes: Buffer) => Buffer = (bytes) => bytes): Promise<string> {
@@ -48,7 +48,7 @@ describe('the thread that checks the hash of a snapshot', () => {
     ended.abort();
     expect(await proof).toBe(false);
     expect(await provesTrailingHash(program, path, ended.signal)).toBe(false);
-    const none = new URL('../dist/offline/none.js', program);
+    const none = new URL('../dist/tools/none.js', program);
     expect(await provesTrailingHash(none, path, never)).toBe(false);
   });
 

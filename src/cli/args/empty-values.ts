@@ -1,6 +1,6 @@
+import type { Flags } from '../../base/flags/declaration.js';
 import { badArguments, type CommandFailure } from '../exit.js';
 import type { ParsedArguments } from './flag-set.js';
-import type { Flags } from './flags.js';
 
 export const EMPTY_HINT = 'if the value comes from a variable, check that it is set';
 

@@ -1,5 +1,5 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { argumentBytes } from './argument-bytes.js';
 
 /**
  * Formats words like Go's `%q` (`["a" "b"]`) or `%#q`. `%#q` uses back quotes, unless the word

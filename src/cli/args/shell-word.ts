@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { isPrintable } from '../../base/go-format.js';
-import { argumentBytes } from './argument-bytes.js';
 
 /**
  * Quotes an argument, if necessary, so that a shell passes it on unchanged. Normally uses single

@@ -1,5 +1,5 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 import type { KeyRange } from '../kv/key-range.js';
 import { rangeText } from './range-text.js';
 

@@ -1,5 +1,5 @@
 import type { KeepRule } from '../../backup/retention.js';
-import { valueFlag } from '../args/flags.js';
+import { valueFlag } from '../../base/flags/declaration.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** Flag of the commands that remove old backups. */

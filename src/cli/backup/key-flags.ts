@@ -1,7 +1,7 @@
 import type { DecryptionKeys, EncryptionKeys } from '../../backup/encryption-keys.js';
+import type { FlagValues } from '../../base/flags/declaration.js';
+import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../platform/node-fs.js';
-import type { FlagValues } from '../args/flags.js';
-import { valueFlag } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal.js';
 

@@ -1,8 +1,8 @@
 import type { Outcome, OutcomeKind } from '../../backup/backup-metrics.js';
+import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { nodeRandom } from '../../platform/node-random.js';
-import { valueFlag } from '../args/flags.js';
 
 /** Flag of the commands that can write their outcome to a metrics file for node_exporter. */
 export const METRICS_FLAG = {

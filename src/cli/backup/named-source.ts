@@ -9,7 +9,7 @@ import { nodeFs } from '../../platform/node-fs.js';
 import type { TemporaryDirectory } from '../../platform/temporary-directory.js';
 import { isEndpoint } from '../../sources/endpoint-text.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { fileFailure } from '../offline-command.js';
+import { fileFailure } from '../file-failure.js';
 import type { OutputFormat } from '../printers/output-format.js';
 import { withProgress } from '../reading.js';
 import type { Terminal } from '../terminal.js';

@@ -5,6 +5,7 @@ import {
   keyDifferences,
 } from '../../backup/partial/key-differences.js';
 import { isRestored, restoreKeys } from '../../backup/partial/restore-keys.js';
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { WriteResult } from '../../client/bulk-write.js';
 import { nodeFs } from '../../platform/node-fs.js';
@@ -12,7 +13,6 @@ import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import { DatabaseSource } from '../../sources/database-source.js';
 import { prefixRange } from '../../sources/source.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { JsonObject } from '../printers/go-json.js';
 import type { Session } from '../session.js';

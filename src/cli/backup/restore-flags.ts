@@ -1,6 +1,6 @@
-import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { badArguments } from '../exit.js';
-import { RESTORE_FLAGS } from '../restore-command.js';
+import { RESTORE_FLAGS } from './member-flags.js';
 import { SOURCE_FLAGS } from './source-flags.js';
 
 /** Flags of a restore into new data directories, in addition to those of `snapshot restore`. */

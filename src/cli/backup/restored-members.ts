@@ -1,7 +1,7 @@
 import { findBucket, openDatabase } from '../../offline/database.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { RestoreFlags } from '../restore-command.js';
+import type { RestoreFlags } from './member-flags.js';
 
 /** A member of the cluster that is restored. */
 export interface RestoredMember {

@@ -1,6 +1,6 @@
 import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
 import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
-import { type FlagValues, valueFlag } from '../args/flags.js';
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { badArguments } from '../exit.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 

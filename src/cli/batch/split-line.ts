@@ -1,4 +1,4 @@
-import { argumentBytes, argumentText } from '../args/argument-bytes.js';
+import { argumentBytes, argumentText } from '../../base/argument-bytes.js';
 import { QUOTED, syntaxAtStart, syntaxInDoubleQuotes, syntaxInWord } from './shell-syntax.js';
 
 /** A batch line is unfinished, or has shell syntax that `batch` does not implement. */

@@ -1,10 +1,10 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { errorMessage } from '../../base/errors.js';
+import type { Flags } from '../../base/flags/declaration.js';
+import { clampToSafe, parseGoUint } from '../../base/flags/flag-values.js';
 import { quoteGo } from '../../base/go-format.js';
 import { type BboltBucket, type BboltFile, readBboltFile } from '../../offline/bbolt/read-bbolt.js';
 import { nodeFs } from '../../platform/node-fs.js';
-import { argumentBytes } from '../args/argument-bytes.js';
-import { clampToSafe, parseGoUint } from '../args/flag-values.js';
-import type { Flags } from '../args/flags.js';
 import { DatabaseCommand } from '../database-command.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { ProgramName } from '../programs.js';

@@ -1,5 +1,5 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { isPrintable } from '../../base/go-format.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 import { UnknownCommandError } from '../args/command-tree.js';
 import { ParseError } from '../args/flag-set.js';
 import { ExitCode } from '../exit.js';

@@ -1,5 +1,5 @@
+import { argumentBytes, argumentText } from '../../base/argument-bytes.js';
 import { isPrintable } from '../../base/go-format.js';
-import { argumentBytes, argumentText } from '../args/argument-bytes.js';
 
 /** The quotes that are open at the end of a line. */
 type Quote = '' | "'" | '"' | "$'";

@@ -1,6 +1,6 @@
+import { boolFlag, type Flag, type Flags } from '../../base/flags/declaration.js';
 import { type CommandNode, type FoundCommand, findCommand } from '../args/command-tree.js';
 import { parseArguments } from '../args/flag-set.js';
-import { boolFlag, type Flag, type Flags } from '../args/flags.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
 import { commandSummary } from '../help.js';
 import { declaredFlags, type ManifestCommands } from '../manifest.js';

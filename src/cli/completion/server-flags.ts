@@ -1,4 +1,4 @@
-import type { Flags } from '../args/flags.js';
+import type { Flags } from '../../base/flags/declaration.js';
 
 /** Returns the server's flags, without those that it ignores. Loads them only when it is called. */
 export async function serverFlags(): Promise<Flags> {

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
+import { argumentBytes, argumentText } from '../../base/argument-bytes.js';
+import type { Flags } from '../../base/flags/declaration.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import type { Client } from '../../client/client.js';
 import { nodeClock } from '../../platform/node-clock.js';
-import { argumentBytes, argumentText } from '../args/argument-bytes.js';
 import { parseArguments } from '../args/flag-set.js';
-import type { Flags } from '../args/flags.js';
 import { PROGRAMS, type ProgramName } from '../programs.js';
 import { Session } from '../session.js';
 import type { Terminal } from '../terminal.js';

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { TextError } from '../../base/decode-text.js';
 import { isSystemError } from '../../platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { fileFailure } from '../offline-command.js';
+import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../terminal.js';
 import { RecordError } from './field-values.js';
 import { readRecords } from './read-records.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isSystemError } from '../../platform/errno.js';
 import { type TemporaryDirectory, temporaryDirectory } from '../../platform/temporary-directory.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { fileFailure } from '../offline-command.js';
+import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../terminal.js';
 
 /** Input from a pipe stays in memory up to this size. More goes to a temporary file. */

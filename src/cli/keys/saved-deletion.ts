@@ -14,7 +14,7 @@ import {
 import { ClusterSource } from '../../sources/cluster-source.js';
 import { keyPages, type SourceRange } from '../../sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { fileFailure } from '../offline-command.js';
+import { fileFailure } from '../file-failure.js';
 import { encodeRecord } from './key-records.js';
 
 /**

@@ -1,6 +1,6 @@
+import { boolFlag, type FlagValues } from '../../base/flags/declaration.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../client/bulk-write.js';
 import { nodeClock } from '../../platform/node-clock.js';
-import { boolFlag, type FlagValues } from '../args/flags.js';
 import { CommandFailure } from '../exit.js';
 import { JsonObject } from '../printers/go-json.js';
 import { ProgressLine } from '../progress-line.js';

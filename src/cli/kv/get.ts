@@ -1,11 +1,11 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../proto/gen/etcdserverpb/rpc.js';
-import { argumentBytes } from '../args/argument-bytes.js';
-import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { keyRange } from './key-range.js';
 

@@ -1,5 +1,5 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 
 /**
  * A key and the end of the range that starts there. If the end is empty, the range contains only

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 import type { Terminal } from '../terminal.js';
 
 const GRACE_MILLIS = 2_000;

@@ -1,10 +1,10 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
 import {
   decodeEntryContent,
   type EntryContent,
   type EntryFilter,
 } from '../../offline/logs/decode-entry.js';
 import type { EntryFields } from '../../proto/hot/entry.js';
-import { argumentBytes } from '../args/argument-bytes.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal.js';
 import { entryJson, entryRow } from './entry-rows.js';

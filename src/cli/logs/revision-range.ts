@@ -1,6 +1,6 @@
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../platform/node-fs.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
-import { type FlagValues, valueFlag } from '../args/flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {

@@ -1,3 +1,4 @@
+import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { carryOut, type StepResult, stopReason } from '../../maintain/carry-out.js';
 import {
@@ -12,7 +13,6 @@ import {
 import type { Step } from '../../maintain/plan.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { noArguments } from '../args/argument-count.js';
-import { boolFlag, type Flags } from '../args/flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { abortedBySignals } from '../interruption.js';
 import { readLine } from '../prompt.js';

@@ -3,16 +3,14 @@ export interface ColumnOptions {
   readonly rightAligned?: number;
   /** The text between two columns. Default: two spaces. */
   readonly gap?: string;
-  /** Minimum width of the first column. */
-  readonly firstWidth?: number;
 }
 
 /** Aligns the cells of a table without borders. A line never ends with padding. */
 export function columns(
   rows: readonly (readonly string[])[],
-  { rightAligned = 0, gap = '  ', firstWidth = 0 }: ColumnOptions = {},
+  { rightAligned = 0, gap = '  ' }: ColumnOptions = {},
 ): string {
-  const widths = [firstWidth];
+  const widths: number[] = [];
   for (const row of rows) {
     for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, cell.length);
   }

@@ -1,4 +1,4 @@
-import { boolFlag, valueFlag } from '../args/flags.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { OutputFormat } from './output-format.js';
 

@@ -1,14 +1,16 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../base/bytes.js';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
-import type { ByteEncoding } from './encoding-flags.js';
 
 /**
  * Returns a key as one line without control characters. With `auto` and `text`, a key of printable
  * characters is returned unchanged. A key that is empty, begins with a quotation mark or contains
  * unprintable characters is quoted and escaped (`"a\x00b"`).
  */
-export function shownKey(key: Uint8Array, encoding: ByteEncoding = 'auto'): string {
+export function shownKey(
+  key: Uint8Array,
+  encoding: 'auto' | 'text' | 'base64' | 'hex' = 'auto',
+): string {
   const bytes = asBuffer(key);
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   const text = plainText(bytes);

@@ -1,10 +1,15 @@
 import { errorMessage } from '../../base/errors.js';
+import {
+  boolFlag,
+  declaredName,
+  type FlagValues,
+  valueFlag,
+} from '../../base/flags/declaration.js';
 import { silentLogger } from '../../base/logger.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { temporaryDirectory } from '../../platform/temporary-directory.js';
 import type { ServeEnd, ServeHost } from '../../server/serve.js';
 import { parseArguments } from '../args/flag-set.js';
-import { boolFlag, declaredName, type FlagValues, valueFlag } from '../args/flags.js';
 import { namedSource, withLocalPath } from '../backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';

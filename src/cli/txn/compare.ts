@@ -1,11 +1,11 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { clampToSafe, parseGoInt } from '../../base/flags/flag-values.js';
 import { quoteGo } from '../../base/go-format.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
 } from '../../proto/gen/etcdserverpb/rpc.js';
-import { argumentBytes } from '../args/argument-bytes.js';
-import { clampToSafe, parseGoInt } from '../args/flag-values.js';
 import { unquoteGo } from '../args/go-unquote.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 

@@ -1,6 +1,6 @@
+import type { Flags } from '../../base/flags/declaration.js';
 import type { RequestOp } from '../../proto/gen/etcdserverpb/rpc.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
-import type { Flags } from '../args/flags.js';
 import { splitWords } from '../args/tokens.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../kv/del.js';

@@ -1,7 +1,7 @@
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { WatchOptions } from '../../client/watcher.js';
 import type { ParsedArguments } from '../args/flag-set.js';
-import { boolFlag, type FlagValues, valueFlag } from '../args/flags.js';
 import { keyRange } from '../kv/key-range.js';
 
 export const WATCH_FLAGS = {

@@ -1,6 +1,6 @@
 import { keyText } from '../../base/bytes.js';
+import { boolFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import {
   ACCESS_KINDS,
   type Access,

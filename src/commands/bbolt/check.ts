@@ -1,5 +1,5 @@
+import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { hasSoundPages } from '../../offline/bbolt/check-pages.js';

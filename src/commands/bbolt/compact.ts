@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { copyCompacted } from '../../offline/bbolt/compact-copy.js';

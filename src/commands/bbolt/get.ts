@@ -1,7 +1,7 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
-import { argumentBytes } from '../../cli/args/argument-bytes.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
+import { boolFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
 import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

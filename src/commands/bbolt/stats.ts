@@ -1,4 +1,4 @@
-import { argumentBytes } from '../../cli/args/argument-bytes.js';
+import { argumentBytes } from '../../base/argument-bytes.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

@@ -1,6 +1,6 @@
-import { argumentBytes } from '../../cli/args/argument-bytes.js';
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { CheckSession, printErrors } from '../../cli/check/check-session.js';
 import { Latencies } from '../../cli/check/latencies.js';
 import { LOAD_NAMES, type LoadModel, loadModel } from '../../cli/check/load-model.js';

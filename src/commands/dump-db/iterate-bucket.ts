@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { DumpCommand } from '../../cli/dump-command.js';
 import { decodedJson, decodedText, rowJson, rowText } from '../../cli/dump-rows.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

@@ -1,5 +1,5 @@
+import { parseGoInt } from '../../base/flags/flag-values.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { parseGoInt } from '../../cli/args/flag-values.js';
 import { DumpCommand } from '../../cli/dump-command.js';
 import { decodedJson, decodedText } from '../../cli/dump-rows.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

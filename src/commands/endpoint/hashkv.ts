@@ -1,5 +1,5 @@
+import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import type { EndpointHashKv as HashKv } from '../../cli/printers/printer.js';
 import { ENDPOINT_FLAGS, type Section } from '../../cli/programs.js';

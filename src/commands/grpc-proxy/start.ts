@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { ProxyCommand } from '../../cli/proxy-command.js';
 
 const FLAGS = {

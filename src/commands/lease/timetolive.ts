@@ -1,6 +1,6 @@
+import { boolFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { ExitCode } from '../../cli/exit.js';
 import { leaseIdArgument } from '../../cli/lease-id.js';

@@ -1,5 +1,5 @@
+import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
 import type { ProgramName, Section } from '../../cli/programs.js';

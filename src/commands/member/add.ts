@@ -1,5 +1,5 @@
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { peerUrlsArgument } from '../../cli/peer-urls.js';

@@ -1,5 +1,5 @@
+import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { memberIdArgument } from '../../cli/member-id.js';
 import { peerUrlsArgument } from '../../cli/peer-urls.js';

@@ -1,5 +1,5 @@
+import { boolFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { grantNote, prefixWarning } from '../../cli/auth/grant-note.js';
 import { permissionRange, permissionType } from '../../cli/auth/permission-range.js';
 import { ClientCommand } from '../../cli/client-command.js';

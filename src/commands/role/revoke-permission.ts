@@ -1,6 +1,6 @@
-import { argumentBytes } from '../../cli/args/argument-bytes.js';
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { boolFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { permissionRange } from '../../cli/auth/permission-range.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';

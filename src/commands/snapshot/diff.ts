@@ -1,7 +1,7 @@
+import { boolFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { twoArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { type NamedSource, namedSource } from '../../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/backup/source-flags.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../../cli/diff-exit.js';

@@ -1,6 +1,6 @@
+import { boolFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { boolFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import type { Printer } from '../../cli/printers/printer.js';
 import type { Section } from '../../cli/programs.js';

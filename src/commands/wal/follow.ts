@@ -1,6 +1,6 @@
+import { valueFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { valueFlag } from '../../cli/args/flags.js';
 import { DatabaseCommand } from '../../cli/database-command.js';
 import { abortedBySignals } from '../../cli/interruption.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';

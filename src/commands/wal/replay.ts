@@ -1,6 +1,6 @@
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { type FlagValues, valueFlag } from '../../cli/args/flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { abortedBySignals } from '../../cli/interruption.js';

@@ -1,4 +1,4 @@
-import { shownKey } from '../../cli/printers/shown-value.js';
+import { shownKey } from '../../cli/printers/shown-key.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { prefixOf } from '../../offline/disk-usage.js';

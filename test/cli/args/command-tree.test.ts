@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { boolFlag, type Flags, valueFlag } from '../../../src/base/flags/declaration.js';
 import {
   type CommandNode,
   findCommand,
   UnknownCommandError,
 } from '../../../src/cli/args/command-tree.js';
-import { boolFlag, type Flags, valueFlag } from '../../../src/cli/args/flags.js';
 
 function node(name: string, children: CommandNode[] = [], inheritedFlags: Flags = {}): CommandNode {
   const id = children.length === 0 ? name : undefined;

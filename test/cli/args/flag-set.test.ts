@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { boolFlag, valueFlag } from '../../../src/base/flags/declaration.js';
 import { ParseError, parseArguments } from '../../../src/cli/args/flag-set.js';
-import { boolFlag, valueFlag } from '../../../src/cli/args/flags.js';
 
 const FLAGS = {
   'write-out': valueFlag('string', 'simple', 'format', { short: 'w' }),

@@ -1,11 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { argumentBytes, argumentText, restoreArguments } from '../../../src/base/argument-bytes.js';
 import { parseCsvRecord } from '../../../src/base/flags/go-csv.js';
-import {
-  argumentBytes,
-  argumentText,
-  restoreArguments,
-} from '../../../src/cli/args/argument-bytes.js';
 import { unquoteGo } from '../../../src/cli/args/go-unquote.js';
 import { quoteWords } from '../../../src/cli/args/quote-words.js';
 import { splitWords } from '../../../src/cli/args/tokens.js';

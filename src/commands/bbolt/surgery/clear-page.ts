@@ -1,6 +1,6 @@
+import { valueFlag } from '../../../base/flags/declaration.js';
+import { clampToSafe } from '../../../base/flags/flag-values.js';
 import type { ParsedArguments } from '../../../cli/args/flag-set.js';
-import { clampToSafe } from '../../../cli/args/flag-values.js';
-import { valueFlag } from '../../../cli/args/flags.js';
 import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bbolt/surgery-command.js';
 import { clearElements } from '../../../offline/surgery/edit-pages.js';
 

@@ -1,7 +1,7 @@
+import { valueFlag } from '../../../../base/flags/declaration.js';
+import { parseGoUint } from '../../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../../base/go-format.js';
 import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
-import { parseGoUint } from '../../../../cli/args/flag-values.js';
-import { valueFlag } from '../../../../cli/args/flags.js';
 import {
   OUTPUT_FLAG,
   SurgeryCommand,

@@ -1,1 +1,0 @@
-export * from '../../base/flags/declaration.js';
