@@ -2,8 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@grpc/grpc-js';
-import { pemText } from '../src/base/pem.js';
-import { Permission_Type } from '../src/proto/gen/authpb/auth.js';
+import { Permission_Type } from '../src/protocol/proto/gen/authpb/auth.js';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -11,14 +10,15 @@ import {
   AuthRoleGrantPermissionRequest,
   AuthUserAddRequest,
   AuthUserGrantRoleRequest,
-} from '../src/proto/gen/etcdserverpb/rpc.js';
+} from '../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import {
   ExtendedKeyUsage,
   ecKeyPem,
   issueCertificate,
   KeyUsage,
-} from '../src/tls/certificate-builder.js';
-import type { PairFiles } from '../src/tls/self-signed.js';
+} from '../src/protocol/tls/x509/certificate-builder.js';
+import { pemText } from '../src/protocol/tls/x509/pem.js';
 import type { ServerAccess } from './load/job.js';
 import { KEY_PREFIX, KEY_PREFIX_END } from './load/requests.js';
 import { clientCredentials, unaryCall } from './unary-call.js';

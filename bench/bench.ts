@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { PairFiles } from '../src/tls/self-signed.js';
+import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import { createCertificate, enableAuth } from './access.js';
 import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { HashKVResponse, StatusResponse } from '../src/proto/gen/etcdserverpb/rpc.js';
+import { HashKVResponse, StatusResponse } from '../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
 import { unaryCall } from './unary-call.js';
 

@@ -1,5 +1,5 @@
 import { Client, credentials } from '@grpc/grpc-js';
-import { PutRequest, TxnRequest, TxnResponse } from '../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest, TxnRequest, TxnResponse } from '../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { benchKey } from './load/requests.js';
 import { unaryCall } from './unary-call.js';
 

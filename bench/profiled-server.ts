@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Logger } from '../src/base/logger.js';
-import { tuneRuntime } from '../src/platform/tune-runtime.js';
+import { tuneRuntime } from '../src/base/platform/process/tune-runtime.js';
 import { parseServerConfig } from '../src/server/config/parse-server-config.js';
 import { startServer } from '../src/server/server.js';
 

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import type { PairFiles } from '../src/tls/self-signed.js';
+import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import { Connection } from './load/connection.js';
 import type { ServerAccess } from './load/job.js';
 import { encodeRequestHeaders } from './load/request-headers.js';

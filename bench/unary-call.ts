@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { type ChannelCredentials, type Client, credentials } from '@grpc/grpc-js';
-import type { MessageCodec } from '../src/proto/wire/message.js';
+import type { MessageCodec } from '../src/protocol/proto/wire/message.js';
 import type { ServerAccess } from './load/job.js';
 
 const DEADLINE_MILLIS = 10_000;

@@ -1,7 +1,11 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { Client } from '@grpc/grpc-js';
-import { PutResponse, RangeResponse, TxnResponse } from '../src/proto/gen/etcdserverpb/rpc.js';
-import type { MessageCodec } from '../src/proto/wire/message.js';
+import {
+  PutResponse,
+  RangeResponse,
+  TxnResponse,
+} from '../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import type { MessageCodec } from '../src/protocol/proto/wire/message.js';
 import type { ServerAccess } from './load/job.js';
 import { benchKey, benchValue, type RequestShape, requestMaker } from './load/requests.js';
 import { clientCredentials, unaryCall } from './unary-call.js';

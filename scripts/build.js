@@ -42,12 +42,12 @@ process.chdir(root);
  */
 const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
 
-/** Programs that run in worker threads, started through `src/platform/worker-program.ts`. */
+/** Programs that run in worker threads, started through `src/base/platform/process/worker-program.ts`. */
 const WORKERS = [
   'src/server/audit/audit-worker.ts',
   'src/server/backup/backup-worker.ts',
   'src/server/threads/connection-worker.ts',
-  { in: 'src/offline/hash-worker.ts', out: 'tools/hash-worker' },
+  { in: 'src/tools/offline/database/hash-worker.ts', out: 'tools/hash-worker' },
 ];
 /** The modules that every server needs. */
 const SERVER = ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'];
@@ -101,7 +101,9 @@ const written = new Set();
 await Promise.all([
   buildProgram(),
   buildLibrary(),
-  buildCommonJs('server', SERVER, { entryPoints: { 'cli/server': 'src/cli/server-program.ts' } }),
+  buildCommonJs('server', SERVER, {
+    entryPoints: { 'cli/server': 'src/cli/serve/server-program.ts' },
+  }),
   // Each worker program is one file. Node.js opens all chunks of an ES module at once, and a server
   // that starts a thread may have few file descriptors left.
   buildModules({
@@ -116,11 +118,13 @@ async function buildProgram() {
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `src/commands/${name}`);
   const entryPoints = [
-    { in: 'src/cli/oclif-program.ts', out: 'cli/oclif-program' },
-    { in: 'src/cli/plugin-exports.ts', out: 'plugin' },
+    { in: 'src/cli/program/oclif-program.ts', out: 'cli/oclif-program' },
+    { in: 'src/cli/program/plugin-exports.ts', out: 'plugin' },
     ...commandFiles,
   ];
-  const outputs = await buildCommonJs('program', ['src/cli/client-command.ts'], { entryPoints });
+  const outputs = await buildCommonJs('program', ['src/cli/bases/client-command.ts'], {
+    entryPoints,
+  });
   writeImportable('dist/plugin', outputs['dist/plugin.cjs'].exports);
   // oclif would take the files of deleted commands for commands.
   removeOthers('dist/commands');
@@ -130,7 +134,7 @@ async function buildProgram() {
   const programs = [...new Set(commands.flatMap((command) => command.programs))];
   const commandIds = programs.map((name) => [name, idsOf((each) => each.programs.includes(name))]);
   await buildCommonJs('start', [], {
-    entryPoints: { 'cli/start': 'src/cli/start.ts' },
+    entryPoints: { 'cli/start': 'src/cli/program/start.ts' },
     minifyIdentifiers: true,
     define: {
       COMMAND_IDS: JSON.stringify(Object.fromEntries(commandIds)),
@@ -189,7 +193,7 @@ async function buildLibrary() {
   const entryPoints = LIBRARY.map((name) => `src/${name}.ts`);
   const [outputs] = await Promise.all([
     buildCommonJs('library', ['src/index.ts'], {
-      entryPoints: [...entryPoints, 'src/platform/typical-run.ts'],
+      entryPoints: [...entryPoints, 'src/base/platform/process/typical-run.ts'],
       entryNames: 'commonjs/[name]',
     }),
     buildCommonJs('load', [], { entryPoints: { 'node/load': 'src/load-library.ts' } }),

@@ -1,4 +1,4 @@
-// Generates src/proto/gen from src/proto/protos. buf runs ts-proto, and the output is then adapted
+// Generates src/protocol/proto/gen from src/protocol/proto/protos. buf runs ts-proto, and the output is then adapted
 // to our strict wire reader and writer and to our compiler settings. The field tables (for JSON,
 // text and the audit log) come from the descriptors that buf builds. Works offline.
 //
@@ -11,7 +11,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), '..');
-const PROTOS = join(ROOT, 'src/proto/protos');
+const PROTOS = join(ROOT, 'src/protocol/proto/protos');
 
 const OPTIONS = [
   // 64-bit fields are bigints, except those that the .proto files mark as JS_NUMBER.
@@ -203,7 +203,7 @@ function fitTypes(text, depth) {
     imports.splice(1, 0, `import { appended } from "${up}../wire/appended.js";`);
   }
   if (result.includes('EMPTY_BYTES')) {
-    imports.unshift(`import { EMPTY_BYTES } from "${up}../../base/bytes.js";`);
+    imports.unshift(`import { EMPTY_BYTES } from "${up}../../../base/bytes.js";`);
   }
   result = replaceAll(
     result,
@@ -220,7 +220,7 @@ function fitTypes(text, depth) {
 }
 
 function main() {
-  const output = resolve(process.argv[2] ?? join(ROOT, 'src/proto/gen'));
+  const output = resolve(process.argv[2] ?? join(ROOT, 'src/protocol/proto/gen'));
   const work = mkdtempSync(join(tmpdir(), 'etcdkit-proto-'));
   try {
     generate(join(work, 'proto3'), OPTIONS);

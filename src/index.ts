@@ -36,9 +36,9 @@ export {
 export type { ClientTlsOptions } from './client/transport/connection-options.js';
 export type { ConnectionChange } from './client/transport/http2-transport.js';
 export type { WatchBounds, Watcher, WatchOptions, WatchUpdate } from './client/watcher.js';
-export { EtcdError, type EtcdErrorName, GrpcCode, RpcError } from './proto/errors.js';
-export { type RpcDefinition, SERVICES } from './proto/services.js';
-export type { RecipeOptions } from './recipes/store.js';
+export { EtcdError, type EtcdErrorName, GrpcCode, RpcError } from './protocol/proto/errors.js';
+export { type RpcDefinition, SERVICES } from './protocol/proto/services.js';
+export type { RecipeOptions } from './protocol/recipes/store.js';
 export { parseServerConfig } from './server/config/parse-server-config.js';
 export type { ServerConfig } from './server/config/server-config.js';
 export { type EtcdServer, type StartServerOptions, startServer } from './server/server.js';

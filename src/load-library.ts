@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { runInThisContext } from 'node:vm';
-import { CodeLoader } from './platform/code-loader.js';
-import type * as typicalRun from './platform/typical-run.js';
+import { CodeLoader } from './base/platform/process/code-loader.js';
+import type * as typicalRun from './base/platform/process/typical-run.js';
 
 let loader: CodeLoader | undefined;
 

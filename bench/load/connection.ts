@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { HeaderDecoder, type HeaderField } from '../../src/grpc/framing/hpack.js';
-import type { PairFiles } from '../../src/tls/self-signed.js';
+import { HeaderDecoder, type HeaderField } from '../../src/protocol/grpc/framing/hpack.js';
+import type { PairFiles } from '../../src/protocol/tls/server/self-signed.js';
 import type { ServerAccess } from './job.js';
 
 const FRAME_HEADER_LENGTH = 9;

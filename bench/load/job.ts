@@ -1,4 +1,4 @@
-import type { PairFiles } from '../../src/tls/self-signed.js';
+import type { PairFiles } from '../../src/protocol/tls/server/self-signed.js';
 import type { RequestShape } from './requests.js';
 
 /** A job for the load process, which runs one job and then exits. */

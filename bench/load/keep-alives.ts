@@ -1,4 +1,4 @@
-import { LeaseKeepAliveRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { LeaseKeepAliveRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Connection, type StreamListener } from './connection.js';
 import { CpuMeter } from './cpu-time.js';
 import type { KeepAliveJob, LoadResult } from './job.js';

@@ -1,4 +1,4 @@
-import { encodeHeader } from '../../src/grpc/framing/hpack.js';
+import { encodeHeader } from '../../src/protocol/grpc/framing/hpack.js';
 import type { ServerAccess } from './job.js';
 
 /**

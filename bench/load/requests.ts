@@ -7,7 +7,7 @@ import {
   TxnRequest,
   WatchCreateRequest,
   WatchRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 
 export const KEY_PREFIX = 'bench/';
 /** The range end for all keys with {@link KEY_PREFIX}. */

@@ -1,4 +1,4 @@
-import { fileErrorText } from '../platform/file-error-text.js';
+import { fileErrorText } from '../base/platform/files/file-error-text.js';
 import { CommandFailure, ExitCode } from './exit.js';
 
 /** Turns a failed file operation into a failure with Go's message. */

@@ -1,9 +1,9 @@
-import { isSystemError } from '../platform/errno.js';
-import { nodeClock } from '../platform/node-clock.js';
+import { isSystemError } from '../base/platform/errno.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { fileFailure } from './file-failure.js';
 import type { OutputFormat } from './printers/output-format.js';
-import { ProgressLine } from './progress-line.js';
-import type { Terminal } from './terminal.js';
+import { ProgressLine } from './terminal/progress-line.js';
+import type { Terminal } from './terminal/terminal.js';
 
 /** Reports progress in bytes. */
 export type Progress = (done: number, total: number) => void;

@@ -1,4 +1,4 @@
-import type { Permission } from '../proto/gen/authpb/auth.js';
+import type { Permission } from '../protocol/proto/gen/authpb/auth.js';
 import type {
   AuthDisableResponse,
   AuthEnableResponse,
@@ -18,8 +18,8 @@ import type {
   AuthUserGrantRoleResponse,
   AuthUserListResponse,
   AuthUserRevokeRoleResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 
 const { auth } = SERVICES;

@@ -1,4 +1,4 @@
-import { isEtcdError } from '../proto/errors.js';
+import { isEtcdError } from '../protocol/proto/errors.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -8,7 +8,7 @@ import {
   type RequestOp,
   TxnRequest,
   type TxnResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { CallOptions } from './caller.js';
 import type { KvClient } from './kv-client.js';
 import type { LeaseClient } from './lease-client.js';

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { Clock, Timer } from '../platform/clock.js';
+import type { Clock, Timer } from '../base/platform/time/clock.js';
 import type { ConnectionDiagnosis } from './diagnosis.js';
 import { type CallError, canceledError, deadlineError } from './errors.js';
 

@@ -1,9 +1,9 @@
 import type { Logger } from '../base/logger.js';
+import type { Random } from '../base/platform/random/random.js';
+import type { Clock } from '../base/platform/time/clock.js';
 import { API_VERSION } from '../base/version.js';
-import type { Clock } from '../platform/clock.js';
-import type { Random } from '../platform/random.js';
-import { type EtcdError, GrpcCode, type RpcError } from '../proto/errors.js';
-import { type RpcDefinition, SERVICES } from '../proto/services.js';
+import { type EtcdError, GrpcCode, type RpcError } from '../protocol/proto/errors.js';
+import { type RpcDefinition, SERVICES } from '../protocol/proto/services.js';
 import { AsyncQueue } from './async-queue.js';
 import { type CallBounds, CallContext } from './call-context.js';
 import { Credentials } from './credentials.js';

@@ -6,8 +6,8 @@ import type {
   MemberRemoveResponse,
   MemberUpdateRequest,
   MemberUpdateResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 
 const { cluster } = SERVICES;

@@ -1,4 +1,4 @@
-import { type EtcdError, isEtcdError } from '../proto/errors.js';
+import { type EtcdError, isEtcdError } from '../protocol/proto/errors.js';
 
 /** Requests a new token for the configured user. */
 export type TokenFetcher = () => Promise<string | undefined>;

@@ -7,7 +7,7 @@ import {
   GrpcCode,
   grpcErrorText,
   RpcError,
-} from '../proto/errors.js';
+} from '../protocol/proto/errors.js';
 import { type ConnectionDiagnosis, diagnosisText } from './diagnosis.js';
 
 /** Options of {@link CallError}. */

@@ -1,6 +1,9 @@
-import { handshakeErrorText } from '../platform/go-tls-errors.js';
-import { formatIp } from '../platform/x509/ip-address.js';
-import { CertificateError, type CertificateFault } from '../platform/x509/verify-certificate.js';
+import { handshakeErrorText } from '../protocol/tls/go-tls-errors.js';
+import { formatIp } from '../protocol/tls/x509/ip-address.js';
+import {
+  CertificateError,
+  type CertificateFault,
+} from '../protocol/tls/x509/verify-certificate.js';
 import type { ConnectionDiagnosis, ConnectionLayer } from './diagnosis.js';
 
 /** The stage at which a connection attempt failed. */

@@ -1,4 +1,4 @@
-import type { Event, KeyValue } from '../proto/gen/mvccpb/kv.js';
+import type { Event, KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { Client } from './client.js';
 import { CompactedError, RollbackError } from './errors.js';
 import { type BytesInput, bytesOf } from './request-fields.js';

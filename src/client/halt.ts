@@ -1,4 +1,4 @@
-import { GrpcCode, type RpcError } from '../proto/errors.js';
+import { GrpcCode, type RpcError } from '../protocol/proto/errors.js';
 
 /** Returns true if an error ends a watch or a keepalive. Any other error causes a reconnect. */
 export function isHaltError(error: RpcError): boolean {

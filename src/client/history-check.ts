@@ -1,6 +1,6 @@
-import { pause } from '../platform/pause.js';
-import { GrpcCode, RpcError } from '../proto/errors.js';
-import { SERVICES } from '../proto/services.js';
+import { pause } from '../base/platform/time/pause.js';
+import { GrpcCode, RpcError } from '../protocol/proto/errors.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { RpcCaller } from './caller.js';
 import { RollbackError } from './errors.js';
 import { isHaltError } from './halt.js';

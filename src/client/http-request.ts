@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { nodeClock } from '../platform/node-clock.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type Endpoint, parseEndpoints } from './endpoint.js';
 import { type Environment, withProxies } from './proxy.js';
 import type { ClientTlsOptions } from './transport/connection-options.js';

@@ -9,9 +9,9 @@ import type {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { RangeResponse as RangeResponseCodec } from '../proto/gen/etcdserverpb/rpc.js';
-import { KV_METHODS as kv } from '../proto/kv-methods.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { RangeResponse as RangeResponseCodec } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { KV_METHODS as kv } from '../protocol/proto/kv-methods.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 import { requestOf, type TextFields } from './request-fields.js';
 

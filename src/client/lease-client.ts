@@ -6,8 +6,8 @@ import type {
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 import { keepAliveOnce, LeaseKeeper } from './lease-keep-alive.js';
 

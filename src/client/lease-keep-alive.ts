@@ -1,10 +1,10 @@
-import type { Timer } from '../platform/clock.js';
-import { etcdError, type RpcError } from '../proto/errors.js';
+import type { Timer } from '../base/platform/time/clock.js';
+import { etcdError, type RpcError } from '../protocol/proto/errors.js';
 import type {
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import { AsyncQueue } from './async-queue.js';
 import { CallContext } from './call-context.js';
 import type { CallOptions, RpcCaller, StreamCall } from './caller.js';

@@ -10,9 +10,9 @@ import type {
   MoveLeaderResponse,
   SnapshotResponse,
   StatusResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import { AlarmRequest_AlarmAction, AlarmType } from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { AlarmRequest_AlarmAction, AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { CallOptions, RpcCaller } from './caller.js';
 
 const { maintenance } = SERVICES;

@@ -2,7 +2,7 @@
 export {
   type Permission,
   Permission_Type as PermissionType,
-} from '../proto/gen/authpb/auth.js';
+} from '../protocol/proto/gen/authpb/auth.js';
 export {
   type AlarmMember,
   type AlarmRequest,
@@ -69,5 +69,9 @@ export {
   type TxnResponse,
   type WatchCreateRequest,
   WatchCreateRequest_FilterType as WatchFilter,
-} from '../proto/gen/etcdserverpb/rpc.js';
-export { type Event, Event_EventType as EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+export {
+  type Event,
+  Event_EventType as EventType,
+  type KeyValue,
+} from '../protocol/proto/gen/mvccpb/kv.js';

@@ -1,6 +1,6 @@
-import type { Random } from '../platform/random.js';
-import { GrpcCode, isEtcdError, type RpcError } from '../proto/errors.js';
-import { SERVICES } from '../proto/services.js';
+import type { Random } from '../base/platform/random/random.js';
+import { GrpcCode, isEtcdError, type RpcError } from '../protocol/proto/errors.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import { CallError } from './errors.js';
 
 /** Maximum number of attempts of a unary call, including the first. */

@@ -1,8 +1,12 @@
 import { crc32c } from '../base/crc32c.js';
 import { FROM_KEY_END } from '../base/key-range.js';
-import { isEtcdError } from '../proto/errors.js';
-import type { RangeRequest, RangeResponse, ResponseHeader } from '../proto/gen/etcdserverpb/rpc.js';
-import { type Event, Event_EventType, type KeyValue } from '../proto/gen/mvccpb/kv.js';
+import { isEtcdError } from '../protocol/proto/errors.js';
+import type {
+  RangeRequest,
+  RangeResponse,
+  ResponseHeader,
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { type Event, Event_EventType, type KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import { RollbackError } from './errors.js';
 
 /** A read of all keys of a range. `kvs` may be partial, but must include the key changed last. */

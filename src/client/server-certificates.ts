@@ -1,9 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
 import { TLSSocket } from 'node:tls';
 import { isError, toError } from '../base/errors.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeEnvironment } from '../platform/node-environment.js';
-import { presentedCertificates } from '../platform/x509/peer-certificates.js';
+import { nodeEnvironment } from '../base/platform/process/node-environment.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
+import { presentedCertificates } from '../protocol/tls/x509/peer-certificates.js';
 import { diagnosisText } from './diagnosis.js';
 import { type Endpoint, parseEndpoints } from './endpoint.js';
 import { diagnoseFailure, proxyFailure } from './failed-connection.js';

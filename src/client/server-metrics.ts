@@ -1,4 +1,4 @@
-import { nodeClock } from '../platform/node-clock.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type HttpAnswer, type HttpServer, httpRequest } from './http-request.js';
 
 /** The server from which metrics are read. */

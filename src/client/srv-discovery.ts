@@ -1,5 +1,5 @@
 import { isError } from '../base/errors.js';
-import { resolveServices } from '../platform/dns-services.js';
+import { resolveServices } from '../base/platform/network/dns-services.js';
 
 /** An address from an SRV record. */
 export interface SrvRecord {

@@ -7,7 +7,7 @@ import {
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
   TxnRequest,
-} from '../proto/gen/etcdserverpb/rpc.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type BytesInput, bytesOf, requestOf, type TextFields } from './request-fields.js';
 
 /** The properties of a key that a transaction can compare, with the types of their values. */

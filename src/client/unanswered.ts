@@ -1,4 +1,4 @@
-import { GrpcCode, RpcError } from '../proto/errors.js';
+import { GrpcCode, RpcError } from '../protocol/proto/errors.js';
 
 /**
  * Whether an error means that no answer arrived, because of the link or of a server that is too

@@ -1,7 +1,7 @@
-import type { Timer } from '../platform/clock.js';
-import { GrpcCode, isEtcdError, RpcError } from '../proto/errors.js';
-import type { WatchRequest, WatchResponse } from '../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../proto/services.js';
+import type { Timer } from '../base/platform/time/clock.js';
+import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
+import type { WatchRequest, WatchResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../protocol/proto/services.js';
 import type { RpcCaller, StreamCall } from './caller.js';
 import { MAX_REFUSALS } from './credentials.js';
 import { errorFromReason } from './errors.js';

@@ -1,12 +1,12 @@
 import { setMaxListeners } from 'node:events';
-import { etcdError, GrpcCode, type RpcError } from '../proto/errors.js';
+import { etcdError, GrpcCode, type RpcError } from '../protocol/proto/errors.js';
 import {
   type ResponseHeader,
   type WatchCreateRequest,
   WatchCreateRequest as WatchCreateRequestCodec,
   type WatchResponse,
-} from '../proto/gen/etcdserverpb/rpc.js';
-import type { Event } from '../proto/gen/mvccpb/kv.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Event } from '../protocol/proto/gen/mvccpb/kv.js';
 import { AsyncQueue, type QueueHooks } from './async-queue.js';
 import { CompactedError, errorFromStatus, toRpcError } from './errors.js';
 import { type BytesInput, bytesOf } from './request-fields.js';

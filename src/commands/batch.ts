@@ -1,17 +1,17 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { BaseCommand, type BatchContext } from '../cli/base-command.js';
+import { BaseCommand, type BatchContext } from '../cli/bases/base-command.js';
 import { BatchTerminal, KeptOutput, outputFields } from '../cli/batch/batch-terminal.js';
 import { checkedLines } from '../cli/batch/checked-lines.js';
 import { LineError, splitLine } from '../cli/batch/split-line.js';
 import { unsuitability } from '../cli/batch/unsuitable-commands.js';
+import { programTree } from '../cli/catalog/program-tree.js';
+import type { Section } from '../cli/catalog/programs.js';
+import { SharedClients } from '../cli/connection/shared-clients.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { programTree } from '../cli/program-tree.js';
-import type { Section } from '../cli/programs.js';
-import { askSecret } from '../cli/prompt.js';
-import { SharedClients } from '../cli/shared-clients.js';
-import type { Terminal } from '../cli/terminal.js';
+import { askSecret } from '../cli/terminal/prompt.js';
+import type { Terminal } from '../cli/terminal/terminal.js';
 
 const FLAGS = {
   'keep-going': boolFlag('continue after a command has failed'),

@@ -2,9 +2,9 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import { quoteGo } from '../base/go-format.js';
 import { type ParsedArguments, ParseError } from '../cli/args/flag-set.js';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 import { completionScript, SHELLS } from '../cli/completion/scripts.js';
-import type { ProgramName } from '../cli/programs.js';
 
 const FLAGS = { 'no-descriptions': boolFlag('offer only the words, without their explanations') };
 

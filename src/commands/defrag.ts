@@ -1,12 +1,12 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { targetEndpoints } from '../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { targetEndpoints } from '../cli/target-endpoints.js';
 import { errorText } from '../client/errors.js';
-import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
   cluster: boolFlag('defragment every member of the cluster, not only --endpoints'),
@@ -62,7 +62,7 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
 
   async #defragDirectory(dataDirectory: string): Promise<void> {
     const { timeout = LOCK_TIMEOUT_MILLIS } = this.parsedArguments.flags;
-    const { defragOffline } = await import('../cli/offline-defrag.js');
+    const { defragOffline } = await import('../cli/files/offline-defrag.js');
     await defragOffline(this.terminal, {
       dataDirectory,
       // etcdutl declares the flag as a duration, so its value is a number.

@@ -1,10 +1,13 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/client-command.js';
+import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/kv/range-warning.js';
-import type { Section } from '../cli/programs.js';
-import type { DeleteRangeRequest, DeleteRangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
+import type {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {
   ...DEL_FLAGS,

@@ -1,7 +1,8 @@
-import type { RecoveryTarget } from '../backup/segments/recovery-plan.js';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../base/plain-value.js';
+import { type Colours, coloursFor } from '../base/platform/colours.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource, needsUnpacking, requireNoBackups } from '../cli/backup/named-source.js';
 import {
@@ -10,8 +11,10 @@ import {
   SOURCE_FLAGS,
   type StateFlags,
 } from '../cli/backup/source-flags.js';
-import { diffTrouble, EXIT_DIFFERENT } from '../cli/diff-exit.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
 import { contentDiff } from '../cli/keys/change-text.js';
 import {
   RECORD_FORMATS,
@@ -22,13 +25,10 @@ import {
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { SourceCommand } from '../cli/source-command.js';
-import { type Colours, coloursFor } from '../platform/colours.js';
-import { nodeFs } from '../platform/node-fs.js';
-import type { KeyValue } from '../proto/gen/mvccpb/kv.js';
-import { prefixRange } from '../sources/source.js';
-import type { ContentDifference } from '../sources/source-diff.js';
+import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
+import type { RecoveryTarget } from '../tools/backup/segments/recovery-plan.js';
+import { prefixRange } from '../tools/sources/source.js';
+import type { ContentDifference } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
@@ -83,7 +83,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
-    const { sourceDifferences } = await import('../sources/source-diff.js');
+    const { sourceDifferences } = await import('../tools/sources/source-diff.js');
     const range = prefixRange(argumentBytes(flags.prefix));
     const options = { terminal: this.terminal, flags, format: this.format, readsRevisions: true };
     const [older, newer] = [left, right].map(({ name, state }) => {

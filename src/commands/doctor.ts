@@ -1,17 +1,17 @@
 import { join } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { coloursFor } from '../base/platform/colours.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import type { Session } from '../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { writeTextFile } from '../cli/files/text-file.js';
 import { connectionFlags } from '../cli/keys/undo-command.js';
-import type { ProgramName, Section } from '../cli/programs.js';
 import { withProgress } from '../cli/reading.js';
-import type { Session } from '../cli/session.js';
-import { writeTextFile } from '../cli/text-file.js';
-import type { DirectoryFacts, Facts } from '../doctor/facts.js';
-import { coloursFor } from '../platform/colours.js';
-import { nodeFs } from '../platform/node-fs.js';
-import { isEndpoint } from '../sources/endpoint-text.js';
+import type { DirectoryFacts, Facts } from '../tools/doctor/facts.js';
+import { isEndpoint } from '../tools/sources/endpoint-text.js';
 
 const FLAGS = {
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
@@ -38,8 +38,8 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { positionals, flags, given } = input;
     const format = this.requireFormat('simple', 'json');
-    const { diagnose } = await import('../doctor/rules/diagnose.js');
-    const { bundleJson, reportJson, reportText } = await import('../doctor/report.js');
+    const { diagnose } = await import('../tools/doctor/rules/diagnose.js');
+    const { bundleJson, reportJson, reportText } = await import('../tools/doctor/report.js');
     const endpoints: string[] = [];
     const paths: string[] = [];
     for (const name of positionals) {
@@ -65,7 +65,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
 
   async #examineDirectories(paths: readonly string[]): Promise<readonly DirectoryFacts[]> {
     if (paths.length === 0) return [];
-    const { examineDirectory } = await import('../doctor/collect/examine-directory.js');
+    const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
     const found: DirectoryFacts[] = [];
     for (const path of paths) {
       if ((await nodeFs.stat(path))?.isDirectory !== true) {
@@ -90,7 +90,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     endpoints: readonly string[],
     directories: readonly DirectoryFacts[],
   ): Promise<Facts> {
-    const { examine } = await import('../doctor/collect/examine.js');
+    const { examine } = await import('../tools/doctor/collect/examine.js');
     const given = new Set(this.parsedArguments.given);
     given.delete('endpoints');
     return examine({

@@ -1,9 +1,11 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import type { Invocation } from '../cli/base-command.js';
-import { DatabaseCommand } from '../cli/database-command.js';
+import type { Invocation } from '../cli/bases/base-command.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import { logLine } from '../cli/catalog/go-log.js';
+import { PROGRAMS, type ProgramName, type Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { logLine } from '../cli/go-log.js';
 import { EntryDump, type EntryText } from '../cli/logs/entry-dump.js';
 import { entryJson, entryRow } from '../cli/logs/entry-rows.js';
 import { logFailure } from '../cli/logs/log-failure.js';
@@ -11,12 +13,10 @@ import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js
 import { dumpRaw } from '../cli/logs/raw-dump.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
-import { PROGRAMS, type ProgramName, type Section } from '../cli/programs.js';
-import { ENTRY_TYPES, entryFilter } from '../offline/logs/decode-entry.js';
-import { KeptSegments, walDirectoryOf } from '../offline/logs/log-directory.js';
-import { readEntries } from '../offline/logs/log-outline.js';
-import { type LogChoice, openLog } from '../offline/logs/open-log.js';
-import { nodeFs } from '../platform/node-fs.js';
+import { ENTRY_TYPES, entryFilter } from '../tools/offline/logs/decode-entry.js';
+import { KeptSegments, walDirectoryOf } from '../tools/offline/logs/log-directory.js';
+import { readEntries } from '../tools/offline/logs/log-outline.js';
+import { type LogChoice, openLog } from '../tools/offline/logs/open-log.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';
 const MAX_INDEX = 2n ** 64n - 1n;

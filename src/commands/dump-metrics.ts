@@ -1,11 +1,11 @@
 import { errorMessage } from '../base/errors.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
+import { metricDocumentation } from '../cli/cluster/metric-families.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { metricDocumentation } from '../cli/metric-families.js';
-import type { ProgramName } from '../cli/programs.js';
-import { ToolLogger } from '../cli/tool-log.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import { readMetrics } from '../client/server-metrics.js';
 
 const FLAGS = {

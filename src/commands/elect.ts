@@ -2,11 +2,11 @@ import { aborted } from '../base/aborted.js';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/client-command.js';
+import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
+import { LeasedWork } from '../cli/cluster/leased-work.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { abortedBySignals } from '../cli/interruption.js';
-import { LeasedWork } from '../cli/leased-work.js';
-import type { Section } from '../cli/programs.js';
+import { abortedBySignals } from '../cli/terminal/interruption.js';
 import {
   CANDIDACY_LOST,
   Election,
@@ -15,7 +15,7 @@ import {
 } from '../client/concurrency/election.js';
 import { Session } from '../client/concurrency/session.js';
 import { errorText } from '../client/errors.js';
-import { RangeResponse } from '../proto/gen/etcdserverpb/rpc.js';
+import { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {
   listen: boolFlag('do not stand for election; print each new leader', { short: 'l' }),

@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import {
   namedSource,
@@ -8,12 +9,11 @@ import {
   withLocalPath,
 } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { OfflineCommand } from '../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
-import { ignoringSignals } from '../cli/interruption.js';
-import { OfflineCommand } from '../cli/offline-command.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { nodeFs } from '../platform/node-fs.js';
+import { ignoringSignals } from '../cli/terminal/interruption.js';
 import type { StartClusterOptions, TestCluster } from '../testing.js';
 
 const FLAGS = {
@@ -64,7 +64,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       const message = 'exec requires a program: etcdkit exec -- npm test';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    const { runProgram } = await import('../cli/run-program.js');
+    const { runProgram } = await import('../cli/terminal/run-program.js');
     const cluster = await this.#startCluster(flags);
     const environment = {
       ...this.terminal.environment,
@@ -105,11 +105,13 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
 
   async #restoreCluster(snapshot: string, options: StartClusterOptions): Promise<TestCluster> {
     const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
-      const { restoreFailure } = await import('../cli/restore-command.js');
-      throw restoreFailure(error, await import('../offline/snapshot-restore.js'));
+      const { restoreFailure } = await import('../cli/bases/restore-command.js');
+      throw restoreFailure(error, await import('../tools/offline/restore/snapshot-restore.js'));
     });
     try {
-      const { alarmWarnings, storedAlarms } = await import('../offline/stored-alarms.js');
+      const { alarmWarnings, storedAlarms } = await import(
+        '../tools/offline/database/stored-alarms.js'
+      );
       this.terminal.error(alarmWarnings(await storedAlarms(nodeFs, snapshot)));
       return cluster;
     } catch (error) {

@@ -2,22 +2,25 @@ import { join } from 'node:path';
 import { isError } from '../base/errors.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { humanizeBytes } from '../base/go-format.js';
+import { isSystemError } from '../base/platform/errno.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import {
+  acquireDirectoryLock,
+  DirectoryLockedError,
+} from '../base/platform/locks/directory-lock.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { OfflineCommand } from '../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
-import { OfflineCommand } from '../cli/offline-command.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { ProgressLine } from '../cli/progress-line.js';
-import { ToolLogger } from '../cli/tool-log.js';
+import { ProgressLine } from '../cli/terminal/progress-line.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import {
   EXPORT_TARGETS,
   type ExportedVersions,
   type ExportTarget,
-} from '../offline/export/exported-versions.js';
-import { acquireDirectoryLock, DirectoryLockedError } from '../platform/directory-lock.js';
-import { isSystemError } from '../platform/errno.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeFs } from '../platform/node-fs.js';
+} from '../tools/offline/export/exported-versions.js';
 
 const FLAGS = {
   'wal-dir': valueFlag(
@@ -57,7 +60,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
     const target = given.has('target-version') ? targetOf(flags['target-version']) : undefined;
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
     const { exportDataDirectory, ...errors } = await import(
-      '../offline/export/export-data-directory.js'
+      '../tools/offline/export/export-data-directory.js'
     );
     const { decodeMember } = await import('../member/membership/member.js');
     const progress = new ProgressLine(this.terminal, nodeClock, 'exporting');
@@ -117,7 +120,7 @@ function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
 }
 
 type ExportErrors = Pick<
-  typeof import('../offline/export/export-data-directory.js'),
+  typeof import('../tools/offline/export/export-data-directory.js'),
   'ExportError' | 'RestoreError' | 'BackendOpenError' | 'BboltError' | 'WalError'
 >;
 

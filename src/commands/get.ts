@@ -1,10 +1,10 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/kv/get.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
-import type { Section } from '../cli/programs.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS };
 

@@ -1,12 +1,12 @@
 import { valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource, withLocalPath } from '../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../cli/database-command.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { fileHashKv } from '../offline/file-hash-kv.js';
-import { nodeFs } from '../platform/node-fs.js';
+import { fileHashKv } from '../tools/offline/keys/file-hash-kv.js';
 
 const FLAGS = {
   rev: valueFlag('int', '0', 'hash the history up to this revision; 0 means all of it'),

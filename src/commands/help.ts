@@ -1,10 +1,10 @@
 import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { quoteWords } from '../cli/args/quote-words.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { helpPage, usagePage } from '../cli/help.js';
-import { programTree } from '../cli/program-tree.js';
-import type { ProgramName } from '../cli/programs.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import { helpPage, usagePage } from '../cli/catalog/help.js';
+import { programTree } from '../cli/catalog/program-tree.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand<Record<string, never>> {

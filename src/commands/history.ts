@@ -1,6 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import {
   namedSource,
@@ -10,22 +11,21 @@ import {
 } from '../cli/backup/named-source.js';
 import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import type { SourcePart } from '../cli/backup/stored-history.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { SourceCommand } from '../cli/source-command.js';
-import { nodeFs } from '../platform/node-fs.js';
-import type { OriginalChange } from '../sources/change-origins.js';
-import type { KeyChange } from '../sources/key-history.js';
+import type { OriginalChange } from '../tools/sources/change-origins.js';
+import type { KeyChange } from '../tools/sources/key-history.js';
 import {
   type KeySource,
   keyAt,
   type SourceRange,
   type SourceRevisions,
-} from '../sources/source.js';
+} from '../tools/sources/source.js';
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
@@ -133,8 +133,8 @@ export default class History extends SourceCommand<typeof FLAGS> {
     key: Buffer,
   ): Promise<AsyncIterable<readonly OriginalChange[]>> {
     if (path === undefined || (await nodeFs.stat(path))?.isDirectory !== true) return changes;
-    const { loggedWrites, WalError } = await import('../sources/logged-writes.js');
-    const { withOrigins } = await import('../sources/change-origins.js');
+    const { loggedWrites, WalError } = await import('../tools/sources/logged-writes.js');
+    const { withOrigins } = await import('../tools/sources/change-origins.js');
     try {
       return withOrigins(changes, await loggedWrites(nodeFs, path, key));
     } catch (error) {
@@ -210,7 +210,7 @@ async function* changesOf(
   isPrefix: boolean,
   reading: Reading,
 ): AsyncGenerator<readonly KeyChange[]> {
-  const { keyHistory } = await import('../sources/key-history.js');
+  const { keyHistory } = await import('../tools/sources/key-history.js');
   const { compacted } = revisions;
   const followsAnother = reading.compacted !== undefined;
   reading.compacted ??= compacted;

@@ -1,7 +1,8 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import {
   refuseContradictions,
@@ -12,7 +13,6 @@ import type { RecordOptions, RecordWrite } from '../cli/keys/record-decoder.js';
 import { readRecordFile } from '../cli/keys/record-file.js';
 import { withRepeatableInput } from '../cli/keys/repeatable-input.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
-import type { ProgramName, Section } from '../cli/programs.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 

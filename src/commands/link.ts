@@ -1,7 +1,8 @@
 import { dirname, join, resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { ProgramName } from '../cli/catalog/programs.js';
 import {
   DROP_IN_NAMES,
   type DropInName,
@@ -11,7 +12,6 @@ import {
   unlinkName,
 } from '../cli/drop-in-names.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ProgramName } from '../cli/programs.js';
 
 const FLAGS = {
   dir: valueFlag(

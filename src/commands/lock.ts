@@ -2,12 +2,12 @@ import { aborted } from '../base/aborted.js';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/client-command.js';
+import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
+import { LeasedWork } from '../cli/cluster/leased-work.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { ignoringSignals } from '../cli/interruption.js';
-import { LeasedWork } from '../cli/leased-work.js';
-import type { Section } from '../cli/programs.js';
-import { ToolLogger } from '../cli/tool-log.js';
+import { ignoringSignals } from '../cli/terminal/interruption.js';
+import { ToolLogger } from '../cli/terminal/tool-log.js';
 import { Lock } from '../client/concurrency/lock.js';
 import { DEFAULT_SESSION_TTL_SECONDS, Session } from '../client/concurrency/session.js';
 
@@ -36,7 +36,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     }
     // Import the module before acquiring the lock, so that other clients do not wait for the
     // import.
-    if (words.length > 0) await import('../cli/run-program.js');
+    if (words.length > 0) await import('../cli/terminal/run-program.js');
     await this.withClient('none', async (context) => {
       const { client, session } = context;
       const lease = await Session.open(client, this.#ttl(input.flags.ttl));
@@ -69,7 +69,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
 
   /** Runs a program while this process holds the lock, and passes on its exit code. */
   async #run(words: readonly string[], lock: Lock, work: LeasedWork): Promise<void> {
-    const { runProgram } = await import('../cli/run-program.js');
+    const { runProgram } = await import('../cli/terminal/run-program.js');
     const { lost } = lock.session;
     const warn = (): void => {
       this.terminal.error(

@@ -1,15 +1,15 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
-import { userOptions } from '../cli/client-config.js';
-import { ConnectionNotices } from '../cli/connection-notices.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import { Mirror } from '../cli/cluster/mirror.js';
+import { userOptions } from '../cli/connection/client-config.js';
+import { ConnectionNotices } from '../cli/connection/connection-notices.js';
+import type { TlsOptions } from '../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { Mirror } from '../cli/mirror.js';
-import type { TlsOptions } from '../cli/tls-options.js';
 import { RollbackError } from '../client/errors.js';
-import { nodeClock } from '../platform/node-clock.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'copy only the keys that start with this'),
@@ -104,7 +104,7 @@ function destinationPrefix(flags: Values): string {
 }
 
 async function destinationTls(flags: Values): Promise<TlsOptions | undefined> {
-  const { tlsOptions } = await import('../cli/tls-options.js');
+  const { tlsOptions } = await import('../cli/connection/tls-options.js');
   const names = {
     cert: flags['dest-cert'],
     key: flags['dest-key'],

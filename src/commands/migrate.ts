@@ -1,12 +1,16 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { parseGoInt } from '../base/flags/flag-values.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { DatabaseCommand } from '../cli/database-command.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { consoleLine, ToolLogger } from '../cli/tool-log.js';
-import { migrateDataDirectory, type TargetVersion, versionText } from '../offline/migrate.js';
-import { nodeClock } from '../platform/node-clock.js';
+import { consoleLine, ToolLogger } from '../cli/terminal/tool-log.js';
+import {
+  migrateDataDirectory,
+  type TargetVersion,
+  versionText,
+} from '../tools/offline/members/migrate.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory of a stopped member'),

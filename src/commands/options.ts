@@ -1,7 +1,7 @@
-import { BaseCommand } from '../cli/base-command.js';
-import { flagUsages } from '../cli/help.js';
-import { helpFlag } from '../cli/manifest.js';
-import { PROGRAMS, type ProgramName } from '../cli/programs.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import { flagUsages } from '../cli/catalog/help.js';
+import { helpFlag } from '../cli/catalog/manifest.js';
+import { PROGRAMS, type ProgramName } from '../cli/catalog/programs.js';
 
 /**
  * `options`: prints the global flags, which help pages omit (etcd:

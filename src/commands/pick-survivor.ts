@@ -1,12 +1,12 @@
 import { argumentBytes } from '../base/argument-bytes.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { shellWord } from '../base/shell-word.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { shellWord } from '../cli/args/shell-word.js';
-import { DatabaseCommand } from '../cli/database-command.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { shownKey } from '../cli/printers/shown-value.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import type { Survivor } from '../offline/survivors.js';
-import { nodeFs } from '../platform/node-fs.js';
+import type { Survivor } from '../tools/offline/members/survivors.js';
 
 type NoFlags = Record<string, never>;
 
@@ -28,7 +28,7 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
     const format = this.requireFormat('simple', 'json', 'table');
-    const { bestSurvivor, examineSurvivor } = await import('../offline/survivors.js');
+    const { bestSurvivor, examineSurvivor } = await import('../tools/offline/members/survivors.js');
     const survivors: Survivor[] = [];
     for (const path of positionals) {
       const survivor = await this.reading(

@@ -1,8 +1,8 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { PUT_FLAGS, PUT_USAGE, putRequest } from '../cli/kv/put.js';
-import { LineReader } from '../cli/line-reader.js';
-import type { Section } from '../cli/programs.js';
+import { LineReader } from '../cli/terminal/line-reader.js';
 
 /** `put` (etcd: etcdctl/ctlv3/command/put_command.go). */
 export default class Put extends ClientCommand<typeof PUT_FLAGS> {

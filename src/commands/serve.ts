@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
-import { BaseCommand } from '../cli/base-command.js';
-import type { Section } from '../cli/programs.js';
-import { exitAs, processServeHost } from '../cli/serve-host.js';
-import type * as serverProgram from '../cli/server-program.js';
+import { BaseCommand } from '../cli/bases/base-command.js';
+import type { Section } from '../cli/catalog/programs.js';
+import { exitAs, processServeHost } from '../cli/serve/serve-host.js';
+import type * as serverProgram from '../cli/serve/server-program.js';
 
 /**
  * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the syntax of Go's `flag`

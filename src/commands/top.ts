@@ -1,30 +1,30 @@
 import { ReadStream } from 'node:tty';
 import { type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { type NamedSource, namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import type { Session } from '../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { undoneBySignals } from '../cli/interruption.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import type { Session } from '../cli/session.js';
-import { SourceCommand } from '../cli/source-command.js';
-import type { Terminal } from '../cli/terminal.js';
+import { undoneBySignals } from '../cli/terminal/interruption.js';
+import type { Terminal } from '../cli/terminal/terminal.js';
+import { App } from '../cli/top/app.js';
+import { ClusterPage } from '../cli/top/cluster-page.js';
+import { type ListingContext, ListingPage } from '../cli/top/listing-page.js';
+import { ClusterMonitor } from '../cli/top/model/cluster-monitor.js';
+import { KeyListing } from '../cli/top/model/key-listing.js';
+import type { MemberConnection } from '../cli/top/model/member-probe.js';
+import type { Navigation, Page } from '../cli/top/page.js';
+import { clusterRecord, clusterReport, listingReport } from '../cli/top/reports.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeFs } from '../platform/node-fs.js';
-import { ClusterSource } from '../sources/cluster-source.js';
-import { isEndpoint } from '../sources/endpoint-text.js';
-import { ALL_KEYS, type KeySource } from '../sources/source.js';
-import { App } from '../top/app.js';
-import { ClusterPage } from '../top/cluster-page.js';
-import { type ListingContext, ListingPage } from '../top/listing-page.js';
-import { ClusterMonitor } from '../top/model/cluster-monitor.js';
-import { KeyListing } from '../top/model/key-listing.js';
-import type { MemberConnection } from '../top/model/member-probe.js';
-import type { Navigation, Page } from '../top/page.js';
-import { clusterRecord, clusterReport, listingReport } from '../top/reports.js';
+import { ClusterSource } from '../tools/sources/cluster-source.js';
+import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import { ALL_KEYS, type KeySource } from '../tools/sources/source.js';
 
 const FLAGS = {
   interval: valueFlag('duration', '2s', 'time between two readings of a cluster'),

@@ -1,11 +1,11 @@
 import { utf8Stream } from '../base/decode-text.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { LineReader } from '../cli/line-reader.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
-import type { Section } from '../cli/programs.js';
+import { LineReader } from '../cli/terminal/line-reader.js';
 import { readTxn } from '../cli/txn/read-txn.js';
 
 const FLAGS = {

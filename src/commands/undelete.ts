@@ -3,11 +3,11 @@ import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
 import { keyRange } from '../cli/kv/key-range.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { SourceCommand } from '../cli/source-command.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -65,7 +65,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
       'from-key': flags['from-key'],
     });
-    const { restoringWrites } = await import('../sources/restore-keys.js');
+    const { restoringWrites } = await import('../tools/sources/restore-keys.js');
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
     const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
     await this.withSources(names, range, async ([cluster, other = cluster], session) => {

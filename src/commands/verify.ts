@@ -1,12 +1,12 @@
 import { valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { DatabaseCommand } from '../cli/database-command.js';
+import { DatabaseCommand } from '../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { JsonObject } from '../cli/printers/go-json.js';
-import type { ProgramName, Section } from '../cli/programs.js';
-import { type MemberVerdict, verifyMember } from '../offline/verify-member.js';
-import { nodeFs } from '../platform/node-fs.js';
+import { type MemberVerdict, verifyMember } from '../tools/offline/members/verify-member.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {

@@ -1,8 +1,8 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/client-command.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
-import type { Section } from '../cli/programs.js';
 import {
   WATCH_FLAGS,
   WATCH_VARIABLES,

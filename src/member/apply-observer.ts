@@ -1,11 +1,11 @@
 import { formatGoMillis } from '../base/go-format.js';
 import { logTrace, type RequestTrace, TRACED_MILLIS, TraceLimit } from '../base/request-trace.js';
-import type { EtcdError } from '../proto/errors.js';
-import { PutRequest } from '../proto/gen/etcdserverpb/rpc.js';
-import { encodeDeleteRangeResponse } from '../proto/hot/delete-range.js';
-import { encodeRevisionHeader } from '../proto/hot/header.js';
-import { encodePutResponse } from '../proto/hot/put.js';
-import { entryText } from '../proto/text/logged-request.js';
+import type { EtcdError } from '../protocol/proto/errors.js';
+import { PutRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeDeleteRangeResponse } from '../protocol/proto/hot/delete-range.js';
+import { encodeRevisionHeader } from '../protocol/proto/hot/header.js';
+import { encodePutResponse } from '../protocol/proto/hot/put.js';
+import { entryText } from '../protocol/proto/text/logged-request.js';
 import { isLargeResult } from './apply/kv/encode-in-steps.js';
 import { encodeTxnResult } from './apply/kv/encode-txn.js';
 import type { AppliedKind, PendingRequest, RequestOf, ResultOf } from './apply/requests.js';

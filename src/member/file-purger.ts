@@ -1,7 +1,7 @@
 import type { Logger } from '../base/logger.js';
-import type { Clock, Timer } from '../platform/clock.js';
-import { failureText } from '../platform/file-error-text.js';
-import type { Fs } from '../platform/fs.js';
+import { failureText } from '../base/platform/files/file-error-text.js';
+import type { Fs } from '../base/platform/files/fs.js';
+import type { Clock, Timer } from '../base/platform/time/clock.js';
 import { purgeOldest, snapshotDatabaseIndex } from '../storage/wal/purge.js';
 
 /** Interval between two searches for files to delete, in ms. */

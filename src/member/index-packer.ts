@@ -1,6 +1,6 @@
+import type { OnFullCollection } from '../base/platform/process/full-collections.js';
+import type { Clock } from '../base/platform/time/clock.js';
 import type { Steps } from '../base/steps.js';
-import type { Clock } from '../platform/clock.js';
-import type { OnFullCollection } from '../platform/full-collections.js';
 import type { BackgroundJob } from './background-job.js';
 
 export interface IndexPackerOptions {

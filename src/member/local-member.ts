@@ -1,6 +1,6 @@
-import type { Timer } from '../platform/clock.js';
-import { type EtcdError, etcdError } from '../proto/errors.js';
-import { AlarmRequest } from '../proto/gen/etcdserverpb/rpc.js';
+import type { Timer } from '../base/platform/time/clock.js';
+import { type EtcdError, etcdError } from '../protocol/proto/errors.js';
+import { AlarmRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ConfChange } from '../raft/confchange/conf-change.js';
 import { type ConfState, NONE } from '../raft/types.js';
 import { SpaceGuard } from './alarm/space-guard.js';

@@ -1,6 +1,9 @@
 import { type KeyText, keyBytes } from '../base/bytes.js';
-import { etcdError, isEtcdError } from '../proto/errors.js';
-import { LeaseCheckpointRequest, LeaseRevokeRequest } from '../proto/gen/etcdserverpb/rpc.js';
+import { etcdError, isEtcdError } from '../protocol/proto/errors.js';
+import {
+  LeaseCheckpointRequest,
+  LeaseRevokeRequest,
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { RequestOf, ResultOf } from './apply/requests.js';
 import type { Caller } from './auth/caller.js';
 import type { Leadership } from './leadership/leadership.js';

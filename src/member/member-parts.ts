@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import type { Counter, Gauge } from '../base/metrics.js';
-import type { Clock } from '../platform/clock.js';
+import type { Clock } from '../base/platform/time/clock.js';
 import type { MemoryStorage } from '../raft/memory-storage.js';
 import type { RawNode } from '../raft/raw-node.js';
 import type { ConfState, Snapshot } from '../raft/types.js';

@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import { type Counter, silentCounter } from '../base/metrics.js';
-import type { Clock, Timer } from '../platform/clock.js';
+import type { Clock, Timer } from '../base/platform/time/clock.js';
 import { type ConfChange, ConfChangeType } from '../raft/confchange/conf-change.js';
 import { type Message, MessageType } from '../raft/types.js';
 import type { Backend } from '../storage/backend/backend.js';

@@ -1,6 +1,6 @@
-import type { Clock } from '../platform/clock.js';
-import type { ResponseHeader } from '../proto/gen/etcdserverpb/rpc.js';
-import { ResponseHeaderEncoder } from '../proto/hot/header.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import type { ResponseHeader } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { ResponseHeaderEncoder } from '../protocol/proto/hot/header.js';
 import type { RaftStatus } from '../raft/status.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { MvccStore } from '../storage/mvcc/store.js';

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { Logger } from '../base/logger.js';
-import { etcdError } from '../proto/errors.js';
+import { etcdError } from '../protocol/proto/errors.js';
 import type { ConfChange } from '../raft/confchange/conf-change.js';
 import type { RawNode } from '../raft/raw-node.js';
 import type { ConfState, Entry } from '../raft/types.js';

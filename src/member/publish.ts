@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
-import type { Clock } from '../platform/clock.js';
-import { isEtcdError } from '../proto/errors.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import { isEtcdError } from '../protocol/proto/errors.js';
 import type { LocalMember } from './local-member.js';
 import { attributesEntry, type MemberAttributes } from './membership/entry-form.js';
 import { formatId } from './membership/member.js';

@@ -1,8 +1,8 @@
 import type { Logger } from '../base/logger.js';
+import type { Timer } from '../base/platform/time/clock.js';
 import { ETCD_VERSION } from '../base/version.js';
-import type { Timer } from '../platform/clock.js';
-import { isEtcdError } from '../proto/errors.js';
-import { DowngradeInfoSetRequest } from '../proto/gen/membershippb/membership.js';
+import { isEtcdError } from '../protocol/proto/errors.js';
+import { DowngradeInfoSetRequest } from '../protocol/proto/gen/membershippb/membership.js';
 import type { BackgroundJob } from './background-job.js';
 import type { LocalMember } from './local-member.js';
 import {

@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.js';
-import type { Random } from '../platform/random.js';
+import type { Random } from '../base/platform/random/random.js';
 import { RaftInvariantError } from './errors.js';
 import type { Storage } from './storage.js';
 import { isLocalThread, NONE } from './types.js';

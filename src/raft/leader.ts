@@ -1,4 +1,4 @@
-import { DecodeError } from '../proto/decode-error.js';
+import { DecodeError } from '../protocol/proto/decode-error.js';
 import { decodeConfChange } from './confchange/codec.js';
 import {
   asConfChangeV2,

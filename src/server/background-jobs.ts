@@ -13,11 +13,11 @@ import { FilePurger } from '../member/file-purger.js';
 import { IndexPacker } from '../member/index-packer.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { VersionMonitor } from '../member/version-monitor.js';
-import { CompactionRequest } from '../proto/gen/etcdserverpb/rpc.js';
-import { LeaderLoss } from '../services/leader-loss.js';
-import type { OpenStreams } from '../services/open-streams.js';
+import { CompactionRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { AutoCompaction, ServerConfig } from './config/server-config.js';
 import type { ServerPlatform } from './platform.js';
+import { LeaderLoss } from './services/leader-loss.js';
+import type { OpenStreams } from './services/open-streams.js';
 
 export interface BackgroundJobsOptions {
   readonly config: ServerConfig;

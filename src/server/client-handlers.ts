@@ -1,18 +1,10 @@
 import type { Logger } from '../base/logger.js';
-import type { CreateTransport } from '../grpc/create-transport.js';
-import type { Http2Listener } from '../grpc/transport-options.js';
+import { BatchClock } from '../base/platform/time/batch-clock.js';
 import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { TokenProvider } from '../member/auth/token-provider.js';
 import type { OpenedMember } from '../member/bootstrap/open-member.js';
-import { BatchClock } from '../platform/batch-clock.js';
-import { clientVersionCheck, guardedMethods, requireLeaderCheck } from '../services/checks.js';
-import { guardLearner } from '../services/learner-guard.js';
-import { LocalTransport } from '../services/local-transport.js';
-import type { OpenStreams } from '../services/open-streams.js';
-import { refuseWrites } from '../services/read-only-guard.js';
-import { ReadObserver } from '../services/reads/read-observer.js';
-import { withRequestStats } from '../services/request-stats.js';
-import { clientServices, MESSAGE_OVERHEAD_BYTES } from '../services/services.js';
+import type { CreateTransport } from '../protocol/grpc/create-transport.js';
+import type { Http2Listener } from '../protocol/grpc/transport-options.js';
 import type { AuditLog } from './audit/open-audit-log.js';
 import type { ServerConfig } from './config/server-config.js';
 import { gatewayEndpoint } from './gateway/endpoint.js';
@@ -29,6 +21,14 @@ import type { ServerMetrics } from './metrics/server-metrics.js';
 import type { ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
 import type { ClientHandlers } from './server-ports.js';
+import { clientVersionCheck, guardedMethods, requireLeaderCheck } from './services/checks.js';
+import { guardLearner } from './services/learner-guard.js';
+import { LocalTransport } from './services/local-transport.js';
+import type { OpenStreams } from './services/open-streams.js';
+import { refuseWrites } from './services/read-only-guard.js';
+import { ReadObserver } from './services/reads/read-observer.js';
+import { withRequestStats } from './services/request-stats.js';
+import { clientServices, MESSAGE_OVERHEAD_BYTES } from './services/services.js';
 import type { Tracing } from './tracing/tracing.js';
 
 export interface ClientHandlersOptions {

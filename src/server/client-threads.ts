@@ -1,7 +1,7 @@
 import type { Logger } from '../base/logger.js';
-import { type CreateTransport, transportFactory } from '../grpc/create-transport.js';
-import { openSocketDuplication } from '../platform/duplicate-socket.js';
-import type { ListenerTls } from '../tls/tls-acceptor.js';
+import { openSocketDuplication } from '../base/platform/network/duplicate-socket.js';
+import { type CreateTransport, transportFactory } from '../protocol/grpc/create-transport.js';
+import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import type { ServerPlatform } from './platform.js';

@@ -1,6 +1,6 @@
+import { commandLine } from '../base/platform/process/command-line.js';
 import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
-import { commandLine } from '../platform/command-line.js';
 
 /** The names that Go's Raft library gives to the roles, indexed by role number. */
 const ROLE_NAMES = ['StateFollower', 'StateCandidate', 'StateLeader', 'StatePreCandidate'];

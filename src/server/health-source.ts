@@ -1,5 +1,5 @@
 import type { LocalMember } from '../member/local-member.js';
-import { AlarmType } from '../proto/gen/etcdserverpb/rpc.js';
+import { AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { HealthSource } from './http/health.js';
 
 const ALARM_NAMES: ReadonlyMap<AlarmType, string> = new Map([

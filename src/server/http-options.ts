@@ -1,7 +1,7 @@
 import type { Logger } from '../base/logger.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { LocalMember } from '../member/local-member.js';
-import type { VersionSource } from '../net/version-endpoint.js';
+import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import type { ServerConfig } from './config/server-config.js';
 import { debugVariables } from './debug-variables.js';
 import { healthSource } from './health-source.js';

@@ -1,9 +1,9 @@
 import type { Logger } from '../base/logger.js';
-import type { MemberUrl } from '../net/address.js';
-import type { WatchedFile } from '../tls/expiry-watch.js';
-import { prepareListenerTls, withAddressCheck } from '../tls/listener-tls.js';
-import type { ListenerTls } from '../tls/tls-acceptor.js';
-import type { TlsConfig } from '../tls/tls-config.js';
+import type { MemberUrl } from '../protocol/net/address.js';
+import type { WatchedFile } from '../protocol/tls/server/expiry-watch.js';
+import { prepareListenerTls, withAddressCheck } from '../protocol/tls/server/listener-tls.js';
+import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
+import type { TlsConfig } from '../protocol/tls/server/tls-config.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { PortMultiplexer } from './http/port-multiplexer.js';
 import type { ServerPlatform } from './platform.js';

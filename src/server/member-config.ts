@@ -1,6 +1,6 @@
+import { memoryLimit } from '../base/platform/process/memory-limit.js';
 import type { InitialCluster } from '../member/bootstrap/new-member.js';
 import type { OpenMemberSettings } from '../member/bootstrap/open-member-options.js';
-import { memoryLimit } from '../platform/memory-limit.js';
 import { ROW_CACHE_BYTES } from '../storage/mvcc/row-cache.js';
 import type { ServerConfig } from './config/server-config.js';
 

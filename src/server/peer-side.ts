@@ -5,23 +5,23 @@ import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { PeerCalls } from '../member/ports/peer-calls.js';
 import type { CreatePeerTransport } from '../member/ports/peer-transport.js';
-import { replyError, replyNotFound } from '../net/responses.js';
-import type { VersionSource } from '../net/version-endpoint.js';
-import { HttpPeerCalls } from '../peers/http-peer-calls.js';
-import { httpPeerTransport, type PeerTransportHolder } from '../peers/http-peer-transport.js';
-import { memberLocalAddress } from '../peers/local-address.js';
-import { PeerAgents } from '../peers/peer-agent.js';
+import { replyError, replyNotFound } from '../protocol/net/responses.js';
+import type { VersionSource } from '../protocol/net/version-endpoint.js';
+import { etcdError } from '../protocol/proto/errors.js';
+import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
+import type { ServerConfig } from './config/server-config.js';
+import type { ServerMetrics } from './metrics/server-metrics.js';
+import { HttpPeerCalls } from './peers/http-peer-calls.js';
+import { httpPeerTransport, type PeerTransportHolder } from './peers/http-peer-transport.js';
+import { memberLocalAddress } from './peers/local-address.js';
+import { PeerAgents } from './peers/peer-agent.js';
 import {
   createPeerEndpoints,
   type PeerEndpointSource,
   type PeerHandler,
-} from '../peers/peer-endpoints.js';
-import { etcdError } from '../proto/errors.js';
-import type { Callers } from '../services/callers.js';
-import type { ListenerTls } from '../tls/tls-acceptor.js';
-import type { ServerConfig } from './config/server-config.js';
-import type { ServerMetrics } from './metrics/server-metrics.js';
+} from './peers/peer-endpoints.js';
 import type { ServerPlatform } from './platform.js';
+import type { Callers } from './services/callers.js';
 
 /** The time limit for connecting to a peer is an election timeout plus this time, ms. */
 const DIAL_MILLIS = 1000;

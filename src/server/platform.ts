@@ -1,24 +1,30 @@
 import { join } from 'node:path';
 import type { Logger } from '../base/logger.js';
-import type { ConnectPeer } from '../peers/peer-agent.js';
-import { bcryptPasswordHasher } from '../platform/bcrypt-password-hasher.js';
-import type { Clock } from '../platform/clock.js';
-import { descriptorLimit } from '../platform/descriptor-limit.js';
-import { acquireDirectoryLock, DirectoryLockedError } from '../platform/directory-lock.js';
-import type { Fs } from '../platform/fs.js';
-import { type OnFullCollection, onFullCollection } from '../platform/full-collections.js';
-import { isFileLocked } from '../platform/kernel-locks.js';
-import { MemoryFs } from '../platform/memory-fs.js';
-import { openMemoryLock } from '../platform/memory-lock.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeFs } from '../platform/node-fs.js';
-import { nodeRandom } from '../platform/node-random.js';
-import type { PasswordHasher } from '../platform/password-hasher.js';
-import type { Random } from '../platform/random.js';
-import { workerProgram } from '../platform/worker-program.js';
+import type { Fs } from '../base/platform/files/fs.js';
+import { MemoryFs } from '../base/platform/files/memory-fs.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import {
+  acquireDirectoryLock,
+  DirectoryLockedError,
+} from '../base/platform/locks/directory-lock.js';
+import { isFileLocked } from '../base/platform/locks/kernel-locks.js';
+import { bcryptPasswordHasher } from '../base/platform/passwords/bcrypt-password-hasher.js';
+import type { PasswordHasher } from '../base/platform/passwords/password-hasher.js';
+import { descriptorLimit } from '../base/platform/process/descriptor-limit.js';
+import {
+  type OnFullCollection,
+  onFullCollection,
+} from '../base/platform/process/full-collections.js';
+import { openMemoryLock } from '../base/platform/process/memory-lock.js';
+import { workerProgram } from '../base/platform/process/worker-program.js';
+import { nodeRandom } from '../base/platform/random/node-random.js';
+import type { Random } from '../base/platform/random/random.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { LmdbBackendMetrics } from '../storage/backend/lmdb.js';
 import { MemoryBackend, MemoryDisk } from '../storage/backend/memory.js';
+import type { ConnectPeer } from './peers/peer-agent.js';
 
 /** Interval between log lines about the progress of the database check, ms. */
 const PROGRESS_MILLIS = 2000;

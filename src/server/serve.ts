@@ -1,12 +1,15 @@
 import type { Logger } from '../base/logger.js';
-import type { TransportKind } from '../grpc/create-transport.js';
+import { failureText } from '../base/platform/files/file-error-text.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { DirectoryLockedError } from '../base/platform/locks/directory-lock.js';
+import type {
+  NotifyServiceManager,
+  ServiceState,
+} from '../base/platform/process/service-manager.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type ConnectDiscovery, DiscoveryError } from '../member/bootstrap/v3-discovery.js';
 import { MemberRemovedError } from '../member/local-member.js';
-import { DirectoryLockedError } from '../platform/directory-lock.js';
-import { failureText } from '../platform/file-error-text.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeFs } from '../platform/node-fs.js';
-import type { NotifyServiceManager, ServiceState } from '../platform/service-manager.js';
+import type { TransportKind } from '../protocol/grpc/create-transport.js';
 import {
   type BuildInfo,
   parseServerConfig,

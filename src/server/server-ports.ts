@@ -1,8 +1,8 @@
 import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Logger } from '../base/logger.js';
-import type { RpcTransport } from '../grpc/transport.js';
-import type { Clock } from '../platform/clock.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import type { RpcTransport } from '../protocol/grpc/transport.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import { CAN_REUSE_PORT } from './http/listener.js';

@@ -1,11 +1,6 @@
 import { errorMessage } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { ETCD_VERSION } from '../base/version.js';
-import {
-  type CreateTransport,
-  type TransportKind,
-  transportFactory,
-} from '../grpc/create-transport.js';
 import { MembershipAdmin } from '../member/admin/membership-admin.js';
 import { plainPasswordHasher } from '../member/auth/plain-password.js';
 import { createTokenProvider } from '../member/auth/token-options.js';
@@ -22,11 +17,13 @@ import type { LocalMember } from '../member/local-member.js';
 import { publish } from '../member/publish.js';
 import { VersionMonitor } from '../member/version-monitor.js';
 import type { WatchHub } from '../member/watch/watch-hub.js';
-import { etcdError } from '../proto/errors.js';
-import { requiresLeader } from '../services/checks.js';
-import { OpenStreams } from '../services/open-streams.js';
-import { newCallers } from '../services/services.js';
-import { ExpiryWatch } from '../tls/expiry-watch.js';
+import {
+  type CreateTransport,
+  type TransportKind,
+  transportFactory,
+} from '../protocol/grpc/create-transport.js';
+import { etcdError } from '../protocol/proto/errors.js';
+import { ExpiryWatch } from '../protocol/tls/server/expiry-watch.js';
 import { type AuditLog, openAuditLog } from './audit/open-audit-log.js';
 import { backgroundJobs } from './background-jobs.js';
 import type { LeaderBackups } from './backup/leader-backups.js';
@@ -48,6 +45,9 @@ import { PeerSide } from './peer-side.js';
 import { nodePlatform, type ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
 import { ServerPorts } from './server-ports.js';
+import { requiresLeader } from './services/checks.js';
+import { OpenStreams } from './services/open-streams.js';
+import { newCallers } from './services/services.js';
 import { Shutdown } from './shutdown.js';
 import { startFields } from './start-fields.js';
 import type { Tracing } from './tracing/tracing.js';

@@ -1,7 +1,7 @@
 import { CleanupStack } from '../base/cleanup-stack.js';
 import type { Logger } from '../base/logger.js';
+import { failureText } from '../base/platform/files/file-error-text.js';
 import { MemberRemovedError } from '../member/local-member.js';
-import { failureText } from '../platform/file-error-text.js';
 
 export interface ShutdownOptions {
   /** Name of the member. */

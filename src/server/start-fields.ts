@@ -6,7 +6,7 @@ import { ETCD_VERSION } from '../base/version.js';
 import type { ClusterDiscovery } from '../member/bootstrap/cluster-discovery.js';
 import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
-import type { MemberUrl } from '../net/address.js';
+import type { MemberUrl } from '../protocol/net/address.js';
 import type { ServerConfig } from './config/server-config.js';
 
 const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;

@@ -1,4 +1,4 @@
-import type { ConfState as WireConfState } from '../proto/gen/raftpb/raft.js';
+import type { ConfState as WireConfState } from '../protocol/proto/gen/raftpb/raft.js';
 
 /** Raft's cluster membership as stored in files; see the message ConfState in raftpb. */
 export interface ConfState {

@@ -1,4 +1,4 @@
-import type { FileHandle } from '../platform/fs.js';
+import type { FileHandle } from '../base/platform/files/fs.js';
 
 /** Maximum number of windows kept in memory. */
 const MAX_WINDOWS = 32;

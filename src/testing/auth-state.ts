@@ -1,6 +1,6 @@
 import { AuthRows } from '../member/auth/auth-rows.js';
 import type { LocalMember } from '../member/local-member.js';
-import type { Role, User } from '../proto/gen/authpb/auth.js';
+import type { Role, User } from '../protocol/proto/gen/authpb/auth.js';
 import { propose } from './propose.js';
 
 /** The users and roles of a cluster, and whether it requires a login. */

@@ -15,7 +15,7 @@ import {
   LeaseGrantRequest,
   LeaseRevokeRequest,
   PutRequest,
-} from '../proto/gen/etcdserverpb/rpc.js';
+} from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** The message type of each request that {@link propose} can make. */
 const MESSAGES = {

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { silentLogger } from '../base/logger.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { planCluster } from '../member/bootstrap/new-member.js';
-import { hasTrailingHash } from '../offline/snapshot-checksum.js';
-import { restoreSnapshot } from '../offline/snapshot-restore.js';
-import { nodeClock } from '../platform/node-clock.js';
-import { nodeFs } from '../platform/node-fs.js';
+import { hasTrailingHash } from '../tools/offline/database/snapshot-checksum.js';
+import { restoreSnapshot } from '../tools/offline/restore/snapshot-restore.js';
 
 export interface RestoredMember {
   readonly name: string;

@@ -1,7 +1,10 @@
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Logger } from '../base/logger.js';
-import { type TemporaryDirectory, temporaryDirectory } from '../platform/temporary-directory.js';
+import {
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from '../base/platform/files/temporary-directory.js';
 import { memoryPlatform, nodePlatform } from '../server/platform.js';
 import type { ConsoleLogger } from './console-logger.js';
 import { clientUrlFlags } from './start-member.js';

@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.js';
-import { temporaryDirectory } from '../platform/temporary-directory.js';
+import { temporaryDirectory } from '../base/platform/files/temporary-directory.js';
 import { memoryPlatform, nodePlatform } from '../server/platform.js';
 import type { ConsoleLogger } from './console-logger.js';
 import { TestClock } from './test-clock.js';

@@ -1,6 +1,6 @@
 import { parseGoDuration } from '../base/go-format.js';
-import type { Clock, Timer } from '../platform/clock.js';
-import { nodeClock } from '../platform/node-clock.js';
+import type { Clock, Timer } from '../base/platform/time/clock.js';
+import { nodeClock } from '../base/platform/time/node-clock.js';
 import { ActionQueue } from './action-queue.js';
 
 const NANOS_PER_MILLI = 1e6;

@@ -1,7 +1,7 @@
-import type { Clock } from '../platform/clock.js';
-import { errnoError } from '../platform/errno.js';
-import type { FileHandle, Fs, OpenOptions } from '../platform/fs.js';
-import { pause } from '../platform/pause.js';
+import { errnoError } from '../base/platform/errno.js';
+import type { FileHandle, Fs, OpenOptions } from '../base/platform/files/fs.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import { pause } from '../base/platform/time/pause.js';
 
 /** Methods that wait for the disk. The operating system serves all other methods from memory. */
 const SYNCS: ReadonlySet<string> = new Set(['datasync', 'sync', 'syncDirectory']);

@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.js';
-import { ranTypically } from '../platform/typical-run.js';
+import { ranTypically } from '../base/platform/process/typical-run.js';
 import type { ServerPlatform } from '../server/platform.js';
 import type { EtcdServer } from '../server/server.js';
 import { ActionQueue } from './action-queue.js';

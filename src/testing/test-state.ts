@@ -1,8 +1,8 @@
 import { type KeyText, keyBytes, keyText } from '../base/bytes.js';
 import type { LocalMember } from '../member/local-member.js';
-import { AlarmRequest_AlarmAction, AlarmType } from '../proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../proto/gen/mvccpb/kv.js';
-import { keyOf } from '../proto/hot/key-value.js';
+import { AlarmRequest_AlarmAction, AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
+import { keyOf } from '../protocol/proto/hot/key-value.js';
 import type { EtcdServer } from '../server/server.js';
 import type { BackendSnapshot } from '../storage/backend/backend.js';
 import { FROM_KEY } from '../storage/mvcc/key-range.js';

@@ -3,7 +3,7 @@ import { allocateWithMargins } from '../../src/base/margins.js';
 import {
   decodeInternalRaftRequest,
   encodeInternalRequest,
-} from '../../src/proto/hot/internal-request.js';
+} from '../../src/protocol/proto/hot/internal-request.js';
 
 it.each(['put', 'authUserAdd'] as const)(
   'only the first %s entry that fits uses the margins of its request',

@@ -5,9 +5,9 @@ import { Connection } from '../../bench/load/connection.js';
 import type { CallsJob } from '../../bench/load/job.js';
 import { encodeRequestHeaders } from '../../bench/load/request-headers.js';
 import { benchKey } from '../../bench/load/requests.js';
-import { HeaderDecoder } from '../../src/grpc/framing/hpack.js';
-import { decodeHuffman } from '../../src/grpc/framing/huffman.js';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { HeaderDecoder } from '../../src/protocol/grpc/framing/hpack.js';
+import { decodeHuffman } from '../../src/protocol/grpc/framing/huffman.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { listenOnLoopback } from '../support/loopback.js';
 
 /** Answers each gRPC call with the status that `statusOf` returns for it. */

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MessageCounter } from '../../bench/load/message-counter.js';
-import { frameMessage } from '../../src/grpc/framing/message-prefix.js';
-import { ResponseHeader, WatchResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { Event, KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
+import { ResponseHeader, WatchResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { Event, KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 
 function framed(response: Partial<WatchResponse>): Buffer {
   const message = WatchResponse.encode(WatchResponse.create(response)).finish();

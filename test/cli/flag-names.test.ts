@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Flags } from '../../src/base/flags/declaration.js';
 import { parseArguments } from '../../src/cli/args/flag-set.js';
-import type { BaseCommand } from '../../src/cli/base-command.js';
+import type { BaseCommand } from '../../src/cli/bases/base-command.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../src/cli/logs/revision-range.js';
 import { readOnlyCommand } from '../../src/cli/read-only/serve-read-only.js';
 

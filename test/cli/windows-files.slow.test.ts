@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { rootCertificates } from 'node:tls';
 import { afterAll, describe, expect, it } from 'vitest';
-import { runCommandLine } from '../../src/cli/main.js';
+import { runCommandLine } from '../../src/cli/program/main.js';
 import Inspect from '../../src/commands/cert/inspect.js';
+import { readNamed } from '../../src/protocol/tls/server/certificate-source.js';
 import { startEtcd } from '../../src/testing.js';
-import { readNamed } from '../../src/tls/certificate-source.js';
 import { runCommand, sourceDispatcher } from '../support/run-command.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'windows-files-'));

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { errorText } from '../../src/client/errors.js';
-import { Permission_Type } from '../../src/proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../src/protocol/proto/gen/authpb/auth.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../src/client/bulk-write.js';
-import { etcdError } from '../../src/proto/errors.js';
-import type { TxnRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { anyHistory, anyKey, World } from '../sources/world.js';
+import { etcdError } from '../../src/protocol/proto/errors.js';
+import type { TxnRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { anyHistory, anyKey, World } from '../tools/sources/world.js';
 
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { pemBlocks } from '../../src/base/pem.js';
 import { diagnosisText } from '../../src/client/diagnosis.js';
 import { diagnoseFailure } from '../../src/client/failed-connection.js';
-import { parseCertificate } from '../../src/platform/x509/certificate.js';
-import { parseTrustedCertificates } from '../../src/platform/x509/trusted-certificates.js';
+import { parseCertificate } from '../../src/protocol/tls/x509/certificate.js';
+import { pemBlocks } from '../../src/protocol/tls/x509/pem.js';
+import { parseTrustedCertificates } from '../../src/protocol/tls/x509/trusted-certificates.js';
 import {
   CertificatePurpose,
   verifyCertificate,
-} from '../../src/platform/x509/verify-certificate.js';
+} from '../../src/protocol/tls/x509/verify-certificate.js';
 import { TestAuthority } from '../support/certificates.js';
 import { tempDir } from '../support/temp-dir.js';
 

@@ -7,7 +7,7 @@ import { parseEndpoints } from '../../src/client/endpoint.js';
 import { diagnosesOf } from '../../src/client/errors.js';
 import { withProxies } from '../../src/client/proxy.js';
 import { grpcJsConnector } from '../../src/client/transport/grpc-js-connection.js';
-import { RangeResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { RangeResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { answer, type FakeGrpcServer, startFakeServer } from '../support/fake-grpc-server.js';
 import { listenOnLoopback } from '../support/loopback.js';
 import { TEST_CERTIFICATE } from '../support/test-certificate.js';

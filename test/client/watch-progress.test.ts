@@ -2,12 +2,12 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { isProgress } from '../../src/client/watcher.js';
-import { frameMessage } from '../../src/grpc/framing/message-prefix.js';
+import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
 import {
   ResponseHeader,
   WatchRequest,
   WatchResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startFakeServer } from '../support/fake-grpc-server.js';
 
 const FOR_ALL = -1n;

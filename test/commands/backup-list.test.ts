@@ -1,12 +1,12 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { DirectoryStore } from '../../src/backup/directory-store.js';
-import { StoreError } from '../../src/backup/store.js';
 import BackupList from '../../src/commands/backup/list.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { DirectoryStore } from '../../src/tools/backup/directory-store.js';
+import { StoreError } from '../../src/tools/backup/store.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 

@@ -2,13 +2,13 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseSegment } from '../../src/backup/segments/segment.js';
 import { Client } from '../../src/client/client.js';
 import BackupFollow from '../../src/commands/backup/follow.js';
 import BackupList from '../../src/commands/backup/list.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { runCommand } from '../support/run-command.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
 import CheckDatascale from '../../src/commands/check/datascale.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { TestAuthority } from '../support/certificates.js';
 import { startBinary } from '../support/run-binary.js';

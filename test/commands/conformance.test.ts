@@ -1,18 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeRandom } from '../../src/base/platform/random/node-random.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
 import Conformance from '../../src/commands/conformance.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { nodeRandom } from '../../src/platform/node-random.js';
-import { GrpcCode } from '../../src/proto/errors.js';
-import { SERVICES } from '../../src/proto/services.js';
+import { GrpcCode } from '../../src/protocol/proto/errors.js';
+import { SERVICES } from '../../src/protocol/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { checkServer } from '../conformance/check-server.js';
-import { type Fault, faultyResponse, startFaultProxy } from '../conformance/fault-proxy.js';
 import { startFakeServer } from '../support/fake-grpc-server.js';
 import { type CommandResult, runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
+import { checkServer } from '../tools/conformance/check-server.js';
+import { type Fault, faultyResponse, startFaultProxy } from '../tools/conformance/fault-proxy.js';
 
 const { kv, maintenance } = SERVICES;
 const ALL = Buffer.from([0]);

@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RangeResponse, StatusResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { RangeResponse, StatusResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { answer, type FakeGrpcServer, startFakeServer } from '../support/fake-grpc-server.js';
 import { freePort } from '../support/loopback.js';
 import { runBinary } from '../support/run-binary.js';

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import Migrate from '../../src/commands/migrate.js';
-import { readDatabase } from '../../src/offline/database.js';
-import { fileHashKv } from '../../src/offline/file-hash-kv.js';
-import { storageVersionOf } from '../../src/offline/storage-version.js';
-import { nodeFs } from '../../src/platform/node-fs.js';
+import { readDatabase } from '../../src/tools/offline/database/database.js';
+import { storageVersionOf } from '../../src/tools/offline/database/storage-version.js';
+import { fileHashKv } from '../../src/tools/offline/keys/file-hash-kv.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { unpackRealEtcd } from '../support/recorded-directory.js';
 import { runCommand } from '../support/run-command.js';

@@ -8,13 +8,13 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { GLOBAL_FLAGS } from '../../src/cli/global-flags.js';
-import { type ManifestCommand, readManifest } from '../../src/cli/manifest.js';
-import { commandWords } from '../../src/cli/program-tree.js';
-import type { ProgramName } from '../../src/cli/programs.js';
+import { GLOBAL_FLAGS } from '../../src/cli/catalog/global-flags.js';
+import { type ManifestCommand, readManifest } from '../../src/cli/catalog/manifest.js';
+import { commandWords } from '../../src/cli/catalog/program-tree.js';
+import type { ProgramName } from '../../src/cli/catalog/programs.js';
 import { Client } from '../../src/client/client.js';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { METHODS_BY_PATH, type RpcKind } from '../../src/proto/services.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { METHODS_BY_PATH, type RpcKind } from '../../src/protocol/proto/services.js';
 import { FEATURE_GATES } from '../../src/server/config/feature-gates.js';
 import { SECTIONS, SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
@@ -160,7 +160,7 @@ describe('compared with a running server', () => {
     expect(names(moving)).toEqual([]);
     const sources = [
       ...readdirSync(`${ROOT}/src/server/metrics`).map((file) => `src/server/metrics/${file}`),
-      'src/peers/peer-metrics.ts',
+      'src/server/peers/peer-metrics.ts',
     ]
       .map(readDocument)
       .join('');

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import type { Random } from '../../src/base/platform/random/random.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
-import type { Random } from '../../src/platform/random.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import { clientDestination, clientInspection } from '../support/client-server.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { type EtcdProcess, spawnEtcd } from '../support/etcd-process.js';

@@ -1,8 +1,8 @@
 import { open, readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import {
   isEndMark,
   LENGTH_FIELD_BYTES,

@@ -2,16 +2,16 @@ import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { writeExpiredCertificate } from '../doctor/authority.js';
-import { fakeClock, hasFaketime } from '../doctor/fake-clock.js';
-import { type Diagnosis, Shell } from '../doctor/shell.js';
-import { commandsOf } from '../doctor/verdicts.js';
 import { buildChildProgram, type ChildProgram } from '../support/child-program.js';
 import type { ClusterMember } from '../support/cluster-member.js';
 import { ClusterProcesses } from '../support/cluster-processes.js';
 import { stablePort } from '../support/stable-port.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
+import { writeExpiredCertificate } from '../tools/doctor/authority.js';
+import { fakeClock, hasFaketime } from '../tools/doctor/fake-clock.js';
+import { type Diagnosis, Shell } from '../tools/doctor/shell.js';
+import { commandsOf } from '../tools/doctor/verdicts.js';
 
 /** Set ETCDKIT_DOCTOR_REAL to cause the same faults in a real etcd. */
 const isReal = (process.env.ETCDKIT_DOCTOR_REAL ?? '') !== '';
@@ -63,7 +63,7 @@ describe('a cluster of three', () => {
   };
 
   beforeAll(async () => {
-    const slowDisk = new URL('../doctor/slow-disk.js', import.meta.url).href;
+    const slowDisk = new URL('../tools/doctor/slow-disk.js', import.meta.url).href;
     cluster = await ClusterProcesses.start(temporary.path, {
       kinds: isReal ? 'rrr' : 'ooo',
       // Members may be replaced right after they have started.
@@ -221,7 +221,7 @@ describe('a greedy client', () => {
   let cluster: ClusterProcesses;
 
   beforeAll(async () => {
-    program = await buildChildProgram('test/doctor/greedy-client.ts');
+    program = await buildChildProgram('test/tools/doctor/greedy-client.ts');
     cluster = await ClusterProcesses.start(temporary.path, { kinds: isReal ? 'r' : 'o' });
   });
   afterAll(async () => {

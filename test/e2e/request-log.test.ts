@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
-import { PutRequest, RangeRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest, RangeRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type LogLine, logLines, startEtcdProcess } from '../support/etcd-process.js';
 import { makeTempDir } from '../support/temp-dir.js';
 

@@ -4,21 +4,21 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { parseSegment } from '../../src/backup/segments/segment.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import BackupFollow from '../../src/commands/backup/follow.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import { startEtcd } from '../../src/testing.js';
-import { Model } from '../backup/segments/model.js';
-import { SEED } from '../offline/damage/budget.js';
+import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { contentsOf, fillEtcd } from '../support/etcd-contents.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
+import { Model } from '../tools/backup/segments/model.js';
+import { SEED } from '../tools/offline/damage/budget.js';
 
 /** Returns the data that a restore must preserve. */
 async function keptOf(endpoint: string) {

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import type { Client } from '../../src/client/client.js';
-import { fileHashKv } from '../../src/offline/file-hash-kv.js';
-import { nodeFs } from '../../src/platform/node-fs.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { fileHashKv } from '../../src/tools/offline/keys/file-hash-kv.js';
 import {
   contentsOf,
   type EtcdContents,

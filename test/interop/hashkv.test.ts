@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Random } from '../../src/base/platform/random/random.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import { errorText } from '../../src/client/errors.js';
-import type { Random } from '../../src/platform/random.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import {
   DeleteRangeResponse,
   PutResponse,
   RangeResponse,
   type ResponseHeader,
   TxnResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { type KeyValueRequest, RequestGenerator } from './random-requests.js';

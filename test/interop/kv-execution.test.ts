@@ -1,5 +1,6 @@
 import { credentials, Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../src/base/steps.js';
 import { applyDeleteRange } from '../../src/member/apply/kv/delete-range.js';
 import { encodeTxnResult } from '../../src/member/apply/kv/encode-txn.js';
@@ -12,8 +13,7 @@ import {
   checkRangeRequest,
   checkTxnRequest,
 } from '../../src/member/apply/kv/validate.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
-import { statusOf } from '../../src/proto/errors.js';
+import { statusOf } from '../../src/protocol/proto/errors.js';
 import {
   CompactionRequest,
   DeleteRangeRequest,
@@ -24,11 +24,11 @@ import {
   RangeRequest,
   RangeResponse,
   TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { encodeDeleteRangeResponse } from '../../src/proto/hot/delete-range.js';
-import { ResponseHeaderEncoder } from '../../src/proto/hot/header.js';
-import { encodePutResponse } from '../../src/proto/hot/put.js';
-import { encodeRangeResponse } from '../../src/proto/hot/range.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeDeleteRangeResponse } from '../../src/protocol/proto/hot/delete-range.js';
+import { ResponseHeaderEncoder } from '../../src/protocol/proto/hot/header.js';
+import { encodePutResponse } from '../../src/protocol/proto/hot/put.js';
+import { encodeRangeResponse } from '../../src/protocol/proto/hot/range.js';
 import type { MvccStore } from '../../src/storage/mvcc/store.js';
 import { openTestStore, TestLeases, type TestStore } from '../storage/mvcc/support.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
-import { GrpcCode } from '../../src/proto/errors.js';
-import type { LeaderKey } from '../../src/proto/gen/v3electionpb/election.js';
-import { SERVICES } from '../../src/proto/services.js';
+import { GrpcCode } from '../../src/protocol/proto/errors.js';
+import type { LeaderKey } from '../../src/protocol/proto/gen/v3electionpb/election.js';
+import { SERVICES } from '../../src/protocol/proto/services.js';
 import { startEtcd } from '../../src/testing.js';
 import { failureOf, GrpcClient, type WireError } from '../support/grpc-client.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';

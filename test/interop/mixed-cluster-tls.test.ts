@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KeyUsage } from '../../src/tls/certificate-builder.js';
+import { KeyUsage } from '../../src/protocol/tls/x509/certificate-builder.js';
 import { TestAuthority } from '../support/certificates.js';
 import type { ClusterProcesses } from '../support/cluster-processes.js';
 import { testCluster } from '../support/cluster-test.js';

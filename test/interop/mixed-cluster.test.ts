@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../src/platform/seeded-random.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { clientWriter, etcdctlWriter, writeMany } from '../support/acknowledged-load.js';
 import { clientDestination, clientInspection } from '../support/client-server.js';
 import type { ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';

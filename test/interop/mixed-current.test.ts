@@ -3,7 +3,7 @@ import {
   DowngradeRequest_DowngradeAction as Action,
   AlarmType,
   type DowngradeInfo,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { finishLoad, testCluster, testLoad, untilWritten } from '../support/cluster-test.js';
 import { isRealSince, realMinor } from '../support/real-programs.js';

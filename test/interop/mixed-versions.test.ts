@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { AlarmType } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { AlarmType } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { finishLoad, testLoad, untilWritten } from '../support/cluster-test.js';
 import { isRealBefore, REAL_ENVIRONMENT, REAL_ETCDCTL } from '../support/real-programs.js';

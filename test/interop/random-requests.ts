@@ -1,4 +1,4 @@
-import type { Random } from '../../src/platform/random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -10,7 +10,7 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
   type TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 
 export type KeyValueRequest =
   | { readonly kind: 'range'; readonly value: RangeRequest }

@@ -1,6 +1,6 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { WatchResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { WatchResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { isRealSince } from '../support/real-programs.js';
 import { isComparable, startServerPair } from './compare.js';
 import { RawClient } from './raw-client.js';

@@ -23,8 +23,8 @@ import {
   type RequestOp,
   StatusRequest,
   TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { HealthCheckRequest } from '../../src/proto/gen/health/v1/health.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { HealthCheckRequest } from '../../src/protocol/proto/gen/health/v1/health.js';
 import type { Encoder } from './raw-client.js';
 import { compact, del, grant, put, putLeased, type Step } from './steps.js';
 

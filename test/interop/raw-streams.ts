@@ -3,7 +3,7 @@ import {
   WatchCreateRequest,
   WatchRequest,
   type WatchResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { compact, del, grant, put, putLeased, type Step } from './steps.js';
 
 /** Messages to send on a stream, and the number of responses. */

@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { nodeFs } from '../../src/platform/node-fs.js';
-import { ConfChange } from '../../src/proto/gen/raftpb/raft.js';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { ConfChange } from '../../src/protocol/proto/gen/raftpb/raft.js';
 import type { Entry } from '../../src/raft/types.js';
 import { readWal, WAL_BEGINNING } from '../../src/storage/wal/reader.js';
 import { startEtcd } from '../../src/testing.js';

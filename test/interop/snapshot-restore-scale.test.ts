@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd } from '../../src/testing.js';
 import { contentsOf, FILLED_LEASE, fillEtcd, withClient } from '../support/etcd-contents.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';

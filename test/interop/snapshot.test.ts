@@ -3,12 +3,15 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
-import { snapshotStatus, summaryBefore36 } from '../../src/offline/snapshot-status.js';
-import { nodeFs } from '../../src/platform/node-fs.js';
-import { Permission_Type as PermissionType } from '../../src/proto/gen/authpb/auth.js';
-import { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import { Permission_Type as PermissionType } from '../../src/protocol/proto/gen/authpb/auth.js';
+import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import {
+  snapshotStatus,
+  summaryBefore36,
+} from '../../src/tools/offline/snapshots/snapshot-status.js';
 import { freePort } from '../support/loopback.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import {

@@ -26,7 +26,7 @@ import {
   PutResponse,
   RangeRequest,
   RangeResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type RefusingAddress, refusingAddress } from '../support/loopback.js';
 import { until } from '../support/until.js';
 import type { RawClient } from './raw-client.js';

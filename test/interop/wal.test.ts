@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { nodeFs } from '../../src/platform/node-fs.js';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import {
   InternalRaftRequest,
   RequestHeader,
-} from '../../src/proto/gen/etcdserverpb/raft_internal.js';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/raft_internal.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Snapshotter } from '../../src/storage/snap/snapshotter.js';
 import { decodeV2Store, encodeV2Store } from '../../src/storage/snap/v2-store-json.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../src/storage/wal/reader.js';

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../src/base/logger.js';
+import { ManualClock } from '../../src/base/platform/time/manual-clock.js';
 import type { AppliedKind, RequestOf, ResultOf } from '../../src/member/apply/requests.js';
 import { ApplyObserver } from '../../src/member/apply-observer.js';
 import type { MemberSettings } from '../../src/member/member-parts.js';
-import { ManualClock } from '../../src/platform/manual-clock.js';
 import {
   DeleteRangeRequest,
   PutRequest,
   TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 
 const key = Buffer.from('k');
 const entry = Buffer.alloc(0);

@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
+import type { FileHandle, Fs } from '../../src/base/platform/files/fs.js';
 import type { LocalMember } from '../../src/member/local-member.js';
 import { publish } from '../../src/member/publish.js';
-import type { FileHandle, Fs } from '../../src/platform/fs.js';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import type { ServerPlatform } from '../../src/server/platform.js';
 import { memoryPlatform } from '../../src/server/platform.js';

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
+import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { FilePurger } from '../../src/member/file-purger.js';
-import { MemoryFs } from '../../src/platform/memory-fs.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
 import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
 
 it('keeps only the databases of snapshots that are not installed yet', async () => {

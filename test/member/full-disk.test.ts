@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.js';
+import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
-import { MemoryFs } from '../../src/platform/memory-fs.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import { memoryPlatform, type ServerPlatform } from '../../src/server/platform.js';
 import { type EtcdServer, startServer } from '../../src/server/server.js';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { LocalMember } from '../../src/member/local-member.js';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type MemberDisks, newDisks, startMember } from '../support/in-memory-member.js';
 
 const running: LocalMember[] = [];

@@ -6,7 +6,7 @@ import type { LocalMember } from '../../src/member/local-member.js';
 import type { PeerCalls } from '../../src/member/ports/peer-calls.js';
 import type { PeerTransport } from '../../src/member/ports/peer-transport.js';
 import { publish } from '../../src/member/publish.js';
-import { Request } from '../../src/proto/gen/etcdserverpb/etcdserver.js';
+import { Request } from '../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
 import { ConfChangeType } from '../../src/raft/confchange/conf-change.js';
 import { readWal } from '../../src/storage/wal/reader.js';
 import { type MemberDisks, newDisks, openInMemory } from '../support/in-memory-member.js';

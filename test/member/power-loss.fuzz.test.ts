@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
+import { type CrashMode, MemoryFs } from '../../src/base/platform/files/memory-fs.js';
+import type { Random } from '../../src/base/platform/random/random.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import type { OpenedMember } from '../../src/member/bootstrap/open-member.js';
 import { publish } from '../../src/member/publish.js';
-import { type CrashMode, MemoryFs } from '../../src/platform/memory-fs.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import type { Random } from '../../src/platform/random.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import { isWalFault } from '../../src/storage/wal/wal-error.js';
 import { CrashHistory } from '../support/crash-history.js';

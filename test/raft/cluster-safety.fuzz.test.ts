@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Random } from '../../src/platform/random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 import {
   type AnyConfChange,
   ConfChangeTransition,

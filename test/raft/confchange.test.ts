@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { DecodeError } from '../../src/proto/decode-error.js';
+import { DecodeError } from '../../src/protocol/proto/decode-error.js';
 import { type ChangedConfig, ConfChanger } from '../../src/raft/confchange/changer.js';
 import { decodeConfChange, encodeConfChange } from '../../src/raft/confchange/codec.js';
 import {

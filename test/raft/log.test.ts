@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
-import { Entry as WireEntry } from '../../src/proto/gen/raftpb/raft.js';
+import { Entry as WireEntry } from '../../src/protocol/proto/gen/raftpb/raft.js';
 import { entriesSize, entrySize, limitSize, payloadSize } from '../../src/raft/entry-size.js';
 import { RaftError, RaftInvariantError } from '../../src/raft/errors.js';
 import { RaftLog } from '../../src/raft/log.js';

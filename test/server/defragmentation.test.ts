@@ -5,8 +5,8 @@ import {
   HealthCheckRequest,
   HealthCheckResponse,
   HealthCheckResponse_ServingStatus as Status,
-} from '../../src/proto/gen/health/v1/health.js';
-import { SERVICES } from '../../src/proto/services.js';
+} from '../../src/protocol/proto/gen/health/v1/health.js';
+import { SERVICES } from '../../src/protocol/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { tempDir } from '../support/temp-dir.js';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { processServeHost } from '../../src/cli/serve-host.js';
+import { processServeHost } from '../../src/cli/serve/serve-host.js';
 import { runServe } from '../../src/server/serve.js';
 import { tempDir } from '../support/temp-dir.js';
 

@@ -1,4 +1,4 @@
-import { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccChange } from '../../src/storage/mvcc/types.js';
 import type { ModelEvent } from '../support/keyspace-model.js';
 import { showKeyValue } from './operations.js';

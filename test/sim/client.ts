@@ -1,4 +1,4 @@
-import type { Random } from '../../src/platform/random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 import { sendOperation } from './connection.js';
 import type { SimulatedMember } from './member.js';
 import type { SimulatedNetwork } from './network.js';

@@ -1,7 +1,7 @@
-import { type CallContext, joinResponse } from '../../src/grpc/transport.js';
-import { GrpcCode, isEtcdError, RpcError } from '../../src/proto/errors.js';
+import { type CallContext, joinResponse } from '../../src/protocol/grpc/transport.js';
+import { GrpcCode, isEtcdError, RpcError } from '../../src/protocol/proto/errors.js';
 import { RaftError } from '../../src/raft/errors.js';
-import { LocalStream } from '../../src/services/local-stream.js';
+import { LocalStream } from '../../src/server/services/local-stream.js';
 import type { Life, SimulatedMember } from './member.js';
 import type { SimulatedNetwork } from './network.js';
 import type { Operation, Outcome } from './operations.js';

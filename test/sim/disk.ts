@@ -1,6 +1,10 @@
-import type { Clock } from '../../src/platform/clock.js';
-import { type CrashMode, type FsOperation, MemoryFs } from '../../src/platform/memory-fs.js';
-import type { Random } from '../../src/platform/random.js';
+import {
+  type CrashMode,
+  type FsOperation,
+  MemoryFs,
+} from '../../src/base/platform/files/memory-fs.js';
+import type { Random } from '../../src/base/platform/random/random.js';
+import type { Clock } from '../../src/base/platform/time/clock.js';
 import type { RowSource } from '../../src/storage/backend/backend.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import type { SimulatedProcess } from './process.js';

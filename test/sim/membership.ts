@@ -1,8 +1,8 @@
+import type { Random } from '../../src/base/platform/random/random.js';
 import { MembershipAdmin } from '../../src/member/admin/membership-admin.js';
 import type { InitialCluster } from '../../src/member/bootstrap/new-member.js';
 import type { LocalMember } from '../../src/member/local-member.js';
 import { formatId } from '../../src/member/membership/member.js';
-import type { Random } from '../../src/platform/random.js';
 import { type Life, peerUrlOf, SimulatedMember, type SimulationContext } from './member.js';
 import { NO_PROCESS } from './scheduler.js';
 

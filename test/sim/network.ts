@@ -1,12 +1,12 @@
+import type { Random } from '../../src/base/platform/random/random.js';
 import type {
   CreatePeerTransport,
   PeerReceiver,
   PeerTransport,
   SnapshotDatabase,
 } from '../../src/member/ports/peer-transport.js';
-import { decodeMessage, encodeMessage } from '../../src/peers/message-codec.js';
-import type { Random } from '../../src/platform/random.js';
 import { type Message, MessageType } from '../../src/raft/types.js';
+import { decodeMessage, encodeMessage } from '../../src/server/peers/message-codec.js';
 import type { SimulatedProcess } from './process.js';
 import type { Scheduler } from './scheduler.js';
 

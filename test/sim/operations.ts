@@ -1,4 +1,4 @@
-import type { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import type { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { KeyspaceModel, ModelChange } from '../support/keyspace-model.js';
 
 /** A step of a transaction. Within one branch, each key is put or deleted at most once. */

@@ -1,6 +1,6 @@
 import { MembershipAdmin } from '../../src/member/admin/membership-admin.js';
 import type { PeerCalls } from '../../src/member/ports/peer-calls.js';
-import { etcdError } from '../../src/proto/errors.js';
+import { etcdError } from '../../src/protocol/proto/errors.js';
 import type { SimulatedMember } from './member.js';
 import type { SimulatedNetwork } from './network.js';
 import type { SimulatedProcess } from './process.js';

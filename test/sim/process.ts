@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../src/platform/clock.js';
+import type { Clock, Timer } from '../../src/base/platform/time/clock.js';
 import type { Owner, Scheduler } from './scheduler.js';
 
 /** The wall-clock time at which each simulation starts: 2024-01-01T00:00:00Z. */

@@ -22,8 +22,8 @@ import {
   type ResponseOp,
   TxnRequest,
   TxnResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../../src/proto/services.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../src/protocol/proto/services.js';
 import type { Answer, Condition, Operation, Step } from './operations.js';
 import { showKeyValues } from './operations.js';
 

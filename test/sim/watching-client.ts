@@ -1,13 +1,16 @@
 import { asBuffer } from '../../src/base/bytes.js';
-import type { Random } from '../../src/platform/random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 import {
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { type Event, Event_EventType as EventType } from '../../src/proto/gen/mvccpb/kv.js';
-import { SERVICES } from '../../src/proto/services.js';
-import { LocalStream } from '../../src/services/local-stream.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import {
+  type Event,
+  Event_EventType as EventType,
+} from '../../src/protocol/proto/gen/mvccpb/kv.js';
+import { SERVICES } from '../../src/protocol/proto/services.js';
+import { LocalStream } from '../../src/server/services/local-stream.js';
 import { callContext } from './connection.js';
 import type { Life, SimulatedMember } from './member.js';
 import type { SimulatedNetwork } from './network.js';

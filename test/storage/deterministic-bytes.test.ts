@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type { FileHandle, Fs } from '../../src/platform/fs.js';
-import { MemoryFs } from '../../src/platform/memory-fs.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
-import type { EntryFields } from '../../src/proto/hot/entry.js';
+import type { FileHandle, Fs } from '../../src/base/platform/files/fs.js';
+import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
+import type { EntryFields } from '../../src/protocol/proto/hot/entry.js';
 import type { Row } from '../../src/storage/backend/backend.js';
 import { streamBboltFile } from '../../src/storage/bbolt/stream-file.js';
 import { writeBboltFile } from '../../src/storage/bbolt/write-file.js';

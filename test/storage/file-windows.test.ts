@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { FileHandle } from '../../src/platform/fs.js';
+import type { FileHandle } from '../../src/base/platform/files/fs.js';
 import { FileWindows } from '../../src/storage/file-windows.js';
 
 const WINDOW_BYTES = 16;

@@ -7,8 +7,12 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { type EtcdErrorName, etcdError, etcdErrorByMessage } from '../../src/proto/errors.js';
-import type { RpcDefinition, RpcKind } from '../../src/proto/services.js';
+import {
+  type EtcdErrorName,
+  etcdError,
+  etcdErrorByMessage,
+} from '../../src/protocol/proto/errors.js';
+import type { RpcDefinition, RpcKind } from '../../src/protocol/proto/services.js';
 
 /** Timeout of a call, ms. */
 const CALL_MILLIS = 10_000;

@@ -1,8 +1,8 @@
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { AuthStore } from '../../src/member/auth/auth-store.js';
 import { Authorizer } from '../../src/member/auth/authorizer.js';
 import { noTokens } from '../../src/member/auth/no-tokens.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { Callers } from '../../src/services/callers.js';
+import { Callers } from '../../src/server/services/callers.js';
 import { MemoryBackend } from '../../src/storage/backend/memory.js';
 
 /** Creates the objects that services need to check their callers, with authentication disabled. */

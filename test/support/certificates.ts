@@ -9,7 +9,6 @@ import {
   Time,
   Version,
 } from '@peculiar/asn1-x509';
-import { pemText } from '../../src/base/pem.js';
 import {
   ExtendedKeyUsage,
   ecKeyPem,
@@ -19,7 +18,8 @@ import {
   SIGNATURE_ALGORITHM,
   signatureOf,
   x509Name,
-} from '../../src/tls/certificate-builder.js';
+} from '../../src/protocol/tls/x509/certificate-builder.js';
+import { pemText } from '../../src/protocol/tls/x509/pem.js';
 
 const HOUR_MILLIS = 3_600_000;
 

@@ -1,5 +1,5 @@
 import type { Client } from '../../src/client/client.js';
-import { Event_EventType as EventType } from '../../src/proto/gen/mvccpb/kv.js';
+import { Event_EventType as EventType } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { Inspected } from './crash-history.js';
 import type { ModelEvent } from './keyspace-model.js';
 import type { Acknowledgement, Destination } from './workload.js';

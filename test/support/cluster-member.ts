@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Client } from '../../src/client/client.js';
-import type { StatusResponse } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import type { StatusResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { binaryPath } from './binary.js';
 import { isRealBefore, REAL_ETCD } from './real-programs.js';
 import { GaveUp, until } from './until.js';

@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../src/platform/clock.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
+import type { Clock, Timer } from '../../src/base/platform/time/clock.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 
 /** A real clock that counts the timers that are still pending. */
 export class CountedClock implements Clock {

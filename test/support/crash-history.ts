@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
 import { crc32c } from '../../src/base/crc32c.js';
-import type { Random } from '../../src/platform/random.js';
-import { isEtcdError } from '../../src/proto/errors.js';
-import type { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import type { Random } from '../../src/base/platform/random/random.js';
+import { isEtcdError } from '../../src/protocol/proto/errors.js';
+import type { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import { KeyspaceModel, type ModelChange, type ModelEvent } from './keyspace-model.js';
 import {
   type Acknowledgement,

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'vitest';
 import { Client } from '../../src/client/client.js';
-import { Permission_Type as PermissionType } from '../../src/proto/gen/authpb/auth.js';
-import { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import { Permission_Type as PermissionType } from '../../src/protocol/proto/gen/authpb/auth.js';
+import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 
 const ALL = Buffer.of(0);
 

@@ -5,7 +5,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
-import { frameMessage } from '../../src/grpc/framing/message-prefix.js';
+import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
 import { listenOnLoopback } from './loopback.js';
 import { TEST_CERTIFICATE, TEST_KEY } from './test-certificate.js';
 

@@ -1,5 +1,5 @@
 import { Client, type ClientReadableStream, credentials, type ServiceError } from '@grpc/grpc-js';
-import type { RpcDefinition } from '../../src/proto/services.js';
+import type { RpcDefinition } from '../../src/protocol/proto/services.js';
 
 /** The status of a failed call, exactly as the server sent it. */
 export interface WireError {

@@ -1,8 +1,8 @@
 import { parseArguments } from '../../src/cli/args/flag-set.js';
 import { Client } from '../../src/client/client.js';
 import GrpcProxyStart from '../../src/commands/grpc-proxy/start.js';
-import { type GrpcProxy, startGrpcProxy } from '../../src/proxy/grpc-proxy.js';
-import type { GrpcProxyFlags } from '../../src/proxy/grpc-proxy-flags.js';
+import { type GrpcProxy, startGrpcProxy } from '../../src/server/proxy/grpc-proxy.js';
+import type { GrpcProxyFlags } from '../../src/server/proxy/grpc-proxy-flags.js';
 import { freePort } from './loopback.js';
 
 /** A gRPC proxy in this process. */

@@ -1,4 +1,7 @@
 import { silentLogger } from '../../src/base/logger.js';
+import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { noTokens } from '../../src/member/auth/no-tokens.js';
 import { memberDirectories } from '../../src/member/bootstrap/directories.js';
 import {
@@ -6,9 +9,6 @@ import {
   type OpenMemberOptions,
   openMember,
 } from '../../src/member/bootstrap/open-member.js';
-import { MemoryFs } from '../../src/platform/memory-fs.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import { lonelyCalls, lonelyTransport } from './lonely-peers.js';
 

@@ -1,5 +1,5 @@
 import { crc32c } from '../../src/base/crc32c.js';
-import { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 
 /** A change that one step of a transaction makes. */
 export type ModelChange =

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { PutRequest } from '../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { newDisks, startMember } from './in-memory-member.js';
 import { memberDestination, memberInspection } from './member-inspection.js';
 

@@ -6,8 +6,8 @@ import {
   LeaseRevokeRequest,
   PutRequest,
   TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../../src/proto/gen/mvccpb/kv.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { Inspected } from './crash-history.js';
 import type { ModelEvent } from './keyspace-model.js';
 import type { Destination } from './workload.js';

@@ -1,3 +1,6 @@
+import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
+import type { Clock } from '../../src/base/platform/time/clock.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { ETCD_VERSION } from '../../src/base/version.js';
 import type { OpenedMember, OpenMemberOptions } from '../../src/member/bootstrap/open-member.js';
 import type { LocalMember } from '../../src/member/local-member.js';
@@ -7,9 +10,6 @@ import type {
   PeerReceiver,
   PeerTransport,
 } from '../../src/member/ports/peer-transport.js';
-import type { Clock } from '../../src/platform/clock.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { seededRandom } from '../../src/platform/seeded-random.js';
 import { type MemberDisks, newDisks, openInMemory } from './in-memory-member.js';
 import { lonelyCalls } from './lonely-peers.js';
 

@@ -1,18 +1,18 @@
 import type { LogFields, Logger } from '../../src/base/logger.js';
 import { silentLogger } from '../../src/base/logger.js';
+import { MetricRegistry } from '../../src/base/metrics/registry.js';
+import type { Clock } from '../../src/base/platform/time/clock.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { ETCD_VERSION } from '../../src/base/version.js';
 import type { PeerReceiver } from '../../src/member/ports/peer-transport.js';
-import { MetricRegistry } from '../../src/metrics/registry.js';
-import { parseMemberUrl } from '../../src/net/urls.js';
-import { HttpPeerTransport } from '../../src/peers/http-peer-transport.js';
-import { PeerAgents, type PeerDialTls } from '../../src/peers/peer-agent.js';
-import { peerMetrics } from '../../src/peers/peer-metrics.js';
-import type { Clock } from '../../src/platform/clock.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
+import { parseMemberUrl } from '../../src/protocol/net/urls.js';
+import type { ListenerTls } from '../../src/protocol/tls/server/tls-acceptor.js';
+import type { TlsConfig } from '../../src/protocol/tls/server/tls-config.js';
 import { type Message, type MessageType, newMessage } from '../../src/raft/types.js';
 import { PortMultiplexer } from '../../src/server/http/port-multiplexer.js';
-import type { ListenerTls } from '../../src/tls/tls-acceptor.js';
-import type { TlsConfig } from '../../src/tls/tls-config.js';
+import { HttpPeerTransport } from '../../src/server/peers/http-peer-transport.js';
+import { PeerAgents, type PeerDialTls } from '../../src/server/peers/peer-agent.js';
+import { peerMetrics } from '../../src/server/peers/peer-metrics.js';
 import { until } from './until.js';
 
 export const NO_TLS: TlsConfig = {

@@ -1,6 +1,6 @@
 import http from 'node:http';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { formatId } from '../../src/member/membership/member.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
 
 export interface PeerAnswer {
   readonly status: number;

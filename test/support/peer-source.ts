@@ -1,6 +1,6 @@
 import type { RequestOptions } from 'node:https';
-import type { PeerEndpointSource } from '../../src/peers/peer-endpoints.js';
-import { etcdError } from '../../src/proto/errors.js';
+import { etcdError } from '../../src/protocol/proto/errors.js';
+import type { PeerEndpointSource } from '../../src/server/peers/peer-endpoints.js';
 
 /** Returns the request options for a peer URL without TLS. */
 export function plainRequestOptions(peerUrl: string): RequestOptions {

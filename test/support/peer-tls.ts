@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import { silentLogger } from '../../src/base/logger.js';
-import { parseMemberUrl } from '../../src/net/urls.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
-import { nodeFs } from '../../src/platform/node-fs.js';
-import { nodeRandom } from '../../src/platform/node-random.js';
-import { prepareListenerTls } from '../../src/tls/listener-tls.js';
-import type { TlsConfig } from '../../src/tls/tls-config.js';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { nodeRandom } from '../../src/base/platform/random/node-random.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
+import { parseMemberUrl } from '../../src/protocol/net/urls.js';
+import { prepareListenerTls } from '../../src/protocol/tls/server/listener-tls.js';
+import type { TlsConfig } from '../../src/protocol/tls/server/tls-config.js';
 import { NO_TLS, type PeerMemberOptions } from './peer-member.js';
 
 /** Creates the TLS settings of a member's peer connections, as its flags would. */

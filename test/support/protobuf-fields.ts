@@ -1,4 +1,4 @@
-import { BinaryReader } from '../../src/proto/wire/reader.js';
+import { BinaryReader } from '../../src/protocol/proto/wire/reader.js';
 
 /** The fields of a protobuf message, by number. */
 export interface Fields {

@@ -9,9 +9,9 @@ import {
   FRAME_HEADER_BYTES,
   FrameType,
   writeFrameHeader,
-} from '../../src/grpc/framing/frames.js';
-import { encodeHeader, HeaderDecoder } from '../../src/grpc/framing/hpack.js';
-import type { RpcTransport } from '../../src/grpc/transport.js';
+} from '../../src/protocol/grpc/framing/frames.js';
+import { encodeHeader, HeaderDecoder } from '../../src/protocol/grpc/framing/hpack.js';
+import type { RpcTransport } from '../../src/protocol/grpc/transport.js';
 
 export interface RawFrame {
   readonly type: number;

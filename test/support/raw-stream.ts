@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { MessageDecoder } from '../../src/client/transport/message-decoder.js';
-import { frameMessage } from '../../src/grpc/framing/message-prefix.js';
-import type { RpcDefinition } from '../../src/proto/services.js';
+import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
+import type { RpcDefinition } from '../../src/protocol/proto/services.js';
 
 /** A bidirectional stream on its own connection. Tests control when its responses are read. */
 export class RawStream<Request, Response> {

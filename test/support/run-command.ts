@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import { findCommand } from '../../src/cli/args/command-tree.js';
-import type { BaseCommand, Invocation } from '../../src/cli/base-command.js';
-import { reportFailure } from '../../src/cli/failure-report.js';
-import type { Dispatcher } from '../../src/cli/main.js';
-import { readManifest } from '../../src/cli/manifest.js';
-import { programTree } from '../../src/cli/program-tree.js';
-import type { ProgramName } from '../../src/cli/programs.js';
+import type { BaseCommand, Invocation } from '../../src/cli/bases/base-command.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
+import { programTree } from '../../src/cli/catalog/program-tree.js';
+import type { ProgramName } from '../../src/cli/catalog/programs.js';
+import { reportFailure } from '../../src/cli/program/failure-report.js';
+import type { Dispatcher } from '../../src/cli/program/main.js';
 
 type CommandClass = new (
   argv: readonly string[],

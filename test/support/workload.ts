@@ -1,4 +1,4 @@
-import type { Random } from '../../src/platform/random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -8,7 +8,7 @@ import {
   RangeRequest,
   type RequestOp,
   TxnRequest,
-} from '../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyspaceModel, ModelChange } from './keyspace-model.js';
 
 /**

@@ -4,8 +4,8 @@
  * Vitest makes the same code many times slower. Its arguments are the path of the file and the
  * number of keys.
  */
-import { nodeFs } from '../../src/platform/node-fs.js';
-import { encodeKeyValue } from '../../src/proto/hot/key-value.js';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { encodeKeyValue } from '../../src/protocol/proto/hot/key-value.js';
 import { writeBboltFile } from '../../src/storage/bbolt/write-file.js';
 import { encodeRevisionKey } from '../../src/storage/mvcc/revision-key.js';
 

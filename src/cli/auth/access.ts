@@ -1,7 +1,7 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { coverage, sharedPrefixLength } from '../../base/key-coverage.js';
 import type { KeyRange } from '../../base/key-range-set.js';
-import { type Permission, Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 
 export const ACCESS_KINDS = ['read', 'write'] as const;
 

@@ -1,7 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { askSecret, readLine } from '../prompt.js';
-import type { Terminal } from '../terminal.js';
+import { askSecret, readLine } from '../terminal/prompt.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Reads the new password of a user. If `interactive`, asks for it twice. Otherwise reads a line of

@@ -1,6 +1,6 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
-import { Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import { badArguments, type CommandFailure } from '../exit.js';
 import type { KeyRange, RangeFlags } from '../kv/key-range.js';
 

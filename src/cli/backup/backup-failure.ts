@@ -1,19 +1,19 @@
-import { BackupKeyError } from '../../backup/encryption-keys.js';
-import { StoreError, StoreLocationError } from '../../backup/store.js';
-import { UnpackRefusal } from '../../backup/unpacking/refusal.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { RpcError } from '../../protocol/proto/errors.js';
+import { BackupKeyError } from '../../tools/backup/encryption-keys.js';
+import { StoreError, StoreLocationError } from '../../tools/backup/store.js';
+import { UnpackRefusal } from '../../tools/backup/unpacking/refusal.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
   isDatabaseDamage,
-} from '../../offline/database.js';
-import { DatabaseRowError } from '../../offline/row-error.js';
-import { SnapshotChecksumError } from '../../offline/snapshot-checksum.js';
-import { SnapshotSaveError } from '../../offline/snapshot-save.js';
-import { isSystemError } from '../../platform/errno.js';
-import { fileErrorText } from '../../platform/file-error-text.js';
-import { RpcError } from '../../proto/errors.js';
+} from '../../tools/offline/database/database.js';
+import { DatabaseRowError } from '../../tools/offline/database/row-error.js';
+import { SnapshotChecksumError } from '../../tools/offline/database/snapshot-checksum.js';
+import { SnapshotSaveError } from '../../tools/offline/snapshots/snapshot-save.js';
+import { callFailure } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { callFailure } from '../session.js';
 
 /**
  * Turns a backup error into the failure that ends the command. The exit codes are documented in

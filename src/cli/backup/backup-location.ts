@@ -1,11 +1,11 @@
 import { basename, dirname } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
-import { readCatalog, readEntry } from '../../backup/catalog.js';
-import { backupOf, type Manifest, ManifestError } from '../../backup/manifest.js';
-import { isBucket, isUrl, openStore } from '../../backup/open-store.js';
-import { type BackupStore, StoreError } from '../../backup/store.js';
 import { quoteGo } from '../../base/go-format.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { readCatalog, readEntry } from '../../tools/backup/catalog.js';
+import { backupOf, type Manifest, ManifestError } from '../../tools/backup/manifest.js';
+import { isBucket, isUrl, openStore } from '../../tools/backup/open-store.js';
+import { type BackupStore, StoreError } from '../../tools/backup/store.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** Splits the URL of a bucket into a prefix, the name behind it, and the options. */

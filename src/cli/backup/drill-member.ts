@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import type { DrillOptions } from '../../backup/drill.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { nodeRandom } from '../../platform/node-random.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeRandom } from '../../base/platform/random/node-random.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { DrillOptions } from '../../tools/backup/drill.js';
 
 const NAME = 'default';
 /** Nothing connects to these URLs: a single member has no peers. */

@@ -1,5 +1,5 @@
-import type { KeepRule } from '../../backup/retention.js';
 import { valueFlag } from '../../base/flags/declaration.js';
+import type { KeepRule } from '../../tools/backup/retention.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** Flag of the commands that remove old backups. */
@@ -17,7 +17,7 @@ export const KEEP_FLAG = {
  */
 export async function keepRules(text: string): Promise<readonly KeepRule[] | undefined> {
   if (text === '') return undefined;
-  const { parseKeepRules } = await import('../../backup/retention.js');
+  const { parseKeepRules } = await import('../../tools/backup/retention.js');
   const rules = parseKeepRules(text);
   if (rules !== undefined) return rules;
   const message = `invalid --keep "${text}": it must be a list such as 1h:24,1d:14`;

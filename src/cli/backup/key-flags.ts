@@ -1,9 +1,9 @@
-import type { DecryptionKeys, EncryptionKeys } from '../../backup/encryption-keys.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { DecryptionKeys, EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const PASSPHRASE_VARIABLE = 'ETCDKIT_BACKUP_PASSPHRASE';
 
@@ -77,10 +77,10 @@ export function decryptionKeysOf(
   );
 }
 
-type KeyModule = typeof import('../../backup/encryption-keys.js');
+type KeyModule = typeof import('../../tools/backup/encryption-keys.js');
 
 async function checked<T>(read: (keys: KeyModule) => Promise<T>): Promise<T> {
-  const keys = await import('../../backup/encryption-keys.js');
+  const keys = await import('../../tools/backup/encryption-keys.js');
   try {
     return await read(keys);
   } catch (error) {

@@ -1,8 +1,8 @@
-import type { Outcome, OutcomeKind } from '../../backup/backup-metrics.js';
 import { valueFlag } from '../../base/flags/declaration.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { nodeRandom } from '../../platform/node-random.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeRandom } from '../../base/platform/random/node-random.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Outcome, OutcomeKind } from '../../tools/backup/backup-metrics.js';
 
 /** Flag of the commands that can write their outcome to a metrics file for node_exporter. */
 export const METRICS_FLAG = {
@@ -25,7 +25,7 @@ export async function recordOutcome(
   outcome: Outcome | undefined,
 ): Promise<void> {
   if (path === '') return;
-  const { updateMetricsFile } = await import('../../backup/metrics-file.js');
+  const { updateMetricsFile } = await import('../../tools/backup/metrics-file.js');
   const failure = {
     endedAt: nodeClock.wallMillis(),
     isSuccess: false,

@@ -1,18 +1,18 @@
 import { basename } from 'node:path';
-import { backupOf } from '../../backup/manifest.js';
-import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
 import { errorMessage } from '../../base/errors.js';
 import { PACKING_HEAD_BYTES, packingOf } from '../../base/packing.js';
-import { DatabaseNotFoundError, databasePath } from '../../offline/database.js';
-import { isSystemError } from '../../platform/errno.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import type { TemporaryDirectory } from '../../platform/temporary-directory.js';
-import { isEndpoint } from '../../sources/endpoint-text.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { TemporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import { backupOf } from '../../tools/backup/manifest.js';
+import type { RecoveryTarget } from '../../tools/backup/segments/recovery-plan.js';
+import { DatabaseNotFoundError, databasePath } from '../../tools/offline/database/database.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { OutputFormat } from '../printers/output-format.js';
 import { withProgress } from '../reading.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { decryptionKeysOf } from './key-flags.js';
 import type { UnpackSettings } from './recovered-snapshot.js';
 import { isLatest, type UnpackFlags } from './source-flags.js';
@@ -106,7 +106,9 @@ export async function withLocalPath<T>(
   let temporary: TemporaryDirectory | undefined;
   try {
     const path = await source.localPath(async () => {
-      const { temporaryDirectory } = await import('../../platform/temporary-directory.js');
+      const { temporaryDirectory } = await import(
+        '../../base/platform/files/temporary-directory.js'
+      );
       temporary = await temporaryDirectory('etcdkit-backup-');
       return temporary.path;
     });

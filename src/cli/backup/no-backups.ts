@@ -1,8 +1,8 @@
 import { basename, join } from 'node:path';
-import { isBucket } from '../../backup/open-store.js';
-import { type BackupStore, StoreError } from '../../backup/store.js';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isBucket } from '../../tools/backup/open-store.js';
+import { type BackupStore, StoreError } from '../../tools/backup/store.js';
 import { suggestionsFor } from '../args/suggestions.js';
 
 /** How many names a message shows. */

@@ -1,5 +1,5 @@
-import type { Outcome, OutcomeKind } from '../../backup/backup-metrics.js';
 import { errorMessage } from '../../base/errors.js';
+import type { Outcome, OutcomeKind } from '../../tools/backup/backup-metrics.js';
 import { recordOutcome } from './metrics-flag.js';
 
 /**

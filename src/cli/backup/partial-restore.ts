@@ -1,21 +1,21 @@
 import { join } from 'node:path';
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { quoteGo } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { WriteResult } from '../../client/bulk-write.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import {
   type DifferenceKind,
   type KeyDifference,
   keyDifferences,
-} from '../../backup/partial/key-differences.js';
-import { isRestored, restoreKeys } from '../../backup/partial/restore-keys.js';
-import { argumentBytes } from '../../base/argument-bytes.js';
-import { quoteGo } from '../../base/go-format.js';
-import type { WriteResult } from '../../client/bulk-write.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
-import { ClusterSource } from '../../sources/cluster-source.js';
-import { DatabaseSource } from '../../sources/database-source.js';
-import { prefixRange } from '../../sources/source.js';
+} from '../../tools/backup/partial/key-differences.js';
+import { isRestored, restoreKeys } from '../../tools/backup/partial/restore-keys.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import { DatabaseSource } from '../../tools/sources/database-source.js';
+import { prefixRange } from '../../tools/sources/source.js';
+import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { JsonObject } from '../printers/go-json.js';
-import type { Session } from '../session.js';
 import type { RecoveredSnapshot, RecoverOptions } from './recovered-snapshot.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 

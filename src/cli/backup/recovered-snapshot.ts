@@ -1,23 +1,23 @@
 import { join } from 'node:path';
-import { BackupDamage } from '../../backup/damage.js';
-import { BackupKeyError, type DecryptionKeys } from '../../backup/encryption-keys.js';
-import { type Manifest, manifestFile } from '../../backup/manifest.js';
-import { type Chain, chainOf } from '../../backup/segments/chain.js';
-import { rebuildDatabase } from '../../backup/segments/rebuild-database.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { BackupDamage } from '../../tools/backup/damage.js';
+import { BackupKeyError, type DecryptionKeys } from '../../tools/backup/encryption-keys.js';
+import { type Manifest, manifestFile } from '../../tools/backup/manifest.js';
+import { type Chain, chainOf } from '../../tools/backup/segments/chain.js';
+import { rebuildDatabase } from '../../tools/backup/segments/rebuild-database.js';
 import {
   planRecovery,
   RecoveryError,
   type RecoveryPlan,
   type RecoveryTarget,
   readChains,
-} from '../../backup/segments/recovery-plan.js';
-import type { Segment } from '../../backup/segments/segment.js';
-import { listSegments, SegmentDamage } from '../../backup/segments/segment-store.js';
-import type { BackupStore } from '../../backup/store.js';
-import { unpackBackup } from '../../backup/unpack.js';
-import { isErrno } from '../../platform/errno.js';
-import { fileErrorText } from '../../platform/file-error-text.js';
-import { nodeFs } from '../../platform/node-fs.js';
+} from '../../tools/backup/segments/recovery-plan.js';
+import type { Segment } from '../../tools/backup/segments/segment.js';
+import { listSegments, SegmentDamage } from '../../tools/backup/segments/segment-store.js';
+import type { BackupStore } from '../../tools/backup/store.js';
+import { unpackBackup } from '../../tools/backup/unpack.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Progress } from '../reading.js';
 import { type BackupTarget, backupTargets } from './backup-location.js';

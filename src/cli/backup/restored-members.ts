@@ -1,5 +1,5 @@
-import { findBucket, openDatabase } from '../../offline/database.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { findBucket, openDatabase } from '../../tools/offline/database/database.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { RestoreFlags } from './member-flags.js';
 
@@ -38,7 +38,7 @@ export async function membersIn(snapshot: string): Promise<readonly RestoredMemb
  * @throws CommandFailure
  */
 export async function membersOf(initialCluster: string): Promise<readonly RestoredMember[]> {
-  const { parseInitialCluster } = await import('../../net/urls.js');
+  const { parseInitialCluster } = await import('../../protocol/net/urls.js');
   try {
     return [...parseInitialCluster(initialCluster)].map(([name, urls]) => ({
       name,

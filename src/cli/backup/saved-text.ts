@@ -1,6 +1,6 @@
-import type { Manifest } from '../../backup/manifest.js';
-import type { BackupStore } from '../../backup/store.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import type { Manifest } from '../../tools/backup/manifest.js';
+import type { BackupStore } from '../../tools/backup/store.js';
 
 /** Returns the line that tells of a new backup. */
 export function savedText(store: BackupStore, { file, revision, keys }: Manifest): string {

@@ -1,8 +1,8 @@
-import type { SnapshotPart, SnapshotSource } from '../../backup/snapshot-source.js';
-import { RpcError } from '../../proto/errors.js';
+import { RpcError } from '../../protocol/proto/errors.js';
+import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
+import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { callFailure, type Session } from '../session.js';
-import { withSnapshotHint } from '../snapshot-refusal.js';
 
 /**
  * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are
@@ -11,7 +11,7 @@ import { withSnapshotHint } from '../snapshot-refusal.js';
  *   such a failure too if the member sends none of it.
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
-  const { memberSource } = await import('../../backup/snapshot-source.js');
+  const { memberSource } = await import('../../tools/backup/snapshot-source.js');
   const candidates = session.endpoints.map((endpoint) => {
     const answer = session
       .client([endpoint])

@@ -1,6 +1,6 @@
-import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
-import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { RecoveryTarget } from '../../tools/backup/segments/recovery-plan.js';
+import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
 import { badArguments } from '../exit.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 

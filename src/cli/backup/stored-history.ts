@@ -1,5 +1,5 @@
-import { historyParts, lineageOf } from '../../backup/segments/history-plan.js';
-import { planWith } from '../../backup/segments/recovery-plan.js';
+import { historyParts, lineageOf } from '../../tools/backup/segments/history-plan.js';
+import { planWith } from '../../tools/backup/segments/recovery-plan.js';
 import { backupTargets } from './backup-location.js';
 import { type NamedSource, type SourceOptions, unpacking } from './named-source.js';
 import { planState, storedChains, unpackPlan } from './recovered-snapshot.js';

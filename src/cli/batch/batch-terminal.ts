@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { isUtf8 } from 'node:buffer';
 import type { Readable } from 'node:stream';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
 const MAX_KEPT_BYTES = 256 * 1024 * 1024;

@@ -1,9 +1,9 @@
 import { ReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { nodeClock } from '../../platform/node-clock.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { readLines } from './read-lines.js';
 import { LineError, splitLine } from './split-line.js';
 

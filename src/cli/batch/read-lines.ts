@@ -2,10 +2,10 @@ import { createReadStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { argumentText } from '../../base/argument-bytes.js';
 import { TextError, utf8Stream } from '../../base/decode-text.js';
-import { isSystemError } from '../../platform/errno.js';
+import { isSystemError } from '../../base/platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum length of a line in bytes. This is far above etcd's default request size limit. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024;

@@ -3,11 +3,15 @@ import { errorMessage } from '../../base/errors.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { clampToSafe, parseGoUint } from '../../base/flags/flag-values.js';
 import { quoteGo } from '../../base/go-format.js';
-import { type BboltBucket, type BboltFile, readBboltFile } from '../../offline/bbolt/read-bbolt.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { DatabaseCommand } from '../database-command.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import {
+  type BboltBucket,
+  type BboltFile,
+  readBboltFile,
+} from '../../tools/offline/bbolt/read-bbolt.js';
+import { DatabaseCommand } from '../bases/database-command.js';
+import type { ProgramName } from '../catalog/programs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { ProgramName } from '../programs.js';
 
 /**
  * Base of the commands of `etcdutl bbolt`, which read the files of etcd's storage engine (bbolt:

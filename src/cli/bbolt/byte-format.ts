@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
-import { isText } from '../../offline/bbolt/page-text.js';
+import { isText } from '../../tools/offline/bbolt/page-text.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const MODES = ['auto', 'ascii-encoded', 'hex', 'bytes', 'redacted'];

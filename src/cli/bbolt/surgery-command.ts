@@ -1,12 +1,12 @@
 import { errorMessage } from '../../base/errors.js';
 import { type Flag, type Flags, valueFlag } from '../../base/flags/declaration.js';
-import { editCopy } from '../../offline/surgery/edit-copy.js';
-import { RawPages } from '../../offline/surgery/raw-pages.js';
-import type { FileHandle } from '../../platform/fs.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { editCopy } from '../../tools/offline/surgery/edit-copy.js';
+import { RawPages } from '../../tools/offline/surgery/raw-pages.js';
 import type { ParsedArguments } from '../args/flag-set.js';
+import type { ProgramName } from '../catalog/programs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { ProgramName } from '../programs.js';
 import { BboltCommand } from './bbolt-command.js';
 
 /** The flag of all commands that repair a file. */

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { toUtf8 } from '../../base/decode-text.js';
 import { isError } from '../../base/errors.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { serverCertificates } from '../../client/server-certificates.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
-import { type CertificateFacts, certificateFacts } from '../../platform/certificate-facts.js';
-import { fileErrorText } from '../../platform/file-error-text.js';
-import { parseCertificates } from '../../platform/key-pair.js';
-import { nodeClock } from '../../platform/node-clock.js';
+import { type CertificateFacts, certificateFacts } from '../../protocol/tls/certificate-facts.js';
+import { parseCertificates } from '../../protocol/tls/key-pair.js';
 
 /** The result of `cert inspect`. */
 export interface Inspection {

@@ -2,9 +2,9 @@ import { quoteGo } from '../../base/go-format.js';
 import { prefixEnd } from '../../base/key-range.js';
 import type { Client } from '../../client/client.js';
 import { errorText } from '../../client/errors.js';
+import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Session } from '../session.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Time limit of a deletion, compaction or defragmentation after a check. */
 const CLEAN_UP_MILLIS = 30_000;

@@ -1,4 +1,4 @@
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 
 /** Timers fire late, so writes that are overdue by up to this time are still made. */
 const CATCH_UP_MILLIS = 20;

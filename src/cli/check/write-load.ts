@@ -1,8 +1,8 @@
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorText } from '../../client/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Random } from '../../platform/random.js';
 import type { Latencies } from './latencies.js';
 
 /** Number of random bytes in a key, after the prefix. */

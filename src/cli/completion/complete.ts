@@ -2,11 +2,11 @@ import { boolFlag, type Flag, type Flags } from '../../base/flags/declaration.js
 import { type CommandNode, type FoundCommand, findCommand } from '../args/command-tree.js';
 import { parseArguments } from '../args/flag-set.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
-import { commandSummary } from '../help.js';
-import { declaredFlags, type ManifestCommands } from '../manifest.js';
-import { programTree } from '../program-tree.js';
-import { PROGRAMS, type ProgramName } from '../programs.js';
-import type { Terminal } from '../terminal.js';
+import { commandSummary } from '../catalog/help.js';
+import { declaredFlags, type ManifestCommands } from '../catalog/manifest.js';
+import { programTree } from '../catalog/program-tree.js';
+import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { argumentValues } from './argument-values.js';
 import type { Candidate, Completions } from './candidate.js';
 import { serverFlags } from './server-flags.js';

@@ -1,4 +1,4 @@
-import type { ProgramName } from '../programs.js';
+import type { ProgramName } from '../catalog/programs.js';
 
 /** The shells for which there are completion scripts. */
 export const SHELLS = ['bash', 'zsh', 'fish', 'powershell'] as const;

@@ -2,12 +2,12 @@ import { Readable } from 'node:stream';
 import { argumentBytes, argumentText } from '../../base/argument-bytes.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
-import { nodeClock } from '../../platform/node-clock.js';
 import { parseArguments } from '../args/flag-set.js';
-import { PROGRAMS, type ProgramName } from '../programs.js';
-import { Session } from '../session.js';
-import type { Terminal } from '../terminal.js';
+import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
+import { Session } from '../connection/session.js';
+import type { Terminal } from '../terminal/terminal.js';
 import type { Candidate } from './candidate.js';
 
 /** What the server is asked for. */

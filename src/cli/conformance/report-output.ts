@@ -1,11 +1,11 @@
 import { type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
-import { junitXml } from '../../conformance/junit.js';
+import { junitXml } from '../../tools/conformance/junit.js';
 import {
   type CheckResult,
   type CheckState,
   inState,
   type Report,
-} from '../../conformance/report.js';
+} from '../../tools/conformance/report.js';
 import type { OutputFormat } from '../printers/output-format.js';
 
 const STATES: readonly CheckState[] = [

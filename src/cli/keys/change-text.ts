@@ -1,7 +1,7 @@
 import { plainObject } from '../../base/plain-value.js';
-import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
-import type { OriginalChange } from '../../sources/change-origins.js';
-import type { RequestOrigin } from '../../sources/logged-writes.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import type { RequestOrigin } from '../../tools/sources/logged-writes.js';
 import { leaseId } from '../printers/go-text.js';
 import type { Members } from '../printers/record-fields.js';
 import { shownKey, shownValue } from '../printers/shown-value.js';

@@ -1,5 +1,5 @@
-import type { DeleteRangeRequest } from '../../proto/gen/etcdserverpb/rpc.js';
-import type { ClientContext } from '../client-command.js';
+import type { DeleteRangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { ClientContext } from '../bases/client-command.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { shownKey } from '../printers/shown-value.js';
 

@@ -6,7 +6,7 @@ import {
   plainObject,
 } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
-import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { type FieldOptions, keyValueFields, type Members } from '../printers/record-fields.js';
 import { RecordError } from './field-values.js';

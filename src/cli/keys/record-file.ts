@@ -1,9 +1,9 @@
 import { createReadStream } from 'node:fs';
 import { TextError } from '../../base/decode-text.js';
-import { isSystemError } from '../../platform/errno.js';
+import { isSystemError } from '../../base/platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { RecordError } from './field-values.js';
 import { readRecords } from './read-records.js';
 import type { RecordOptions, RecordWrite } from './record-decoder.js';

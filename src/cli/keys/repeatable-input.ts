@@ -1,11 +1,14 @@
 import { createReadStream } from 'node:fs';
 import { appendFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isSystemError } from '../../platform/errno.js';
-import { type TemporaryDirectory, temporaryDirectory } from '../../platform/temporary-directory.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import {
+  type TemporaryDirectory,
+  temporaryDirectory,
+} from '../../base/platform/files/temporary-directory.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** Input from a pipe stays in memory up to this size. More goes to a temporary file. */
 const MAX_MEMORY_BYTES = 64 * 1024 * 1024;

@@ -1,18 +1,18 @@
 import { dirname } from 'node:path';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
-import { isErrno, isSystemError } from '../../platform/errno.js';
-import type { FileHandle } from '../../platform/fs.js';
-import { nodeFs } from '../../platform/node-fs.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { ClusterSource } from '../../sources/cluster-source.js';
-import { keyPages, type SourceRange } from '../../sources/source.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import { keyPages, type SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import { encodeRecord } from './key-records.js';

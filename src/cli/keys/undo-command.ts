@@ -1,4 +1,4 @@
-import { shellWord } from '../args/shell-word.js';
+import { shellWord } from '../../base/shell-word.js';
 import type { DelFlags } from '../kv/del.js';
 
 /**

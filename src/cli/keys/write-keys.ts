@@ -1,11 +1,11 @@
 import { boolFlag, type FlagValues } from '../../base/flags/declaration.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../client/bulk-write.js';
-import { nodeClock } from '../../platform/node-clock.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure } from '../exit.js';
 import { JsonObject } from '../printers/go-json.js';
-import { ProgressLine } from '../progress-line.js';
-import { callFailure, type Session } from '../session.js';
-import type { Terminal } from '../terminal.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /** The flags of the commands that write many keys. */
 export const WRITE_FLAGS = {

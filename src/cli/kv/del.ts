@@ -1,5 +1,5 @@
 import { boolFlag, type FlagValues } from '../../base/flags/declaration.js';
-import type { DeleteRangeRequest } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { DeleteRangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { badArguments } from '../exit.js';
 import { keyRange } from './key-range.js';
 

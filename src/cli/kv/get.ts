@@ -5,7 +5,7 @@ import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { keyRange } from './key-range.js';
 

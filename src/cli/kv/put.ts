@@ -2,7 +2,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { errorMessage } from '../../base/errors.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { parseGoInt } from '../../base/flags/flag-values.js';
-import type { PutRequest } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { PutRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 export const PUT_USAGE = 'put [options] <key> <value> (<value> can also be given from stdin)';

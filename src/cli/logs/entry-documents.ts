@@ -1,6 +1,6 @@
 import { readJson } from '../../base/json-value.js';
 import { toYaml } from '../../base/yaml.js';
-import { bytesOf, type DecodedMessage } from '../../proto/text/message-schema.js';
+import { bytesOf, type DecodedMessage } from '../../protocol/proto/text/message-schema.js';
 import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { readableResult } from '../printers/record-fields.js';
 import { shownKey } from '../printers/shown-value.js';

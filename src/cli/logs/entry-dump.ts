@@ -1,12 +1,12 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
   decodeEntryContent,
   type EntryContent,
   type EntryFilter,
-} from '../../offline/logs/decode-entry.js';
-import type { EntryFields } from '../../proto/hot/entry.js';
+} from '../../tools/offline/logs/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { entryJson, entryRow } from './entry-rows.js';
 import { LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';

@@ -1,13 +1,13 @@
 import { quoteGo } from '../../base/go-format.js';
-import type { EntryContent } from '../../offline/logs/decode-entry.js';
-import type { EntryFields } from '../../proto/hot/entry.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
   bytesOf,
   type DecodedMessage,
   messageOf,
   numberOf,
-} from '../../proto/text/message-schema.js';
-import { CONF_CHANGE } from '../../proto/text/request-schemas.js';
+} from '../../protocol/proto/text/message-schema.js';
+import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
+import type { EntryContent } from '../../tools/offline/logs/decode-entry.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { messageJson } from './message-json.js';
 import { protoText } from './proto-text.js';

@@ -1,6 +1,6 @@
-import { logFault, SnapshotLoadError } from '../../offline/logs/open-log.js';
-import { isErrno, isSystemError } from '../../platform/errno.js';
-import { fileErrorText } from '../../platform/file-error-text.js';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { logFault, SnapshotLoadError } from '../../tools/offline/logs/open-log.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const NO_LOG =

@@ -1,5 +1,5 @@
-import type { LogOutline } from '../../offline/logs/log-outline.js';
-import type { LogSnapshot } from '../../offline/logs/open-log.js';
+import type { LogOutline } from '../../tools/offline/logs/log-outline.js';
+import type { LogSnapshot } from '../../tools/offline/logs/open-log.js';
 import { JsonObject, jsonArray } from '../printers/go-json.js';
 import { hexId } from '../printers/go-text.js';
 import { ROW_HEADER } from './entry-rows.js';

@@ -1,5 +1,5 @@
 import { humanizeBytes } from '../../base/go-format.js';
-import type { LogDamage, LogVerdict } from '../../offline/logs/verify-log.js';
+import type { LogDamage, LogVerdict } from '../../tools/offline/logs/verify-log.js';
 import { JsonObject, jsonString } from '../printers/go-json.js';
 
 /** Formats the result of `wal verify` as text. */

@@ -4,7 +4,7 @@ import {
   type FieldSchema,
   type FieldValue,
   isZero,
-} from '../../proto/text/message-schema.js';
+} from '../../protocol/proto/text/message-schema.js';
 import { JsonObject, jsonArray, jsonBytes, jsonString } from '../printers/go-json.js';
 
 /** Fields that hold keys, which are usually readable text. */

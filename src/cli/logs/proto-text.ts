@@ -4,9 +4,9 @@ import {
   type FieldSchema,
   type FieldValue,
   isZero,
-} from '../../proto/text/message-schema.js';
-import { quoteOctal } from '../../proto/text/quote.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+} from '../../protocol/proto/text/message-schema.js';
+import { quoteOctal } from '../../protocol/proto/text/quote.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 
 /**
  * Formats a message as text like etcd up to 3.6: `header:<ID:75 > put:<key:"foo" value:"bar" > `.

@@ -1,9 +1,13 @@
-import { type RawRecord, rawSegments, readRawRecords } from '../../offline/logs/raw-records.js';
-import { isSystemError } from '../../platform/errno.js';
-import { fileErrorText } from '../../platform/file-error-text.js';
-import type { Fs } from '../../platform/fs.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import {
+  type RawRecord,
+  rawSegments,
+  readRawRecords,
+} from '../../tools/offline/logs/raw-records.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { LineBatch } from './line-batch.js';
 import { rawJson, rawLine } from './raw-rows.js';
 

@@ -1,14 +1,19 @@
-import { decodeEntryContent } from '../../offline/logs/decode-entry.js';
-import type { RawKind, RawRecord } from '../../offline/logs/raw-records.js';
-import { DecodeError } from '../../proto/decode-error.js';
-import { decodeEntry } from '../../proto/hot/entry.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { decodeEntry } from '../../protocol/proto/hot/entry.js';
 import {
   type DecodedMessage,
   decodeMessage,
   type MessageSchema,
   numberOf,
-} from '../../proto/text/message-schema.js';
-import { ENTRY, HARD_STATE, METADATA, SNAPSHOT } from '../../proto/text/request-schemas.js';
+} from '../../protocol/proto/text/message-schema.js';
+import {
+  ENTRY,
+  HARD_STATE,
+  METADATA,
+  SNAPSHOT,
+} from '../../protocol/proto/text/request-schemas.js';
+import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
+import type { RawKind, RawRecord } from '../../tools/offline/logs/raw-records.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';

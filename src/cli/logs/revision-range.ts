@@ -1,6 +1,6 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { temporaryDirectory } from '../../platform/temporary-directory.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
@@ -55,8 +55,8 @@ export async function revisionsInLog(
   path: string,
   range: RevisionRange,
 ): Promise<ReadonlyMap<number, number>> {
-  const { openSource } = await import('../../sources/open-source.js');
-  const { entryRevisions } = await import('../../sources/entry-revisions.js');
+  const { openSource } = await import('../../tools/sources/open-source.js');
+  const { entryRevisions } = await import('../../tools/sources/entry-revisions.js');
   const temporary = await temporaryDirectory('etcdkit-');
   try {
     const source = await openSource(path, {

@@ -1,6 +1,7 @@
 import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
-import { carryOut, type StepResult, stopReason } from '../../maintain/carry-out.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { carryOut, type StepResult, stopReason } from '../../tools/maintain/carry-out.js';
 import {
   type ClusterState,
   type ConnectedMember,
@@ -9,16 +10,15 @@ import {
   fullMembers,
   readMembers,
   UnhealthyClusterError,
-} from '../../maintain/members.js';
-import type { Step } from '../../maintain/plan.js';
-import { nodeClock } from '../../platform/node-clock.js';
+} from '../../tools/maintain/members.js';
+import type { Step } from '../../tools/maintain/plan.js';
 import { noArguments } from '../args/argument-count.js';
+import { SourceCommand } from '../bases/source-command.js';
+import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { abortedBySignals } from '../interruption.js';
-import { readLine } from '../prompt.js';
-import type { Session } from '../session.js';
-import { SourceCommand } from '../source-command.js';
-import { WIPE_LINE } from '../status-line.js';
+import { abortedBySignals } from '../terminal/interruption.js';
+import { readLine } from '../terminal/prompt.js';
+import { WIPE_LINE } from '../terminal/status-line.js';
 import {
   freedBytes,
   leftOutText,

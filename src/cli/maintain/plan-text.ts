@@ -1,7 +1,7 @@
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
-import type { StepResult } from '../../maintain/carry-out.js';
-import type { ClusterState } from '../../maintain/members.js';
-import { leftOut, type Step } from '../../maintain/plan.js';
+import type { StepResult } from '../../tools/maintain/carry-out.js';
+import type { ClusterState } from '../../tools/maintain/members.js';
+import { leftOut, type Step } from '../../tools/maintain/plan.js';
 import { columns } from '../printers/columns.js';
 
 /** Says what a step will do. */

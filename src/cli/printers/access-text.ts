@@ -1,4 +1,4 @@
-import { Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import type { Reason, Rule } from '../auth/access.js';
 import { rangeText } from '../auth/range-text.js';
 import { enumName, lines } from './go-text.js';

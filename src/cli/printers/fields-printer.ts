@@ -1,7 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
 import type { WatchUpdate } from '../../client/watcher.js';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
-import { Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import {
   type AlarmResponse,
   AlarmType,
@@ -18,8 +17,9 @@ import {
   type ResponseHeader,
   type ResponseOp,
   type TxnResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { Event_EventType, type KeyValue } from '../../proto/gen/mvccpb/kv.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import { enumName, hexId, leaseId, lines } from './go-text.js';
 import {
   type EndpointHashKv,

@@ -1,4 +1,4 @@
-import type { Permission } from '../../proto/gen/authpb/auth.js';
+import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
 import type {
   AlarmMember,
   DeleteRangeResponse,
@@ -11,8 +11,8 @@ import type {
   ResponseOp,
   StatusResponse,
   TxnResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import type { Event, KeyValue } from '../../proto/gen/mvccpb/kv.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Rule } from '../auth/access.js';
 import { JsonObject } from './go-json.js';
 import { hexId } from './go-text.js';

@@ -1,5 +1,4 @@
 import type { WatchUpdate } from '../../client/watcher.js';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
 import type {
   AlarmResponse,
   AuthRoleGetResponse,
@@ -20,7 +19,8 @@ import type {
   RangeResponse,
   ResponseHeader,
   TxnResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import { JsonObject, jsonArray, jsonBytes } from './go-json.js';
 import {
   addHeader,

@@ -1,6 +1,5 @@
 import type { WatchUpdate } from '../../client/watcher.js';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
-import type { Permission } from '../../proto/gen/authpb/auth.js';
+import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
 import type {
   AlarmResponse,
   AuthRoleAddResponse,
@@ -35,7 +34,8 @@ import type {
   RangeResponse,
   StatusResponse,
   TxnResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import type { Access, Verdict } from '../auth/access.js';
 import type { KeyRange } from '../kv/key-range.js';
 import type { OutputFormat } from './output-format.js';

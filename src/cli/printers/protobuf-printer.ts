@@ -1,6 +1,6 @@
 import type { WatchUpdate } from '../../client/watcher.js';
-import * as rpc from '../../proto/gen/etcdserverpb/rpc.js';
-import type { MessageCodec } from '../../proto/wire/message.js';
+import * as rpc from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { MessageCodec } from '../../protocol/proto/wire/message.js';
 import { Printer } from './printer.js';
 
 type HasHeader = { readonly header: rpc.ResponseHeader | undefined };

@@ -6,8 +6,8 @@ import {
   type PlainValue,
   plainObject,
 } from '../../base/plain-value.js';
-import { decodeValue } from '../../kubernetes/decode-value.js';
-import type { KeyValue } from '../../proto/gen/mvccpb/kv.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { decodeValue } from '../../tools/kubernetes/decode-value.js';
 import type { ByteEncoding, ByteOptions } from './encoding-flags.js';
 import { leaseId } from './go-text.js';
 import { plainText } from './shown-value.js';

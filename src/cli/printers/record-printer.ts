@@ -9,8 +9,8 @@ import {
   type LeaseTimeToLiveResponse,
   type MemberListResponse,
   type RangeResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { type Event, Event_EventType } from '../../proto/gen/mvccpb/kv.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { csvLine } from './csv.js';
 import type { ByteOptions } from './encoding-flags.js';
 import type { JsonObject } from './go-json.js';

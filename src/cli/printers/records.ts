@@ -1,5 +1,5 @@
 import type { PlainObject } from '../../base/plain-value.js';
-import type { Member } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus } from './printer.js';
 

@@ -1,5 +1,5 @@
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
-import { type Permission, Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import { lines } from './go-text.js';
 
 const ROOT_ROLE = 'root';

@@ -1,6 +1,6 @@
 import { humanizeBytes } from '../../base/go-format.js';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
-import type { Member } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus, FileHashKv } from './printer.js';
 

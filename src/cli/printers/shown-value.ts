@@ -1,9 +1,9 @@
 import { asBuffer } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
+import { plainText, shownKey } from '../../base/shown-key.js';
 import { toYaml } from '../../base/yaml.js';
-import { type DecodeOptions, decodeValue } from '../../kubernetes/decode-value.js';
+import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
 import type { ByteEncoding } from './encoding-flags.js';
-import { plainText, shownKey } from './shown-key.js';
 
 export { plainText, shownKey };
 

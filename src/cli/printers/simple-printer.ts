@@ -1,6 +1,5 @@
 import type { WatchUpdate } from '../../client/watcher.js';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
-import type { Permission } from '../../proto/gen/authpb/auth.js';
+import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
 import {
   type AlarmResponse,
   AlarmType,
@@ -22,8 +21,9 @@ import {
   type ResponseHeader,
   type ResponseOp,
   type TxnResponse,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { Event_EventType, type KeyValue } from '../../proto/gen/mvccpb/kv.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import { accessText } from './access-text.js';
 import { enumName, hexBytes, hexId, leaseId, lines, paddedHexId } from './go-text.js';
 import {

@@ -1,6 +1,6 @@
 import Table from 'cli-table3';
-import type { SnapshotSummary } from '../../offline/snapshot-status.js';
-import type { MemberListResponse } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { MemberListResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import {
   type EndpointHashKv,
   type EndpointHealth,

@@ -1,6 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
-import type { LeaseTimeToLiveResponse } from '../../proto/gen/etcdserverpb/rpc.js';
-import { plainText, shownKey } from './shown-key.js';
+import { plainText, shownKey } from '../../base/shown-key.js';
+import type { LeaseTimeToLiveResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SimplePrinter } from './simple-printer.js';
 
 /**

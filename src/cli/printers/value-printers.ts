@@ -1,9 +1,9 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import { toYaml } from '../../base/yaml.js';
 import type { WatchUpdate } from '../../client/watcher.js';
-import { type DecodeOptions, decodeValue } from '../../kubernetes/decode-value.js';
-import type { RangeResponse } from '../../proto/gen/etcdserverpb/rpc.js';
-import { Event_EventType, type KeyValue } from '../../proto/gen/mvccpb/kv.js';
+import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { enumName } from './go-text.js';
 import type { OutputFormat } from './output-format.js';

@@ -6,15 +6,15 @@ import {
   valueFlag,
 } from '../../base/flags/declaration.js';
 import { silentLogger } from '../../base/logger.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { temporaryDirectory } from '../../platform/temporary-directory.js';
+import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ServeEnd, ServeHost } from '../../server/serve.js';
 import { parseArguments } from '../args/flag-set.js';
 import { namedSource, withLocalPath } from '../backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
-import { ProgressLine } from '../progress-line.js';
-import type { Terminal } from '../terminal.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const NAME = 'default';
 /** Never used: the server has no peers. */
@@ -98,7 +98,7 @@ export async function serveReadOnly(
     state,
     readsRevisions: true,
   };
-  const { copyData } = await import('../../sources/read-only-copy.js');
+  const { copyData } = await import('../../tools/sources/read-only-copy.js');
   const { planCluster } = await import('../../member/bootstrap/new-member.js');
   const { runServe } = await import('../../server/serve.js');
   const temporary = await temporaryDirectory('etcdkit-read-only-');

@@ -5,7 +5,7 @@ import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { unquoteGo } from '../args/go-unquote.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 

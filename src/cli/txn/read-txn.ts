@@ -1,8 +1,8 @@
-import type { Compare, RequestOp, TxnRequest } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { Compare, RequestOp, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { commandUsage } from '../catalog/help.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { commandUsage } from '../help.js';
-import type { LineReader } from '../line-reader.js';
-import type { Terminal } from '../terminal.js';
+import type { LineReader } from '../terminal/line-reader.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { parseCompare } from './compare.js';
 import { parseRequest } from './request.js';
 

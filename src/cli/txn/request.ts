@@ -1,5 +1,5 @@
 import type { Flags } from '../../base/flags/declaration.js';
-import type { RequestOp } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { RequestOp } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
 import { splitWords } from '../args/tokens.js';
 import { CommandFailure, ExitCode } from '../exit.js';

@@ -1,8 +1,8 @@
 import { quoteGo } from '../../base/go-format.js';
-import { type Event, Event_EventType } from '../../proto/gen/mvccpb/kv.js';
+import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { quoteWords } from '../args/quote-words.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 /**
  * Runs the exec command of a watch for one event, without a shell.
@@ -15,7 +15,7 @@ export async function runForEvent(
   terminal: Terminal,
 ): Promise<void> {
   const type = event.type === Event_EventType.DELETE ? 'DELETE' : 'PUT';
-  const { runProgram } = await import('../run-program.js');
+  const { runProgram } = await import('../terminal/run-program.js');
   const failure = await runProgram(words, {
     ...terminal.environment,
     ETCD_WATCH_REVISION: String(revision),

@@ -3,9 +3,9 @@ import type { Client } from '../../client/client.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
 import { splitWords } from '../args/tokens.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { LineReader } from '../line-reader.js';
 import type { Printer } from '../printers/printer.js';
-import type { Terminal } from '../terminal.js';
+import { LineReader } from '../terminal/line-reader.js';
+import type { Terminal } from '../terminal/terminal.js';
 import {
   WATCH_FLAGS,
   WatchArgumentError,

@@ -1,7 +1,7 @@
 import { errorText } from '../../client/errors.js';
 import { isProgress, type Watcher } from '../../client/watcher.js';
 import type { Printer } from '../printers/printer.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { runForEvent } from './exec.js';
 
 /**

@@ -1,13 +1,13 @@
-import { LeaseElection } from '../../recipes/election.js';
-import * as leader from '../../recipes/leader.js';
-import type { RecipeOptions } from '../../recipes/store.js';
+import { LeaseElection } from '../../protocol/recipes/election.js';
+import * as leader from '../../protocol/recipes/leader.js';
+import type { RecipeOptions } from '../../protocol/recipes/store.js';
 import { RollbackError } from '../errors.js';
 import { type BytesInput, bytesOf } from '../request-fields.js';
 import { recipeStore } from './recipe-store.js';
 import type { ConcurrencyClient, Session } from './session.js';
 
-export { CANDIDACY_LOST } from '../../recipes/election.js';
-export { ElectionError, type ObservedLeader } from '../../recipes/leader.js';
+export { CANDIDACY_LOST } from '../../protocol/recipes/election.js';
+export { ElectionError, type ObservedLeader } from '../../protocol/recipes/leader.js';
 
 /** An election in which sessions compete (etcd: client/v3/concurrency/election.go). */
 export class Election extends LeaseElection {

@@ -1,9 +1,9 @@
-import { LeaseLock } from '../../recipes/lock.js';
+import { LeaseLock } from '../../protocol/recipes/lock.js';
 import { type BytesInput, bytesOf } from '../request-fields.js';
 import { recipeStore } from './recipe-store.js';
 import type { Session } from './session.js';
 
-export { LockError } from '../../recipes/lock.js';
+export { LockError } from '../../protocol/recipes/lock.js';
 
 /**
  * A named lock. All sessions that use the same name compete for it (etcd:

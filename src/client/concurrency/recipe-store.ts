@@ -3,7 +3,7 @@ import type {
   RecipeStore,
   WatchedEvents,
   WatchedRange,
-} from '../../recipes/store.js';
+} from '../../protocol/recipes/store.js';
 import { canceledError } from '../errors.js';
 import type { ConcurrencyClient } from './session.js';
 

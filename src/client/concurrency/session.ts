@@ -1,4 +1,4 @@
-import { DEFAULT_SESSION_TTL_SECONDS } from '../../recipes/contender.js';
+import { DEFAULT_SESSION_TTL_SECONDS } from '../../protocol/recipes/contender.js';
 import type { CallOptions } from '../caller.js';
 import type { Client } from '../client.js';
 import { LeaseLostError } from '../errors.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Endpoint } from '../endpoint.js';
 import type { CallListener, CallStart, TransportCall } from './transport.js';
 

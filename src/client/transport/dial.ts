@@ -1,7 +1,7 @@
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
-import type { Clock } from '../../platform/clock.js';
-import { nodeTls } from '../../platform/node-tls.js';
-import { ciphersForGoKeys } from '../../platform/tls-ciphers.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { nodeTls } from '../../protocol/tls/node-tls.js';
+import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
 

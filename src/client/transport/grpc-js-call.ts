@@ -1,5 +1,5 @@
 import { type Client, type ClientDuplexStream, Metadata, type StatusObject } from '@grpc/grpc-js';
-import { GrpcCode, type RpcError } from '../../proto/errors.js';
+import { GrpcCode, type RpcError } from '../../protocol/proto/errors.js';
 import { CallError, closingError, errorFromStatus, knownCode } from '../errors.js';
 import type { CallListener, CallStart, TransportCall } from './transport.js';
 

@@ -1,6 +1,6 @@
-import { Http2Code } from '../../grpc/framing/frames.js';
-import { frameMessage } from '../../grpc/framing/message-prefix.js';
-import { GrpcCode, type RpcError } from '../../proto/errors.js';
+import { Http2Code } from '../../protocol/grpc/framing/frames.js';
+import { frameMessage } from '../../protocol/grpc/framing/message-prefix.js';
+import { GrpcCode, type RpcError } from '../../protocol/proto/errors.js';
 import type { CallContext } from '../call-context.js';
 import { CallError } from '../errors.js';
 import type { MessageLimits } from './connection-options.js';

@@ -1,5 +1,5 @@
-import type { Timer } from '../../platform/clock.js';
-import { GrpcCode } from '../../proto/errors.js';
+import type { Timer } from '../../base/platform/time/clock.js';
+import { GrpcCode } from '../../protocol/proto/errors.js';
 import type { Endpoint } from '../endpoint.js';
 import { CallError, closingError } from '../errors.js';
 import type { Connection, ConnectionOptions } from './connection-options.js';

@@ -1,5 +1,5 @@
-import type { Timer } from '../../platform/clock.js';
-import type { Random } from '../../platform/random.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Timer } from '../../base/platform/time/clock.js';
 import type { CallContext } from '../call-context.js';
 import { type ConnectionDiagnosis, SILENCE } from '../diagnosis.js';
 import type { Endpoint } from '../endpoint.js';

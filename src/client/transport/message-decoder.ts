@@ -2,8 +2,8 @@ import {
   checkPrefix,
   MESSAGE_PREFIX_BYTES,
   type MessageRules,
-} from '../../grpc/framing/message-prefix.js';
-import { RpcError } from '../../proto/errors.js';
+} from '../../protocol/grpc/framing/message-prefix.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 import { CallError } from '../errors.js';
 
 /** Splits a stream of bytes into gRPC messages. */

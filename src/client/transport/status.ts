@@ -1,5 +1,5 @@
-import { Http2Code } from '../../grpc/framing/frames.js';
-import { GrpcCode, type RpcError } from '../../proto/errors.js';
+import { Http2Code } from '../../protocol/grpc/framing/frames.js';
+import { GrpcCode, type RpcError } from '../../protocol/proto/errors.js';
 import { CallError, errorFromStatus, knownCode } from '../errors.js';
 import type { Headers } from './http2/client-stream.js';
 

@@ -1,4 +1,4 @@
-import type { RpcError } from '../../proto/errors.js';
+import type { RpcError } from '../../protocol/proto/errors.js';
 import type { CallContext } from '../call-context.js';
 import type { ConnectionDiagnosis } from '../diagnosis.js';
 

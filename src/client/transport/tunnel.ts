@@ -1,6 +1,6 @@
 import { request } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { HttpProxy } from '../endpoint.js';
 
 /** A proxy did not open a tunnel. The message does not contain the credentials for the proxy. */

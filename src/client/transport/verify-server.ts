@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { nodeClock } from '../../platform/node-clock.js';
-import { verifyPeer } from '../../platform/x509/peer-certificates.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { verifyPeer } from '../../protocol/tls/x509/peer-certificates.js';
 import {
   parseTrustedCertificates,
   systemTrustedCertificates,
   type TrustedCertificates,
-} from '../../platform/x509/trusted-certificates.js';
+} from '../../protocol/tls/x509/trusted-certificates.js';
 import type { Endpoint } from '../endpoint.js';
 import type { ClientTlsOptions } from './connection-options.js';
 

@@ -9,11 +9,11 @@ import {
   type RolePermissions,
   type Verdict,
 } from '../../cli/auth/access.js';
-import { ClientCommand, type ClientContext } from '../../cli/client-command.js';
+import { ClientCommand, type ClientContext } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { type KeyRange, keyRange, type RangeFlags } from '../../cli/kv/key-range.js';
-import type { Section } from '../../cli/programs.js';
-import { RpcError } from '../../proto/errors.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 
 const FLAGS = {
   prefix: boolFlag('ask about every key that starts with the given one'),

@@ -1,10 +1,10 @@
 import { noArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
-import type { Section } from '../../cli/programs.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import type { AuthClient } from '../../client/auth-client.js';
 import type { CallOptions } from '../../client/caller.js';
-import { isEtcdError } from '../../proto/errors.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 
 const ROOT = 'root';
 

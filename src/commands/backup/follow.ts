@@ -1,24 +1,24 @@
-import type { Outcome } from '../../backup/backup-metrics.js';
-import type { EncryptionKeys } from '../../backup/encryption-keys.js';
-import type { Manifest } from '../../backup/manifest.js';
-import type { KeepRule } from '../../backup/retention.js';
-import type { FollowerEvent } from '../../backup/segments/follower-options.js';
-import type { BackupStore } from '../../backup/store.js';
 import { errorMessage } from '../../base/errors.js';
 import { valueFlag } from '../../base/flags/declaration.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { OutcomeRecorder } from '../../cli/backup/outcome-recorder.js';
 import { savedText } from '../../cli/backup/saved-text.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import type { Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { abortedBySignals } from '../../cli/interruption.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import type { Session } from '../../cli/session.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { RpcError } from '../../proto/errors.js';
+import { abortedBySignals } from '../../cli/terminal/interruption.js';
+import { RpcError } from '../../protocol/proto/errors.js';
+import type { Outcome } from '../../tools/backup/backup-metrics.js';
+import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
+import type { Manifest } from '../../tools/backup/manifest.js';
+import type { KeepRule } from '../../tools/backup/retention.js';
+import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
+import type { BackupStore } from '../../tools/backup/store.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'where to store the changes: a directory or s3://BUCKET/PREFIX'),
@@ -77,10 +77,10 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     const rules = await keepRules(flags.keep);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../cli/backup/backup-location.js');
-    const { Follower } = await import('../../backup/segments/follower.js');
-    const { callFailure } = await import('../../cli/session.js');
-    const { GaveUpError } = await import('../../backup/segments/outage.js');
-    const { encryptionWarning } = await import('../../backup/run-backup.js');
+    const { Follower } = await import('../../tools/backup/segments/follower.js');
+    const { callFailure } = await import('../../cli/connection/session.js');
+    const { GaveUpError } = await import('../../tools/backup/segments/outage.js');
+    const { encryptionWarning } = await import('../../tools/backup/run-backup.js');
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
@@ -126,7 +126,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     { session, store, keys, rules, metrics }: Plan,
     signal: AbortSignal,
   ): Promise<Manifest> {
-    const { makeBackup } = await import('../../backup/make-backup.js');
+    const { makeBackup } = await import('../../tools/backup/make-backup.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const own = session.another();
     const { manifest, laterFailures } = await makeBackup({

@@ -1,13 +1,13 @@
-import type { CatalogEntry } from '../../backup/catalog.js';
-import { problemOf } from '../../backup/manifest.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { OfflineCommand } from '../../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { OfflineCommand } from '../../cli/offline-command.js';
 import { columns } from '../../cli/printers/columns.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { nodeClock } from '../../platform/node-clock.js';
+import type { CatalogEntry } from '../../tools/backup/catalog.js';
+import { problemOf } from '../../tools/backup/manifest.js';
 
 type NoFlags = Record<string, never>;
 
@@ -37,8 +37,8 @@ export default class BackupList extends OfflineCommand<NoFlags> {
     const format = this.requireFormat('simple', 'json', 'table');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../cli/backup/backup-location.js');
-    const { readCatalog } = await import('../../backup/catalog.js');
-    const { storedChanges } = await import('../../backup/segments/stored-changes.js');
+    const { readCatalog } = await import('../../tools/backup/catalog.js');
+    const { storedChanges } = await import('../../tools/backup/segments/stored-changes.js');
     const read = async () => {
       const store = await openStore(path);
       const entries = await readCatalog(store);

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
 import { quoteGo } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
@@ -11,13 +13,11 @@ import {
   BACKUP_RESTORE_FLAGS as FLAGS,
 } from '../../cli/backup/restore-flags.js';
 import { chosenState } from '../../cli/backup/source-flags.js';
+import { RestoreCommand } from '../../cli/bases/restore-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
 import { withProgress } from '../../cli/reading.js';
-import { RestoreCommand } from '../../cli/restore-command.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { RpcError } from '../../proto/errors.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
@@ -46,7 +46,7 @@ export default class BackupRestore extends RestoreCommand {
     const isJson = this.requireFormat('simple', 'json') === 'json';
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { recoverSnapshot } = await import('../../cli/backup/recovered-snapshot.js');
-    const { temporaryDirectory } = await import('../../platform/temporary-directory.js');
+    const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
     const temporary = await temporaryDirectory('etcdkit-backup-');
     try {
       const snapshot = await recoverSnapshot({
@@ -127,8 +127,8 @@ export default class BackupRestore extends RestoreCommand {
     isJson: boolean,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
-    const { callFailure, Session } = await import('../../cli/session.js');
-    const { PROGRAMS } = await import('../../cli/programs.js');
+    const { callFailure, Session } = await import('../../cli/connection/session.js');
+    const { PROGRAMS } = await import('../../cli/catalog/programs.js');
     const { flags: values, given } = this.parsedArguments;
     const session = await Session.open({
       terminal: this.terminal,
@@ -168,7 +168,7 @@ async function bumped(
   flags: BackupRestoreFlags,
 ): Promise<BackupRestoreFlags> {
   if (flags.for === '' || flags['bump-revision'] > 0n) return flags;
-  const { safeRevisionBump } = await import('../../backup/revision-bump.js');
+  const { safeRevisionBump } = await import('../../tools/backup/revision-bump.js');
   const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
   const since = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
   const age = since === undefined ? 0 : nodeClock.wallMillis() - since;

@@ -1,24 +1,24 @@
-import type { EncryptionKeys } from '../../backup/encryption-keys.js';
-import type { BackupEvent } from '../../backup/make-backup.js';
-import type { KeepRule } from '../../backup/retention.js';
-import type { Schedule } from '../../backup/schedule.js';
-import type { BackupStore } from '../../backup/store.js';
 import { errorMessage } from '../../base/errors.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { formatGoMillis } from '../../base/go-format.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import type { Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { undoneBySignals } from '../../cli/interruption.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { ProgressLine } from '../../cli/progress-line.js';
 import { withProgress } from '../../cli/reading.js';
-import type { Session } from '../../cli/session.js';
-import { nodeClock } from '../../platform/node-clock.js';
+import { undoneBySignals } from '../../cli/terminal/interruption.js';
+import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
+import type { BackupEvent } from '../../tools/backup/make-backup.js';
+import type { KeepRule } from '../../tools/backup/retention.js';
+import type { Schedule } from '../../tools/backup/schedule.js';
+import type { BackupStore } from '../../tools/backup/store.js';
 
 const FLAGS = {
   to: valueFlag(
@@ -122,7 +122,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
-    const { runOnSchedule } = await import('../../backup/schedule.js');
+    const { runOnSchedule } = await import('../../tools/backup/schedule.js');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../cli/backup/backup-location.js');
     await runOnSchedule({
@@ -164,7 +164,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     signal: AbortSignal,
     due?: number,
   ): Promise<readonly unknown[]> {
-    const { makeBackup } = await import('../../backup/make-backup.js');
+    const { makeBackup } = await import('../../tools/backup/make-backup.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const isJson = this.requireFormat('simple', 'json') === 'json';
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
@@ -201,7 +201,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 
   async #writeOut(session: Session, flags: FlagValues<typeof FLAGS>): Promise<void> {
     const keys = await encryptionKeysOf(flags, this.terminal);
-    const { packedSnapshot } = await import('../../backup/snapshot-stream.js');
+    const { packedSnapshot } = await import('../../tools/backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
     const format = this.requireFormat('simple', 'json');
@@ -214,7 +214,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 /** @throws CommandFailure */
 async function scheduleOf(text: string): Promise<Schedule | undefined> {
   if (text === '') return undefined;
-  const { Schedule } = await import('../../backup/schedule.js');
+  const { Schedule } = await import('../../tools/backup/schedule.js');
   try {
     return Schedule.parse(text);
   } catch (error) {

@@ -1,22 +1,22 @@
-import type { BackupDamage } from '../../backup/damage.js';
-import type { DecryptionKeys } from '../../backup/encryption-keys.js';
-import type { RecoveryTarget } from '../../backup/segments/recovery-plan.js';
-import type { CheckResult } from '../../backup/verify-backup.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { boolFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import type { BackupTarget } from '../../cli/backup/backup-location.js';
 import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
 import { chosenState, isLatest, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { OutputFormat } from '../../cli/printers/output-format.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import type { Terminal } from '../../cli/terminal.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { Terminal } from '../../cli/terminal/terminal.js';
+import type { BackupDamage } from '../../tools/backup/damage.js';
+import type { DecryptionKeys } from '../../tools/backup/encryption-keys.js';
+import type { RecoveryTarget } from '../../tools/backup/segments/recovery-plan.js';
+import type { CheckResult } from '../../tools/backup/verify-backup.js';
 
 const FLAGS = {
   all: boolFlag('check all backups of the directory, not only the latest one'),
@@ -102,10 +102,10 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     keys: DecryptionKeys,
     { drill: withDrill, 'max-unpacked-bytes': maxBytes }: FlagValues<typeof FLAGS>,
   ): Promise<Outcome | undefined> {
-    const { temporaryDirectory } = await import('../../platform/temporary-directory.js');
-    const { BackupDamage } = await import('../../backup/damage.js');
-    const { BackupKeyError } = await import('../../backup/encryption-keys.js');
-    const { verifyBackup } = await import('../../backup/verify-backup.js');
+    const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
+    const { BackupDamage } = await import('../../tools/backup/damage.js');
+    const { BackupKeyError } = await import('../../tools/backup/encryption-keys.js');
+    const { verifyBackup } = await import('../../tools/backup/verify-backup.js');
     const { store, file, manifest } = target;
     const temporary = await temporaryDirectory('etcdkit-backup-');
     try {
@@ -142,8 +142,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     format: OutputFormat,
   ): Promise<Outcome['state']> {
     if (manifest === undefined || manifest instanceof Error) return 'sound';
-    const { BackupDamage } = await import('../../backup/damage.js');
-    const { verifyChanges } = await import('../../backup/segments/stored-changes.js');
+    const { BackupDamage } = await import('../../tools/backup/damage.js');
+    const { verifyChanges } = await import('../../tools/backup/segments/stored-changes.js');
     const tell = (text: string, changes: object): Promise<void> =>
       this.write(
         format === 'json'
@@ -174,8 +174,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const { store, manifest } = target;
     if (manifest === undefined || manifest instanceof Error) return;
     if (outcome.state === 'unreadable') return;
-    const { StoreError } = await import('../../backup/store.js');
-    const { recordVerification } = await import('../../backup/verify-backup.js');
+    const { StoreError } = await import('../../tools/backup/store.js');
+    const { recordVerification } = await import('../../tools/backup/verify-backup.js');
     const damage = outcome.state === 'damaged' ? outcome.damage : undefined;
     try {
       await recordVerification(store, nodeClock, manifest.name, { damage, ...check });
@@ -189,7 +189,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
 /** Returns whether all files of a backup have been removed since its manifest was read. */
 async function isRemoved({ store, name, manifest }: BackupTarget): Promise<boolean> {
   if (manifest === undefined) return false;
-  const { backupOf } = await import('../../backup/manifest.js');
+  const { backupOf } = await import('../../tools/backup/manifest.js');
   return !(await store.list()).some((file) => backupOf(file.name) === name);
 }
 
@@ -209,9 +209,11 @@ function textOf(outcome: Outcome, isDrilled: boolean): string {
 }
 
 async function drillIn(temporary: string, terminal: Terminal) {
-  const { drillSnapshot } = await import('../../backup/drill.js');
+  const { drillSnapshot } = await import('../../tools/backup/drill.js');
   const { drillInProcess } = await import('../../cli/backup/drill-member.js');
-  const { alarmWarnings, storedAlarms } = await import('../../offline/stored-alarms.js');
+  const { alarmWarnings, storedAlarms } = await import(
+    '../../tools/offline/database/stored-alarms.js'
+  );
   const options = await drillInProcess(temporary);
   return async (path: string, facts: Parameters<typeof drillSnapshot>[1]) => {
     // The drill disarms the alarms, which a real restore does not.

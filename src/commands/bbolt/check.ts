@@ -2,10 +2,10 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { hasSoundPages } from '../../offline/bbolt/check-pages.js';
-import { pageFaults } from '../../offline/bbolt/page-faults.js';
-import { BboltError } from '../../offline/bbolt/read-bbolt.js';
-import { DatabaseChangedError } from '../../offline/database.js';
+import { hasSoundPages } from '../../tools/offline/bbolt/check-pages.js';
+import { pageFaults } from '../../tools/offline/bbolt/page-faults.js';
+import { BboltError } from '../../tools/offline/bbolt/read-bbolt.js';
+import { DatabaseChangedError } from '../../tools/offline/database/database.js';
 
 const FLAGS = {
   'from-page': valueFlag('uint', '0', 'check only the tree below this page'),

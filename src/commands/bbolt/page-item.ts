@@ -4,7 +4,7 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
 import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { leafItem } from '../../offline/bbolt/leaf-item.js';
+import { leafItem } from '../../tools/offline/bbolt/leaf-item.js';
 
 const FLAGS = {
   'key-only': boolFlag('leave out the value'),

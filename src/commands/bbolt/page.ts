@@ -3,8 +3,8 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
 import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { pageText } from '../../offline/bbolt/page-text.js';
-import { BboltError, type BboltFile } from '../../offline/bbolt/read-bbolt.js';
+import { pageText } from '../../tools/offline/bbolt/page-text.js';
+import { BboltError, type BboltFile } from '../../tools/offline/bbolt/read-bbolt.js';
 
 const FLAGS = {
   all: boolFlag('show every page of the file'),

@@ -2,7 +2,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { TreeStatistics } from '../../offline/bbolt/tree-statistics.js';
+import { TreeStatistics } from '../../tools/offline/bbolt/tree-statistics.js';
 
 type NoFlags = Record<string, never>;
 

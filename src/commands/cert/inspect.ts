@@ -1,4 +1,6 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
 import {
   INSPECTION_COLUMNS,
   type Inspection,
@@ -6,11 +8,9 @@ import {
   inspectionRow,
   inspectionText,
 } from '../../cli/cert/inspection.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { tlsOptions } from '../../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { UnsupportedFormatError } from '../../cli/printers/printer.js';
-import type { ProgramName } from '../../cli/programs.js';
-import { tlsOptions } from '../../cli/tls-options.js';
 
 /** `cert inspect`, which only etcdkit has: shows the certificates of a file or of a server. */
 export default class CertInspect extends ClientCommand<Record<string, never>> {

@@ -1,19 +1,19 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { errorMessage } from '../../base/errors.js';
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { nodeRandom } from '../../base/platform/random/node-random.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
 import { CheckSession, printErrors } from '../../cli/check/check-session.js';
 import { Latencies } from '../../cli/check/latencies.js';
 import { LOAD_NAMES, type LoadModel, loadModel } from '../../cli/check/load-model.js';
 import { runWriteLoad } from '../../cli/check/write-load.js';
-import { ClientCommand } from '../../cli/client-command.js';
-import { ConnectionNotices } from '../../cli/connection-notices.js';
+import { ConnectionNotices } from '../../cli/connection/connection-notices.js';
+import type { Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { undoneBySignals } from '../../cli/interruption.js';
-import { ProgressLine } from '../../cli/progress-line.js';
-import type { Session } from '../../cli/session.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeRandom } from '../../platform/node-random.js';
+import { undoneBySignals } from '../../cli/terminal/interruption.js';
+import { ProgressLine } from '../../cli/terminal/progress-line.js';
 
 const FLAGS = {
   load: valueFlag(

@@ -1,17 +1,17 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
+import { SourceCommand } from '../../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { columns } from '../../cli/printers/columns.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { SourceCommand } from '../../cli/source-command.js';
-import type { DiskUsage, PrefixUsage } from '../../offline/disk-usage.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
 
 /** The values of `--by`. */
 const GROUPINGS = ['prefix', 'kind'] as const;
@@ -68,7 +68,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const { diskUsage } = await import('../../offline/disk-usage.js');
+    const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
     const usage = await this.withDatabases([source], ([path = '']) =>
       this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {

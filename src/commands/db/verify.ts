@@ -1,14 +1,14 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { verdictJson, verdictText } from '../../cli/verdict-text.js';
-import { databasePath } from '../../offline/database.js';
-import { verifyFile } from '../../offline/verify-file.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { verdictJson, verdictText } from '../../cli/files/verdict-text.js';
+import { databasePath } from '../../tools/offline/database/database.js';
+import { verifyFile } from '../../tools/offline/database/verify-file.js';
 
 /** `db verify`, which only etcdkit has: checks a database file. */
 export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {

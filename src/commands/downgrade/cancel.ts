@@ -1,6 +1,6 @@
-import { ClientCommand } from '../../cli/client-command.js';
-import type { Section } from '../../cli/programs.js';
-import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto/gen/etcdserverpb/rpc.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
+import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade cancel` (etcd: etcdctl/ctlv3/command/downgrade_command.go). Arguments are ignored. */
 export default class DowngradeCancel extends ClientCommand<Record<string, never>> {

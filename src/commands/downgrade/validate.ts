@@ -1,8 +1,8 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
-import { downgradeTarget } from '../../cli/downgrade-target.js';
-import type { Section } from '../../cli/programs.js';
-import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto/gen/etcdserverpb/rpc.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
+import { downgradeTarget } from '../../cli/cluster/downgrade-target.js';
+import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade validate` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
 export default class DowngradeValidate extends ClientCommand<Record<string, never>> {

@@ -1,10 +1,10 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/dump-command.js';
+import { DumpCommand } from '../../cli/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { databasePath } from '../../offline/database.js';
-import { fileHash } from '../../offline/file-hash.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { databasePath } from '../../tools/offline/database/database.js';
+import { fileHash } from '../../tools/offline/database/file-hash.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,12 +1,17 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/dump-command.js';
-import { decodedJson, decodedText, rowJson, rowText } from '../../cli/dump-rows.js';
+import { DumpCommand } from '../../cli/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { type Database, findBucket, type Row, readDatabase } from '../../offline/database.js';
-import { decodeRow } from '../../offline/decode-row.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { decodedJson, decodedText, rowJson, rowText } from '../../cli/files/dump-rows.js';
+import {
+  type Database,
+  findBucket,
+  type Row,
+  readDatabase,
+} from '../../tools/offline/database/database.js';
+import { decodeRow } from '../../tools/offline/database/decode-row.js';
 
 const FLAGS = {
   limit: valueFlag('uint', '0', 'print at most this many rows; 0 means all'),

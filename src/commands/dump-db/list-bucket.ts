@@ -1,9 +1,9 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/dump-command.js';
+import { DumpCommand } from '../../cli/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { type Database, readDatabase } from '../../offline/database.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { type Database, readDatabase } from '../../tools/offline/database/database.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,14 +1,14 @@
 import { formatGoMillis } from '../../base/go-format.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
+import type { Session } from '../../cli/connection/session.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { EndpointHealth as Health } from '../../cli/printers/printer.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/programs.js';
-import type { Session } from '../../cli/session.js';
-import { targetEndpoints } from '../../cli/target-endpoints.js';
 import { errorText } from '../../client/errors.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { isEtcdError } from '../../proto/errors.js';
-import { type AlarmMember, AlarmType } from '../../proto/gen/etcdserverpb/rpc.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import { type AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `endpoint health` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS> {

@@ -1,8 +1,8 @@
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
+import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { EndpointStatus as Status } from '../../cli/printers/printer.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/programs.js';
-import { targetEndpoints } from '../../cli/target-endpoints.js';
 import { errorText } from '../../client/errors.js';
 
 /** `endpoint status` (etcd: etcdctl/ctlv3/command/ep_command.go). */

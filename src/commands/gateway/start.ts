@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ProxyCommand } from '../../cli/proxy-command.js';
+import { ProxyCommand } from '../../cli/bases/proxy-command.js';
 
 const FLAGS = {
   'listen-addr': valueFlag('string', '127.0.0.1:23790', 'host and port on which to accept clients'),
@@ -38,7 +38,7 @@ export default class GatewayStart extends ProxyCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { startGateway } = await import('../../proxy/gateway.js');
+    const { startGateway } = await import('../../server/proxy/gateway.js');
     const argv = [this.invocation.program, ...process.argv.slice(2)];
     await this.serve((host) => startGateway(flags, argv, host));
   }

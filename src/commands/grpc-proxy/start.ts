@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ProxyCommand } from '../../cli/proxy-command.js';
+import { ProxyCommand } from '../../cli/bases/proxy-command.js';
 
 const FLAGS = {
   'listen-addr': valueFlag('string', '127.0.0.1:23790', 'host and port on which to accept clients'),
@@ -82,7 +82,7 @@ export default class GrpcProxyStart extends ProxyCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { startGrpcProxy } = await import('../../proxy/grpc-proxy.js');
+    const { startGrpcProxy } = await import('../../server/proxy/grpc-proxy.js');
     await this.serve((host) => startGrpcProxy(flags, host));
   }
 }

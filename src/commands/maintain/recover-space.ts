@@ -1,16 +1,16 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import type { Session } from '../../cli/connection/session.js';
 import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
 import { columns } from '../../cli/printers/columns.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import type { Session } from '../../cli/session.js';
-import type { ClusterState, ConnectedMember } from '../../maintain/members.js';
-import { recoverySteps } from '../../maintain/plan.js';
-import type { DiskUsage, PrefixUsage } from '../../offline/disk-usage.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { ClusterState, ConnectedMember } from '../../tools/maintain/members.js';
+import { recoverySteps } from '../../tools/maintain/plan.js';
+import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
 
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
@@ -58,7 +58,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
   async #quotaOf({ tls, flags }: Session, endpoint: string): Promise<number | undefined> {
     const { readMetrics } = await import('../../client/server-metrics.js');
-    const { parseMetrics, total } = await import('../../doctor/metrics.js');
+    const { parseMetrics, total } = await import('../../tools/doctor/metrics.js');
     const source = { endpoint, path: '/metrics', tls, environment: this.terminal.environment };
     const text = await readMetrics(source, flags['command-timeout']).catch((error: unknown) => {
       this.terminal.error(`the quota is unknown, and is not checked: ${errorMessage(error)}\n`);
@@ -75,7 +75,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   ): Promise<DiskUsage> {
     const voters = members.filter(({ isLearner }) => !isLearner);
     const source = voters.find(({ id }) => id !== leader) ?? voters[0];
-    const { diskUsage } = await import('../../offline/disk-usage.js');
+    const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
     return this.withTemporary(async (temporary) => {
       const path = join(temporary, 'snapshot.db');
       const { maintenance } = source?.client ?? (await session.client());

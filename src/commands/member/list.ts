@@ -1,8 +1,8 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { Section } from '../../cli/programs.js';
 
 const FLAGS = {
   consistency: valueFlag(

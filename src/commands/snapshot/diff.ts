@@ -1,17 +1,17 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { twoArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { type NamedSource, namedSource } from '../../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/backup/source-flags.js';
-import { diffTrouble, EXIT_DIFFERENT } from '../../cli/diff-exit.js';
+import { SourceCommand } from '../../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure } from '../../cli/exit.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../../cli/files/diff-exit.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { SourceCommand } from '../../cli/source-command.js';
-import type { KeyDifference } from '../../offline/database-diff.js';
-import type { LiveEntry } from '../../offline/live-entries.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { KeyDifference } from '../../tools/offline/keys/database-diff.js';
+import type { LiveEntry } from '../../tools/offline/keys/live-entries.js';
 
 const FLAGS = {
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
@@ -53,8 +53,8 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   }
 
   async #compare(sources: readonly NamedSource[], asJson: boolean, comparesRevisions: boolean) {
-    const { liveEntries } = await import('../../offline/live-entries.js');
-    const { differences } = await import('../../offline/database-diff.js');
+    const { liveEntries } = await import('../../tools/offline/keys/live-entries.js');
+    const { differences } = await import('../../tools/offline/keys/database-diff.js');
     const counts = { added: 0, removed: 0, changed: 0 };
     await this.withDatabases(sources, ([before = '', after = ''], temporary) =>
       this.reading('comparing', async (onProgress) => {

@@ -2,9 +2,9 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { RESTORE_FLAGS } from '../../cli/backup/member-flags.js';
 import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
+import { RestoreCommand } from '../../cli/bases/restore-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { RestoreCommand } from '../../cli/restore-command.js';
 
 const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 

@@ -1,19 +1,19 @@
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
+import { withSnapshotHint } from '../../cli/cluster/snapshot-refusal.js';
+import { callFailure, type Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { Section } from '../../cli/programs.js';
-import { ProgressLine } from '../../cli/progress-line.js';
 import { isJson } from '../../cli/reading.js';
-import { callFailure, type Session } from '../../cli/session.js';
-import { withSnapshotHint } from '../../cli/snapshot-refusal.js';
-import { ToolLogger } from '../../cli/tool-log.js';
+import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import { ToolLogger } from '../../cli/terminal/tool-log.js';
 import type { Client } from '../../client/client.js';
-import { SnapshotChecksum } from '../../offline/snapshot-checksum.js';
-import { SnapshotFile, SnapshotSaveError } from '../../offline/snapshot-save.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import type { SnapshotResponse } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SnapshotChecksum } from '../../tools/offline/database/snapshot-checksum.js';
+import { SnapshotFile, SnapshotSaveError } from '../../tools/offline/snapshots/snapshot-save.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,29 +1,29 @@
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
+import { OfflineCommand } from '../../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure } from '../../cli/file-failure.js';
-import { OfflineCommand } from '../../cli/offline-command.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { ProgressLine } from '../../cli/progress-line.js';
 import { isJson } from '../../cli/reading.js';
+import { ProgressLine } from '../../cli/terminal/progress-line.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
   isDatabaseDamage,
-} from '../../offline/database.js';
-import { provesHash } from '../../offline/hash-thread.js';
-import { DatabaseRowError } from '../../offline/row-error.js';
+} from '../../tools/offline/database/database.js';
+import { provesHash } from '../../tools/offline/database/hash-thread.js';
+import { DatabaseRowError } from '../../tools/offline/database/row-error.js';
 import {
   BboltError,
   SnapshotChecksumError,
   type SnapshotSummary,
   snapshotStatus,
   summaryBefore36,
-} from '../../offline/snapshot-status.js';
-import { isErrno, isSystemError } from '../../platform/errno.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
+} from '../../tools/offline/snapshots/snapshot-status.js';
 
 /** `snapshot status` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_FLAGS> {

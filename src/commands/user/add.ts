@@ -2,10 +2,10 @@ import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declarati
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { newPassword } from '../../cli/auth/new-password.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { Section } from '../../cli/programs.js';
-import type { AuthUserAddRequest } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { AuthUserAddRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {
   interactive: boolFlag('prompt for the password; with =false, read it from standard input', {

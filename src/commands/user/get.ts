@@ -1,9 +1,9 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 import type { Printer } from '../../cli/printers/printer.js';
-import type { Section } from '../../cli/programs.js';
 import type { AuthClient } from '../../client/auth-client.js';
 
 const FLAGS = { detail: boolFlag('also show which keys each role may read and write') };

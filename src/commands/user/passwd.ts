@@ -2,8 +2,8 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { newPassword } from '../../cli/auth/new-password.js';
-import { ClientCommand } from '../../cli/client-command.js';
-import type { Section } from '../../cli/programs.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { Section } from '../../cli/catalog/programs.js';
 
 const FLAGS = {
   // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is

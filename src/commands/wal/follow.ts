@@ -1,18 +1,18 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
-import { abortedBySignals } from '../../cli/interruption.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';
 import { entryJson } from '../../cli/logs/entry-rows.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { searchFilter } from '../../offline/logs/entry-search.js';
-import { followLog } from '../../offline/logs/follow-log.js';
-import { findLogDirectory } from '../../offline/logs/log-directory.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { abortedBySignals } from '../../cli/terminal/interruption.js';
+import { searchFilter } from '../../tools/offline/logs/entry-search.js';
+import { followLog } from '../../tools/offline/logs/follow-log.js';
+import { findLogDirectory } from '../../tools/offline/logs/log-directory.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,

@@ -1,19 +1,19 @@
 import { valueFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure } from '../../cli/exit.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';
 import { entryJson, entryRow } from '../../cli/logs/entry-rows.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { chosenRevisions, REVISION_FLAGS, revisionsInLog } from '../../cli/logs/revision-range.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { searchFilter } from '../../offline/logs/entry-search.js';
-import { KeptSegments } from '../../offline/logs/log-directory.js';
-import { readEntries } from '../../offline/logs/log-outline.js';
-import { openWholeLog } from '../../offline/logs/open-log.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { searchFilter } from '../../tools/offline/logs/entry-search.js';
+import { KeptSegments } from '../../tools/offline/logs/log-directory.js';
+import { readEntries } from '../../tools/offline/logs/log-outline.js';
+import { openWholeLog } from '../../tools/offline/logs/open-log.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,

@@ -1,24 +1,24 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand } from '../../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { callFailure } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { abortedBySignals } from '../../cli/interruption.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { summaryJson, summaryText } from '../../cli/logs/replay-summary.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { ProgressLine } from '../../cli/progress-line.js';
-import { callFailure } from '../../cli/session.js';
-import { KeptSegments } from '../../offline/logs/log-directory.js';
-import { type LogOutline, readEntries } from '../../offline/logs/log-outline.js';
-import { logStatistics } from '../../offline/logs/log-statistics.js';
-import { openWholeLog } from '../../offline/logs/open-log.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { etcdError } from '../../proto/errors.js';
-import { appliedIndex } from '../../sources/logged-writes.js';
-import { LogReplay, type Pace } from '../../sources/replay/log-replay.js';
-import { logHasTimes } from '../../sources/replay/request-times.js';
+import { abortedBySignals } from '../../cli/terminal/interruption.js';
+import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import { etcdError } from '../../protocol/proto/errors.js';
+import { KeptSegments } from '../../tools/offline/logs/log-directory.js';
+import { type LogOutline, readEntries } from '../../tools/offline/logs/log-outline.js';
+import { logStatistics } from '../../tools/offline/logs/log-statistics.js';
+import { openWholeLog } from '../../tools/offline/logs/open-log.js';
+import { appliedIndex } from '../../tools/sources/logged-writes.js';
+import { LogReplay, type Pace } from '../../tools/sources/replay/log-replay.js';
+import { logHasTimes } from '../../tools/sources/replay/request-times.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes'),

@@ -1,15 +1,15 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { findLogDirectory } from '../../offline/logs/log-directory.js';
-import type { LogStatistics, Writes } from '../../offline/logs/log-statistics.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { findLogDirectory } from '../../tools/offline/logs/log-directory.js';
+import type { LogStatistics, Writes } from '../../tools/offline/logs/log-statistics.js';
 
 const FLAGS = {
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
@@ -39,7 +39,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
     }
-    const { logStatistics } = await import('../../offline/logs/log-statistics.js');
+    const { logStatistics } = await import('../../tools/offline/logs/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');
     const options = { depth: Number(flags.depth), separator };
     const statistics = await findLogDirectory(nodeFs, path)

@@ -1,11 +1,11 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/database-command.js';
+import { DatabaseCommand } from '../../cli/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { logVerdictJson, logVerdictText } from '../../cli/logs/log-verdict.js';
-import type { ProgramName, Section } from '../../cli/programs.js';
-import { verifyLog } from '../../offline/logs/verify-log.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { verifyLog } from '../../tools/offline/logs/verify-log.js';
 
 type NoFlags = Record<string, never>;
 

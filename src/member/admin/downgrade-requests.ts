@@ -1,11 +1,11 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { etcdError, GrpcCode, RpcError } from '../../proto/errors.js';
+import { etcdError, GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import {
   DowngradeRequest_DowngradeAction as DowngradeAction,
   type DowngradeRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { DowngradeInfoSetRequest } from '../../proto/gen/membershippb/membership.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { DowngradeInfoSetRequest } from '../../protocol/proto/gen/membershippb/membership.js';
 import type { LocalMember } from '../local-member.js';
 import { parseDowngradeTarget, refusalToDowngrade } from '../membership/downgrade.js';
 

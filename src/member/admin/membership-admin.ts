@@ -1,7 +1,12 @@
 import { errorMessage } from '../../base/errors.js';
 import { type Counter, silentCounter } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import { EtcdError, type EtcdErrorName, etcdError, isEtcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import {
+  EtcdError,
+  type EtcdErrorName,
+  etcdError,
+  isEtcdError,
+} from '../../protocol/proto/errors.js';
 import { ConfChangeType } from '../../raft/confchange/conf-change.js';
 import type { RaftStatus } from '../../raft/status.js';
 import { additionContext, promotionContext, updateContext } from '../membership/change-context.js';

@@ -1,4 +1,4 @@
-import { AlarmType } from '../../proto/gen/etcdserverpb/rpc.js';
+import { AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const NAMES: ReadonlyMap<AlarmType, string> = new Map(
   Object.entries(AlarmType).map(([name, type]) => [type, name]),

@@ -1,4 +1,4 @@
-import { AlarmMember, AlarmType } from '../../proto/gen/etcdserverpb/rpc.js';
+import { AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Backend } from '../../storage/backend/backend.js';
 
 const NO_VALUE = Buffer.alloc(0);

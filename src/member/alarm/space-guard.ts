@@ -1,11 +1,11 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AlarmRequest,
   AlarmType,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { AlarmStore } from './alarm-store.js';
 import type { Quota } from './quota.js';
 

@@ -1,13 +1,13 @@
 import type { Logger } from '../../base/logger.js';
 import { finish, type Steps } from '../../base/steps.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AlarmMember,
   type AlarmRequest,
   AlarmType,
   type LeaseCheckpointRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ONE_KEY } from '../../storage/mvcc/key-range.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
 import type { AlarmStore } from '../alarm/alarm-store.js';

@@ -1,5 +1,5 @@
 import type { LogFields, Logger } from '../../base/logger.js';
-import { type Permission, Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import type { AuthStore } from '../auth/auth-store.js';
 import type { AuthKind, RequestOf, ResultOf, RevisionResult } from './requests.js';
 

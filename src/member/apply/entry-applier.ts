@@ -1,7 +1,7 @@
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Steps } from '../../base/steps.js';
-import type { Clock } from '../../platform/clock.js';
-import { EtcdError, etcdError } from '../../proto/errors.js';
-import type { InternalRequest } from '../../proto/hot/internal-request.js';
+import { EtcdError, etcdError } from '../../protocol/proto/errors.js';
+import type { InternalRequest } from '../../protocol/proto/hot/internal-request.js';
 import { type ConfState, type Entry, EntryType } from '../../raft/types.js';
 import { ANONYMOUS, type Caller } from '../auth/caller.js';
 import type { Applier } from './applier.js';

@@ -1,5 +1,5 @@
-import type { Permission } from '../../proto/gen/authpb/auth.js';
-import { InternalAuthenticateRequest } from '../../proto/gen/etcdserverpb/raft_internal.js';
+import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
+import { InternalAuthenticateRequest } from '../../protocol/proto/gen/etcdserverpb/raft_internal.js';
 import {
   type AlarmMember,
   AlarmRequest,
@@ -27,13 +27,13 @@ import {
   LeaseRevokeRequest,
   PutRequest,
   TxnRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
   DowngradeInfoSetRequest,
-} from '../../proto/gen/membershippb/membership.js';
-import type { InternalRequestKind } from '../../proto/hot/internal-request.js';
+} from '../../protocol/proto/gen/membershippb/membership.js';
+import type { InternalRequestKind } from '../../protocol/proto/hot/internal-request.js';
 import type { Caller } from '../auth/caller.js';
 import type { DeleteRangeResult } from './kv/delete-range.js';
 import type { PutResult } from './kv/put.js';

@@ -1,13 +1,13 @@
-import { DecodeError } from '../../proto/decode-error.js';
-import { Request } from '../../proto/gen/etcdserverpb/etcdserver.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { Request } from '../../protocol/proto/gen/etcdserverpb/etcdserver.js';
 import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
-} from '../../proto/gen/membershippb/membership.js';
+} from '../../protocol/proto/gen/membershippb/membership.js';
 import {
   decodeInternalRaftRequest,
   type InternalRequest,
-} from '../../proto/hot/internal-request.js';
+} from '../../protocol/proto/hot/internal-request.js';
 
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 const VERSION_PATH = '/0/version';

@@ -1,4 +1,4 @@
-import { Role, User } from '../../proto/gen/authpb/auth.js';
+import { Role, User } from '../../protocol/proto/gen/authpb/auth.js';
 import type { Backend } from '../../storage/backend/backend.js';
 
 const ENABLED_KEY = Buffer.from('authEnabled');

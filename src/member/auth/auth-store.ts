@@ -1,17 +1,17 @@
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import {
   type Permission,
   Permission_Type,
   type Role,
   type User,
-} from '../../proto/gen/authpb/auth.js';
-import type { InternalAuthenticateRequest } from '../../proto/gen/etcdserverpb/raft_internal.js';
+} from '../../protocol/proto/gen/authpb/auth.js';
+import type { InternalAuthenticateRequest } from '../../protocol/proto/gen/etcdserverpb/raft_internal.js';
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { AuthRows } from './auth-rows.js';
 import { AuthUser } from './auth-user.js';

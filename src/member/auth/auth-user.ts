@@ -1,4 +1,4 @@
-import type { User } from '../../proto/gen/authpb/auth.js';
+import type { User } from '../../protocol/proto/gen/authpb/auth.js';
 import { ROOT } from './caller.js';
 import type { UserPermissions } from './user-permissions.js';
 

@@ -1,11 +1,11 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ONE_KEY, type RangeEnd } from '../../storage/mvcc/key-range.js';
 import type { AuthStore } from './auth-store.js';
 import type { Caller } from './caller.js';

@@ -1,8 +1,8 @@
 import { constants, type KeyObject, verify } from 'node:crypto';
 import { createDecoder, createSigner, createVerifier, TokenError } from 'fast-jwt';
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { Caller } from './caller.js';
 import type { JwtAlgorithm } from './jwt-algorithms.js';
 import type { JwtKeys } from './jwt-keys.js';

@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { AuthStore } from './auth-store.js';
 import type { LoginLimiter } from './login-limiter.js';
 import type { PasswordWork } from './password-work.js';

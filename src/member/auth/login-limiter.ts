@@ -1,6 +1,6 @@
 import { doublingMillis } from '../../base/backoff.js';
-import type { Clock } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 
 /** Number of wrong passwords in a row after which further attempts are delayed. */
 export const FREE_FAILURES = 10;

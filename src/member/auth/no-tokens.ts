@@ -1,4 +1,4 @@
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { TokenProvider } from './token-provider.js';
 
 /**

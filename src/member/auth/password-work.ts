@@ -1,5 +1,8 @@
-import { MAX_PASSWORD_BYTES, type PasswordHasher } from '../../platform/password-hasher.js';
-import { etcdError } from '../../proto/errors.js';
+import {
+  MAX_PASSWORD_BYTES,
+  type PasswordHasher,
+} from '../../base/platform/passwords/password-hasher.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 
 /**
  * Maximum number of passwords that are hashed or checked at the same time. Hashing and disk access

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { PasswordHasher } from '../../platform/password-hasher.js';
+import type { PasswordHasher } from '../../base/platform/passwords/password-hasher.js';
 
 const SALT_BYTES = 16;
 

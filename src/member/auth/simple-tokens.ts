@@ -1,5 +1,5 @@
-import type { Clock } from '../../platform/clock.js';
-import type { Random } from '../../platform/random.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Caller } from './caller.js';
 import type { TokenProvider } from './token-provider.js';
 

@@ -1,8 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoDuration } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Random } from '../../platform/random.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { JWT_ALGORITHMS } from './jwt-algorithms.js';
 import { readJwtKeys } from './jwt-keys.js';
 import { noTokens } from './no-tokens.js';

@@ -1,6 +1,6 @@
 import { keyText } from '../../base/bytes.js';
 import { type KeyRange, KeyRangeSet } from '../../base/key-range-set.js';
-import { type Permission, Permission_Type } from '../../proto/gen/authpb/auth.js';
+import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 
 const { READ, WRITE, READWRITE } = Permission_Type;
 

@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Member } from '../membership/member.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
 import type { HostResolver } from './host-resolver.js';

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 
 /** The directories in which a member keeps its files. */
 export interface MemberDirectories {

@@ -1,4 +1,4 @@
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { ConfState } from '../../raft/types.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltError } from '../../storage/bbolt/bbolt-error.js';

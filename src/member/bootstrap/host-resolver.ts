@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises';
-import { resolveServices } from '../../platform/dns-services.js';
+import { resolveServices } from '../../base/platform/network/dns-services.js';
 
 /** One answer to a query for SRV records. */
 export interface SrvRecord {

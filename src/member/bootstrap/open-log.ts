@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { MemoryStorage } from '../../raft/memory-storage.js';
 import type { ConfState, Entry } from '../../raft/types.js';
 import {

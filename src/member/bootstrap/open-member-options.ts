@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
-import type { Random } from '../../platform/random.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import type { MvccMetrics } from '../../storage/mvcc/metrics.js';
 import type { StoreSettings } from '../../storage/mvcc/store.js';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import { databaseRows } from '../../storage/bbolt/database-rows.js';

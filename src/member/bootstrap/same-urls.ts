@@ -1,8 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
 import { quoteGo } from '../../base/go-format.js';
-import { joinHostPort, splitHostPort } from '../../net/address.js';
-import { parseMemberUrl } from '../../net/urls.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { joinHostPort, splitHostPort } from '../../protocol/net/address.js';
+import { parseMemberUrl } from '../../protocol/net/urls.js';
 import type { HostResolver } from './host-resolver.js';
 
 /** How long host lookups are retried before URLs count as different, in ms. */

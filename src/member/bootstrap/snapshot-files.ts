@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import {
   type SnapshotDatabaseMetrics,
   saveSnapshotDatabase,

@@ -1,8 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import { joinHostPort, splitHostPort } from '../../net/address.js';
-import { parseInitialCluster, parseMemberUrl } from '../../net/urls.js';
+import { joinHostPort, splitHostPort } from '../../protocol/net/address.js';
+import { parseInitialCluster, parseMemberUrl } from '../../protocol/net/urls.js';
 import type { DnsDiscovery } from './cluster-discovery.js';
 import { type HostResolver, systemResolver } from './host-resolver.js';
 

@@ -1,7 +1,7 @@
-import { DecodeError } from '../../proto/decode-error.js';
-import { Role, User } from '../../proto/gen/authpb/auth.js';
-import { AlarmMember } from '../../proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../../proto/gen/mvccpb/kv.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { Role, User } from '../../protocol/proto/gen/authpb/auth.js';
+import { AlarmMember } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Bucket } from '../../storage/backend/backend.js';
 import { RowFormError, rowNumber } from '../../storage/backend/row-form.js';
 import { BboltError } from '../../storage/bbolt/bbolt-error.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../raft/types.js';
 import type { Bucket, Row, RowBatch } from '../../storage/backend/backend.js';
 import { LmdbFile } from '../../storage/backend/lmdb-file.js';

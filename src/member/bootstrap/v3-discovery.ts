@@ -1,7 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { parseInitialCluster } from '../../net/urls.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { parseInitialCluster } from '../../protocol/net/urls.js';
 import type { ServiceDiscovery } from './cluster-discovery.js';
 import { clusterText, requireUniqueUrls } from './new-member.js';
 

@@ -1,8 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { isEtcdError } from '../../proto/errors.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { Retention } from './retention.js';
 
 export interface AutoCompactorOptions {

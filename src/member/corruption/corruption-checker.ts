@@ -1,11 +1,11 @@
 import { errorMessage } from '../../base/errors.js';
 import type { LogFields, Logger } from '../../base/logger.js';
-import { isEtcdError } from '../../proto/errors.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmRequest,
   AlarmType,
-} from '../../proto/gen/etcdserverpb/rpc.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { FROM_KEY } from '../../storage/mvcc/key-range.js';
 import type { KeyValueHash } from '../../storage/mvcc/kv-hasher.js';
 import type { LocalMember } from '../local-member.js';

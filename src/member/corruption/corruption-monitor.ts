@@ -1,6 +1,6 @@
 import { formatGoDuration } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import type { BackgroundJob } from '../background-job.js';
 import type { CorruptionChecker } from './corruption-checker.js';
 

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { Cluster } from '../membership/cluster.js';
 import { formatId, type Member } from '../membership/member.js';
 import type { PeerTransport } from '../ports/peer-transport.js';

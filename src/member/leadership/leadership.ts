@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import { NONE, Role, type SoftState } from '../../raft/types.js';
 import { formatId } from '../membership/member.js';
 

@@ -1,5 +1,5 @@
 import { type Counter, silentCounter } from '../../base/metrics.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import type { DueCheckpoint } from './lease-expiry.js';
 import type { Lessor } from './lessor.js';
 

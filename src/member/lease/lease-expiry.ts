@@ -1,6 +1,6 @@
 import { MinHeap } from '../../base/min-heap.js';
-import type { Clock } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import { type Lease, refreshSeconds } from './lease.js';
 import { spreadExpiries } from './spread-expiries.js';
 

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.js';
 import type { Counter } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import type { LeaseCheckpointRequest } from '../../proto/gen/etcdserverpb/rpc.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import type { LeaseCheckpointRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { LeaseExpirer } from './lease-expirer.js';
 import type { DueCheckpoint } from './lease-expiry.js';
 import type { Lessor } from './lessor.js';

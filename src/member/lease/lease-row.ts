@@ -1,4 +1,4 @@
-import { Lease as LeaseCodec } from '../../proto/gen/leasepb/lease.js';
+import { Lease as LeaseCodec } from '../../protocol/proto/gen/leasepb/lease.js';
 import type { Lease } from './lease.js';
 
 /** Returns the key of a lease in its bucket: the id as 8 bytes, big-endian. */

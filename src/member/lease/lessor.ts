@@ -6,7 +6,7 @@ import {
   silentHistogram,
 } from '../../base/metrics.js';
 import { finish, type Steps, sortByInSteps, sortInSteps } from '../../base/steps.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import type { LeaseAttachments } from '../../storage/mvcc/types.js';
 import { AttachmentChanges } from './attachment-changes.js';

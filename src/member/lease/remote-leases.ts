@@ -1,5 +1,5 @@
-import type { Clock } from '../../platform/clock.js';
-import { etcdError, isEtcdError } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import type { Leadership } from '../leadership/leadership.js';
 import type { Cluster } from '../membership/cluster.js';
 import type { PeerCalls } from '../ports/peer-calls.js';

@@ -1,4 +1,4 @@
-import { type EtcdError, etcdError } from '../../proto/errors.js';
+import { type EtcdError, etcdError } from '../../protocol/proto/errors.js';
 import { decodeConfChange } from '../../raft/confchange/codec.js';
 import {
   type ConfChange,

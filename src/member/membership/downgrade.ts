@@ -1,4 +1,4 @@
-import { type EtcdErrorName, etcdError } from '../../proto/errors.js';
+import { type EtcdErrorName, etcdError } from '../../protocol/proto/errors.js';
 import { isOneBelow, parseRelease, versionText } from './cluster-version.js';
 
 export { decodeDowngrade, encodeDowngrade } from '../../storage/downgrade-row.js';

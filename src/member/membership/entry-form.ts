@@ -1,9 +1,9 @@
-import { Request } from '../../proto/gen/etcdserverpb/etcdserver.js';
+import { Request } from '../../protocol/proto/gen/etcdserverpb/etcdserver.js';
 import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
-} from '../../proto/gen/membershippb/membership.js';
-import { encodeInternalRequest } from '../../proto/hot/internal-request.js';
+} from '../../protocol/proto/gen/membershippb/membership.js';
+import { encodeInternalRequest } from '../../protocol/proto/hot/internal-request.js';
 import { encodeAttributes } from '../../storage/snap/v2-store-json.js';
 import { compareReleases, parseRelease } from './cluster-version.js';
 import { formatId } from './member.js';

@@ -1,4 +1,4 @@
-import { type EtcdError, etcdError } from '../../proto/errors.js';
+import { type EtcdError, etcdError } from '../../protocol/proto/errors.js';
 import type { RaftStatus } from '../../raft/status.js';
 
 /** Fraction of the leader's log that a learner must have before it can become a voter. */

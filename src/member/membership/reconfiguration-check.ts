@@ -1,4 +1,4 @@
-import { type EtcdError, etcdError } from '../../proto/errors.js';
+import { type EtcdError, etcdError } from '../../protocol/proto/errors.js';
 import type { Member } from './member.js';
 
 /** How long a member must have been connected to count as healthy, in ms. */

@@ -1,5 +1,5 @@
 import { Deferred } from '../../base/deferred.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import type { AppliedKind, KnownRequest, PendingRequest, RequestOf } from '../apply/requests.js';
 
 const MEMBER_SHIFT = 48n;

@@ -1,7 +1,7 @@
 import type { Counter } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import { type EtcdError, etcdError } from '../../proto/errors.js';
-import { encodeInternalRequest } from '../../proto/hot/internal-request.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { type EtcdError, etcdError } from '../../protocol/proto/errors.js';
+import { encodeInternalRequest } from '../../protocol/proto/hot/internal-request.js';
 import { NONE } from '../../raft/types.js';
 import {
   type AppliedKind,

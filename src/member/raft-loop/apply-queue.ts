@@ -1,5 +1,5 @@
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Steps } from '../../base/steps.js';
-import type { Clock } from '../../platform/clock.js';
 import type { StorageApply } from '../../raft/ready.js';
 import type { Entry, Snapshot } from '../../raft/types.js';
 import type { StateMachine } from './state-machine.js';

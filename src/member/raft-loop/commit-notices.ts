@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import { type Message, MessageType } from '../../raft/types.js';
 
 /** How long a commit notice may wait for the next entries, in ms. */

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
 interface IndexWait {
   readonly index: number;

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { ConfChange } from '../../raft/confchange/conf-change.js';
 import { RaftError } from '../../raft/errors.js';
 import type { MemoryStorage } from '../../raft/memory-storage.js';

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.js';
 import type { Counter } from '../../base/metrics.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { ReadState } from '../../raft/types.js';
 
 /** Time after which an unanswered read index request is retried, in ms. */

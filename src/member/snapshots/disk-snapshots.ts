@@ -1,4 +1,4 @@
-import { isEtcdError } from '../../proto/errors.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { ConfState } from '../../raft/types.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import type { WalWriter } from '../../storage/wal/writer.js';

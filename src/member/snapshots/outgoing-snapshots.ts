@@ -1,6 +1,6 @@
 import { doublingMillis } from '../../base/backoff.js';
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import type { ConfState, Message } from '../../raft/types.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { formatId } from '../membership/member.js';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Backend, RowBatch } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import { databaseRows } from '../../storage/bbolt/database-rows.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 
 /** Maximum time that background work may occupy the event loop without a break, in ms. */
 const TURN_MILLIS = 4;

@@ -1,5 +1,5 @@
 import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { MvccHistory, Revision } from '../../storage/mvcc/types.js';
 import { CatchUpAudience, type Cohort } from './catch-up-audience.js';
 import { EncodableEvent, EventList } from './event-encoding.js';

@@ -1,4 +1,9 @@
-import { encodeEvent, encodeEventList, eventListSize, writeEvents } from '../../proto/hot/watch.js';
+import {
+  encodeEvent,
+  encodeEventList,
+  eventListSize,
+  writeEvents,
+} from '../../protocol/proto/hot/watch.js';
 import type { MvccEvent, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Steps, TurnBudget } from './turn-budget.js';
 import type { WatcherOptions } from './watcher-options.js';

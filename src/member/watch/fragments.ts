@@ -1,4 +1,4 @@
-import { bytesFieldSize } from '../../proto/wire/fields.js';
+import { bytesFieldSize } from '../../protocol/proto/wire/fields.js';
 
 /**
  * Splits the events of a response into parts smaller than `limitBytes`. Each part has at least one

@@ -1,4 +1,4 @@
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 
 /** Work that can pause at each `yield` and continue in a later turn of the event loop. */
 export type Steps<Result = void> = Generator<void, Result, void>;

@@ -1,5 +1,5 @@
 import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { MvccChange, MvccHistory } from '../../storage/mvcc/types.js';
 import { CatchUp } from './catch-up.js';
 import { type DeliveryContext, deliverChange } from './change-delivery.js';

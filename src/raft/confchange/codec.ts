@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import * as wire from '../../proto/gen/raftpb/raft.js';
+import * as wire from '../../protocol/proto/gen/raftpb/raft.js';
 import { ConfChangeError } from '../errors.js';
 import { type Entry, EntryType, NONE } from '../types.js';
 import {

@@ -1,6 +1,6 @@
-import { headOf, type ResponseMessage } from '../../grpc/transport.js';
-import type { Clock } from '../../platform/clock.js';
-import { GrpcCode } from '../../proto/errors.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { headOf, type ResponseMessage } from '../../protocol/grpc/transport.js';
+import { GrpcCode } from '../../protocol/proto/errors.js';
 import type { AuditQueue } from './audit-queue.js';
 import { textMember } from './json-text.js';
 import { isReadMethod, methodNumber } from './method-fields.js';

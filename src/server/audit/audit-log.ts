@@ -5,9 +5,9 @@ import {
   type RpcMethod,
   type UnaryHandler,
   type UnaryRecorder,
-} from '../../grpc/transport.js';
-import { GrpcCode, statusOf } from '../../proto/errors.js';
-import { SERVICES } from '../../proto/services.js';
+} from '../../protocol/grpc/transport.js';
+import { GrpcCode, statusOf } from '../../protocol/proto/errors.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import { AuditLines, type AuditLinesOptions, KnownCallers } from './audit-line.js';
 import { type AuditQueue, AuditRefusal } from './audit-queue.js';
 import { AuditedStream } from './audited-stream.js';

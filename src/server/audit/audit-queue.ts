@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { etcdError, GrpcCode, RpcError } from '../../proto/errors.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { etcdError, GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import { RecordChunk, USUAL_RECORD_BYTES } from './record-chunk.js';
 
 /**

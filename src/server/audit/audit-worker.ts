@@ -1,9 +1,9 @@
 /** Program of the audit log thread: formats records as lines and writes them to the file. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { type LogFields, type Logger, silentLogger } from '../../base/logger.js';
-import { failureText } from '../../platform/file-error-text.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { openAuditFile } from './audit-file.js';
 import { LineWriter } from './line-writer.js';
 import type {

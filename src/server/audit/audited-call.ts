@@ -1,4 +1,4 @@
-import type { CallContext, CallMetadata } from '../../grpc/transport.js';
+import type { CallContext, CallMetadata } from '../../protocol/grpc/transport.js';
 
 /**
  * The call context that is passed to the handler. It records which user the service identifies as

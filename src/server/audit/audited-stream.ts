@@ -1,6 +1,6 @@
-import type { ServerStream, StreamHandler } from '../../grpc/transport.js';
-import { GrpcCode, statusOf } from '../../proto/errors.js';
-import { SERVICES } from '../../proto/services.js';
+import type { ServerStream, StreamHandler } from '../../protocol/grpc/transport.js';
+import { GrpcCode, statusOf } from '../../protocol/proto/errors.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 import { AuditedCall } from './audited-call.js';
 import type { AuditedStreamOptions, Conversation } from './conversation.js';

@@ -1,4 +1,4 @@
-import type { GrpcCode } from '../../proto/errors.js';
+import type { GrpcCode } from '../../protocol/proto/errors.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 
 export interface AuditedStreamOptions extends AuditLinesOptions {

@@ -1,4 +1,4 @@
-import { fieldOf } from '../../proto/message-table.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
 
 const KEY = fieldOf('etcdserverpb.PutRequest', 'key').tag;
 const VALUE = fieldOf('etcdserverpb.PutRequest', 'value').tag;

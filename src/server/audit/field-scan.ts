@@ -1,12 +1,12 @@
-import { DecodeError } from '../../proto/decode-error.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
 import {
   enumNames,
   type FieldName,
   fieldOf,
   type MessageField,
   type MessageName,
-} from '../../proto/message-table.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+} from '../../protocol/proto/message-table.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 import { bytesMember, textMember } from './json-text.js';
 
 /** A message field that may appear in the log. */

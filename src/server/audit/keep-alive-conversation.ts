@@ -1,4 +1,4 @@
-import { GrpcCode } from '../../proto/errors.js';
+import { GrpcCode } from '../../protocol/proto/errors.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 import type { AuditedCall } from './audited-call.js';
 import type { AuditedStreamOptions, Conversation } from './conversation.js';

@@ -1,8 +1,8 @@
-import { DecodeError } from '../../proto/decode-error.js';
-import { grpcCodeName } from '../../proto/errors.js';
-import { fieldOf } from '../../proto/message-table.js';
-import { SERVICES } from '../../proto/services.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { grpcCodeName } from '../../protocol/proto/errors.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
+import { SERVICES } from '../../protocol/proto/services.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 import { fieldEnd } from './excerpts.js';
 import { type AuditField, readFields } from './field-scan.js';
 import { LineBuffer } from './line-buffer.js';

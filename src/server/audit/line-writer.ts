@@ -1,4 +1,4 @@
-import { failureText } from '../../platform/file-error-text.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
 import type { AuditProgress, AuditSink } from './audit-queue.js';
 import { LineFormatter } from './line-formatter.js';
 import { ChunkReader } from './record-chunk.js';

@@ -1,4 +1,4 @@
-import { METHODS_BY_PATH, SERVICES } from '../../proto/services.js';
+import { METHODS_BY_PATH, SERVICES } from '../../protocol/proto/services.js';
 import {
   type AuditField,
   auditFields,

@@ -1,8 +1,8 @@
 import type { Logger } from '../../base/logger.js';
-import type { RpcMethod } from '../../grpc/transport.js';
-import type { Clock } from '../../platform/clock.js';
-import { failureText } from '../../platform/file-error-text.js';
-import type { Fs } from '../../platform/fs.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import type { RpcMethod } from '../../protocol/grpc/transport.js';
 import { type AuditConfig, STDOUT } from '../config/audit-config.js';
 import { openAuditFile } from './audit-file.js';
 import { auditedMethods } from './audit-log.js';

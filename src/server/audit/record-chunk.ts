@@ -1,4 +1,4 @@
-import type { GrpcCode } from '../../proto/errors.js';
+import type { GrpcCode } from '../../protocol/proto/errors.js';
 
 /**
  * Size of a chunk of records, bytes; a larger record gets its own chunk. Passing a chunk to another

@@ -1,4 +1,4 @@
-import { fieldOf } from '../../proto/message-table.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
 
 /** The header has the same field in all responses. */
 const HEADER = fieldOf('etcdserverpb.PutResponse', 'header').tag;

@@ -1,5 +1,5 @@
-import { fieldOf } from '../../proto/message-table.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 import {
   type AuditField,
   auditFields,

@@ -1,7 +1,7 @@
-import { etcdError, etcdErrorByMessage, GrpcCode } from '../../proto/errors.js';
-import { fieldOf } from '../../proto/message-table.js';
-import { readWatchAnswer, type WatchAnswer } from '../../proto/watch-answer.js';
-import { BinaryReader } from '../../proto/wire/reader.js';
+import { etcdError, etcdErrorByMessage, GrpcCode } from '../../protocol/proto/errors.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
+import { readWatchAnswer, type WatchAnswer } from '../../protocol/proto/watch-answer.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 import type { AuditLines, AuditLinesOptions } from './audit-line.js';
 import type { AuditedCall } from './audited-call.js';
 import type { AuditedStreamOptions, Conversation } from './conversation.js';

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads';
-import type { SnapshotPart } from '../../backup/snapshot-source.js';
 import { errorMessage } from '../../base/errors.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
 import type { DueBackup } from './due-backup.js';
 import type {
   BackupThreadAnswer,

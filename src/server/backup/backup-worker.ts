@@ -4,8 +4,8 @@
  */
 
 import { parentPort, workerData } from 'node:worker_threads';
-import type { SnapshotPart } from '../../backup/snapshot-source.js';
-import { failureText } from '../../platform/file-error-text.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
+import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
 import { makeDueBackup } from './due-backup.js';
 import type {
   BackupThreadAnswer,

@@ -1,12 +1,12 @@
-import { lastDrill, type Outcome } from '../../backup/backup-metrics.js';
-import { encryptionKeys } from '../../backup/encryption-keys.js';
-import { type BackupEvent, makeBackup } from '../../backup/make-backup.js';
-import { openStore } from '../../backup/open-store.js';
-import { parseKeepRules } from '../../backup/retention.js';
-import type { SnapshotSource } from '../../backup/snapshot-source.js';
 import { errorMessage } from '../../base/errors.js';
-import { nodeEnvironment } from '../../platform/node-environment.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { lastDrill, type Outcome } from '../../tools/backup/backup-metrics.js';
+import { encryptionKeys } from '../../tools/backup/encryption-keys.js';
+import { type BackupEvent, makeBackup } from '../../tools/backup/make-backup.js';
+import { openStore } from '../../tools/backup/open-store.js';
+import { parseKeepRules } from '../../tools/backup/retention.js';
+import type { SnapshotSource } from '../../tools/backup/snapshot-source.js';
 import type { BackupConfig } from '../config/backup-config.js';
 
 export interface DueBackup {

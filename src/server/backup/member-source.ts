@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { SnapshotPart, SnapshotSource } from '../../backup/snapshot-source.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
+import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 
 /** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;

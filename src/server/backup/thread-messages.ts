@@ -1,4 +1,4 @@
-import type { SnapshotPart } from '../../backup/snapshot-source.js';
+import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
 import type { BackupConfig } from '../config/backup-config.js';
 import type { BackupReport } from './due-backup.js';
 import type { SourceFacts } from './member-source.js';

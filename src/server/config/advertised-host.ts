@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
-import { joinHostPort, splitHostPort } from '../../net/address.js';
-import { parseUrlList } from '../../net/urls.js';
+import { joinHostPort, splitHostPort } from '../../protocol/net/address.js';
+import { parseUrlList } from '../../protocol/net/urls.js';
 import type { DeferredLog } from './deferred-log.js';
 import type { FlagName, Settings } from './settings.js';
 

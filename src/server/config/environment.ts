@@ -1,7 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
-import { withoutPassword } from '../../platform/command-line.js';
+import { withoutPassword } from '../../base/platform/process/command-line.js';
 import type { DeferredLog } from './deferred-log.js';
 import { refusesEmpty, type Settings } from './settings.js';
 

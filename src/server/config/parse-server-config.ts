@@ -1,9 +1,9 @@
 import { errorMessage, isError } from '../../base/errors.js';
 import { GoFlagError, GoHelpRequested } from '../../base/go-flags.js';
 import { quoteGo } from '../../base/go-format.js';
+import { defaultHost } from '../../base/platform/network/default-host.js';
+import { withoutPasswords } from '../../base/platform/process/command-line.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import { withoutPasswords } from '../../platform/command-line.js';
-import { defaultHost } from '../../platform/default-host.js';
 import { advertiseDefaultHost } from './advertised-host.js';
 import { applyConfigFile, ConfigFileFatal } from './config-file.js';
 import { ConfigFileError } from './config-file-error.js';

@@ -1,8 +1,8 @@
 import type { Flag, FlagKindValues } from '../../base/flags/declaration.js';
 import type { NamedFlag } from '../../base/flags/flag-set.js';
 import { GoFlagSet } from '../../base/flags/go-flag-set.js';
-import type { MemberUrl } from '../../net/address.js';
-import { parseUrlList } from '../../net/urls.js';
+import type { MemberUrl } from '../../protocol/net/address.js';
+import { parseUrlList } from '../../protocol/net/urls.js';
 import { SERVER_FLAGS, type ServerFlags } from './flag-table.js';
 
 /** The names of the server's flags of a kind. */

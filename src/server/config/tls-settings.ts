@@ -1,4 +1,4 @@
-import type { TlsConfig, TlsVersion } from '../../tls/tls-config.js';
+import type { TlsConfig, TlsVersion } from '../../protocol/tls/server/tls-config.js';
 import type { Settings } from './settings.js';
 
 export function clientTls(settings: Settings): TlsConfig {

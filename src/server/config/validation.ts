@@ -1,5 +1,5 @@
 import { formatGoMillis, quoteGo } from '../../base/go-format.js';
-import { isIpAddress, type MemberUrl, splitHostPort } from '../../net/address.js';
+import { isIpAddress, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 import { parseAudit } from './audit-config.js';
 import type { DeferredLog } from './deferred-log.js';
 import { parseFeatureGates, resolveFeatureGates } from './feature-gates.js';

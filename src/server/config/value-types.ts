@@ -2,7 +2,7 @@ import type { ValueType } from '../../base/flags/declaration.js';
 import { parseGoInt, parseGoUint } from '../../base/flags/flag-values.js';
 import { withShortReason } from '../../base/flags/go-flag-set.js';
 import { quoteGo } from '../../base/go-format.js';
-import { parseUrlList } from '../../net/urls.js';
+import { parseUrlList } from '../../protocol/net/urls.js';
 import { parseFeatureGates } from './feature-gates.js';
 
 /** The entry in a list of origins that allows all origins. */

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import type { CallMetadata } from '../../grpc/transport.js';
-import { splitHostPort } from '../../net/address.js';
-import { GrpcCode, RpcError } from '../../proto/errors.js';
+import type { CallMetadata } from '../../protocol/grpc/transport.js';
+import { splitHostPort } from '../../protocol/net/address.js';
+import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 
 /** Headers with this prefix become metadata, with the prefix removed. */
 const METADATA_PREFIX = 'grpc-metadata-';

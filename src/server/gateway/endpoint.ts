@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { normalize } from 'node:path/posix';
-import { remoteAddressOf } from '../../net/address.js';
-import { reply } from '../../net/responses.js';
+import { remoteAddressOf } from '../../protocol/net/address.js';
+import { reply } from '../../protocol/net/responses.js';
 import { gatewayPath } from '../http/gateway-path.js';
 import type { JsonGateway } from './json-gateway.js';
 import { HttpReply } from './reply.js';

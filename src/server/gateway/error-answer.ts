@@ -1,5 +1,5 @@
 import type { OutgoingHttpHeaders } from 'node:http';
-import { GrpcCode, type RpcStatus, statusOf } from '../../proto/errors.js';
+import { GrpcCode, type RpcStatus, statusOf } from '../../protocol/proto/errors.js';
 import type { GatewayReply } from './reply.js';
 
 export const JSON_HEADERS: OutgoingHttpHeaders = { 'Content-Type': 'application/json' };

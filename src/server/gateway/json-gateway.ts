@@ -1,12 +1,12 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import { asBuffer } from '../../base/bytes.js';
-import { LargeMessage } from '../../grpc/transport.js';
-import type { Clock } from '../../platform/clock.js';
-import { GrpcCode, RpcError, statusOf } from '../../proto/errors.js';
-import { jsonSteps } from '../../proto/json/to-json.js';
-import type { LocalStream } from '../../services/local-stream.js';
-import type { LocalClient, LocalTransport } from '../../services/local-transport.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { LargeMessage } from '../../protocol/grpc/transport.js';
+import { GrpcCode, RpcError, statusOf } from '../../protocol/proto/errors.js';
+import { jsonSteps } from '../../protocol/proto/json/to-json.js';
+import type { LocalStream } from '../services/local-stream.js';
+import type { LocalClient, LocalTransport } from '../services/local-transport.js';
 import { clientMetadata, clientTimeout } from './client-metadata.js';
 import { errorJson, httpStatus, JSON_HEADERS, sendError } from './error-answer.js';
 import type { GatewayReply } from './reply.js';

@@ -1,5 +1,5 @@
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
-import { reply } from '../../net/responses.js';
+import { reply } from '../../protocol/net/responses.js';
 
 /** The response to a client's request to the JSON gateway, over HTTP or a WebSocket. */
 export interface GatewayReply {

@@ -1,11 +1,11 @@
 import type { Readable } from 'node:stream';
 import { asBuffer, EMPTY_BYTES } from '../../base/bytes.js';
-import type { CountedBody } from '../../grpc/transport-options.js';
-import { GrpcCode, RpcError } from '../../proto/errors.js';
-import { encodeJson } from '../../proto/json/from-json.js';
-import { JsonError } from '../../proto/json/json-error.js';
-import { JsonValueSplitter } from '../../proto/json/value-splitter.js';
-import type { MessageTable } from '../../proto/message-table.js';
+import type { CountedBody } from '../../protocol/grpc/transport-options.js';
+import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
+import { encodeJson } from '../../protocol/proto/json/from-json.js';
+import { JsonError } from '../../protocol/proto/json/json-error.js';
+import { JsonValueSplitter } from '../../protocol/proto/json/value-splitter.js';
+import type { MessageTable } from '../../protocol/proto/message-table.js';
 
 /**
  * Maximum size of the JSON form of a message, relative to the encoded message: base64 takes a third

@@ -1,5 +1,5 @@
-import { type MessageTable, messageTable } from '../../proto/message-table.js';
-import { type RpcDefinition, type RpcKind, SERVICES } from '../../proto/services.js';
+import { type MessageTable, messageTable } from '../../protocol/proto/message-table.js';
+import { type RpcDefinition, type RpcKind, SERVICES } from '../../protocol/proto/services.js';
 
 /** The RPC behind a path of the gateway. */
 export interface Route {

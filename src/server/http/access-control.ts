@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { quoteGo } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
-import { splitHostPort } from '../../net/address.js';
-import { reply, replyError } from '../../net/responses.js';
-import { verifiedCommonName } from '../../tls/verified-common-name.js';
+import { splitHostPort } from '../../protocol/net/address.js';
+import { reply, replyError } from '../../protocol/net/responses.js';
+import { verifiedCommonName } from '../../protocol/tls/server/verified-common-name.js';
 import { gatewayPath } from './gateway-path.js';
 
 const COMMON_NAME_TEXT =

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Logger } from '../../base/logger.js';
-import { remoteAddressOf } from '../../net/address.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { remoteAddressOf } from '../../protocol/net/address.js';
 
 /**
  * Number of file descriptors that client connections must leave free for files, peers and metrics.

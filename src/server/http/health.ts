@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
-import { allowOnlyGet, reply, replyError, replyText } from '../../net/responses.js';
+import { allowOnlyGet, reply, replyError, replyText } from '../../protocol/net/responses.js';
 
 /** The member functions that the health endpoints call. */
 export interface HealthSource {

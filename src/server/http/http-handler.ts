@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Logger } from '../../base/logger.js';
-import { allowOnlyGet, reply, replyError, replyNotFound } from '../../net/responses.js';
-import { serveVersion, type VersionSource } from '../../net/version-endpoint.js';
+import { allowOnlyGet, reply, replyError, replyNotFound } from '../../protocol/net/responses.js';
+import { serveVersion, type VersionSource } from '../../protocol/net/version-endpoint.js';
 import type { PprofEndpoints } from '../profiling/pprof-endpoints.js';
 import { AccessControl } from './access-control.js';
 import { HealthEndpoints, type HealthMetrics, type HealthSource } from './health.js';

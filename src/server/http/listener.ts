@@ -1,9 +1,9 @@
 import { lookup } from 'node:dns/promises';
 import net from 'node:net';
 import { errorMessage, isError } from '../../base/errors.js';
-import { joinHostPort, type MemberUrl, splitHostPort } from '../../net/address.js';
-import { isErrno } from '../../platform/errno.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { joinHostPort, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 
 /**
  * Whether this Node.js version can share a listening port with other processes. Releases 22.12 and

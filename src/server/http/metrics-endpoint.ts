@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
+import type { MetricFamily } from '../../base/metrics/instruments.js';
+import { metricsText } from '../../base/metrics/text-format.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
-import type { MetricFamily } from '../../metrics/instruments.js';
-import { metricsText } from '../../metrics/text-format.js';
-import { reply } from '../../net/responses.js';
+import { reply } from '../../protocol/net/responses.js';
 import { metricsProtobuf } from '../metrics/protobuf-format.js';
 
 /** Returns the current metrics, sorted by name. */

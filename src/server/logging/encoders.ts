@@ -1,7 +1,7 @@
 import { isError } from '../../base/errors.js';
 import type { LogFields, LogLevel } from '../../base/logger.js';
 import { safeJsonString } from '../../base/plain-value.js';
-import { BASIC_COLOURS, NO_COLOURS } from '../../platform/colours.js';
+import { BASIC_COLOURS, NO_COLOURS } from '../../base/platform/colours.js';
 
 /** One log line before it is formatted. */
 export interface LogEntry {

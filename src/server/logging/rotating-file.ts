@@ -1,8 +1,8 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Logger } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { LogRotation } from '../config/log-rotation.js';
 
 const BYTES_PER_MEGABYTE = 1024 * 1024;

@@ -1,7 +1,7 @@
 import type { LogFields, Logger, LogLevel } from '../../base/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
-import { Journal } from '../../platform/journal.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { Journal } from '../../base/platform/process/journal.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { DeferredLog } from '../config/deferred-log.js';
 import { JOURNAL_OUTPUT, type LogConfig } from '../config/server-config.js';
 import { encodeConsole, encodeJson, type LogEncoder, terminalEncoder } from './encoders.js';

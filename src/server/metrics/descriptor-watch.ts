@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
 /** Interval at which the open descriptors are counted, ms; as in etcd. */
 const LOOK_MILLIS = 10 * 60 * 1000;

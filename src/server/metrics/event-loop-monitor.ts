@@ -1,6 +1,6 @@
+import type { MetricRegistry } from '../../base/metrics/registry.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
-import type { MetricRegistry } from '../../metrics/registry.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
 /** Interval between measurements while the event loop is mostly idle, ms. */
 const IDLE_LOOK_MILLIS = 20;

@@ -1,5 +1,5 @@
-import { DISK_SECONDS, exponentialBounds } from '../../metrics/instruments.js';
-import type { MetricRegistry } from '../../metrics/registry.js';
+import { DISK_SECONDS, exponentialBounds } from '../../base/metrics/instruments.js';
+import type { MetricRegistry } from '../../base/metrics/registry.js';
 import { FEATURE_GATES, type FeatureName } from '../config/feature-gates.js';
 
 /** Bucket bounds, seconds: 0.1 ms, doubling up to 52 s. */

@@ -1,4 +1,4 @@
-import type { MetricRegistry } from '../../metrics/registry.js';
+import type { MetricRegistry } from '../../base/metrics/registry.js';
 
 /** Metrics of client traffic. */
 export function networkMetrics(registry: MetricRegistry) {

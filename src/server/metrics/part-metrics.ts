@@ -1,12 +1,12 @@
+import { type HistogramInstrument, OutcomeHistograms } from '../../base/metrics/instruments.js';
 import type { PromotionMetrics } from '../../member/admin/membership-admin.js';
 import { alarmName } from '../../member/alarm/alarm-name.js';
 import type { AppliedKind } from '../../member/apply/requests.js';
 import type { PartMetrics } from '../../member/bootstrap/open-member-options.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { formatId } from '../../member/membership/member.js';
-import { type HistogramInstrument, OutcomeHistograms } from '../../metrics/instruments.js';
-import { AlarmType } from '../../proto/gen/etcdserverpb/rpc.js';
-import type { ReadMetrics } from '../../services/reads/read-observer.js';
+import { AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { ReadMetrics } from '../services/reads/read-observer.js';
 import type { ServerMetrics } from './server-metrics.js';
 
 /** Operation names in the labels of etcd_server_apply_duration_seconds. */

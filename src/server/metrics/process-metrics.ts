@@ -1,5 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises';
-import type { MetricRegistry } from '../../metrics/registry.js';
+import type { MetricRegistry } from '../../base/metrics/registry.js';
 import type { DescriptorUse } from './descriptor-watch.js';
 
 /** Go's Prometheus library reports the maximum unsigned 64-bit number if there is no limit. */

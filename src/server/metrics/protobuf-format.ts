@@ -1,6 +1,6 @@
-import type { Labels, MetricFamily, MetricType, Sample } from '../../metrics/instruments.js';
-import { sortedLabels } from '../../metrics/text-format.js';
-import { BinaryWriter } from '../../proto/wire/writer.js';
+import type { Labels, MetricFamily, MetricType, Sample } from '../../base/metrics/instruments.js';
+import { sortedLabels } from '../../base/metrics/text-format.js';
+import { BinaryWriter } from '../../protocol/proto/wire/writer.js';
 
 const VARINT = 0;
 const DOUBLE = 1;

@@ -1,14 +1,14 @@
-import { metadataValue } from '../../grpc/metadata-value.js';
-import type { MethodObserver, RpcObserver } from '../../grpc/rpc-observer.js';
-import type { CallContext, CallMetadata, MethodKind } from '../../grpc/transport.js';
 import type {
   HistogramInstrument,
   LabelledFamily,
   NumberInstrument,
-} from '../../metrics/instruments.js';
-import type { Clock } from '../../platform/clock.js';
-import { GrpcCode } from '../../proto/errors.js';
-import { SERVICES } from '../../proto/services.js';
+} from '../../base/metrics/instruments.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { metadataValue } from '../../protocol/grpc/metadata-value.js';
+import type { MethodObserver, RpcObserver } from '../../protocol/grpc/rpc-observer.js';
+import type { CallContext, CallMetadata, MethodKind } from '../../protocol/grpc/transport.js';
+import { GrpcCode } from '../../protocol/proto/errors.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import type { ServerMetrics } from './server-metrics.js';
 
 /** Bucket bounds of the latency histogram, seconds; the defaults of Go's Prometheus library. */

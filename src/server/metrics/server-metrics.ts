@@ -1,5 +1,5 @@
-import { MetricRegistry } from '../../metrics/registry.js';
-import { peerMetrics } from '../../peers/peer-metrics.js';
+import { MetricRegistry } from '../../base/metrics/registry.js';
+import { peerMetrics } from '../peers/peer-metrics.js';
 import { eventLoopMetrics } from './event-loop-monitor.js';
 import { type ServerMetricsOptions, serverMetrics } from './member-metrics.js';
 import { networkMetrics } from './network-metrics.js';

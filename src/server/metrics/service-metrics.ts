@@ -1,5 +1,5 @@
-import { DISK_SECONDS, exponentialBounds } from '../../metrics/instruments.js';
-import type { MetricRegistry } from '../../metrics/registry.js';
+import { DISK_SECONDS, exponentialBounds } from '../../base/metrics/instruments.js';
+import type { MetricRegistry } from '../../base/metrics/registry.js';
 
 export function leaseMetrics(registry: MetricRegistry) {
   return {

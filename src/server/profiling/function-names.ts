@@ -1,4 +1,4 @@
-import type { ProfiledFunction } from '../../platform/profiler.js';
+import type { ProfiledFunction } from '../../base/platform/process/profiler.js';
 
 /**
  * Matches the beginning of a class, up to its body. In the built program, many classes are

@@ -1,10 +1,15 @@
 import type { ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { reply, replyError, replyText } from '../../net/responses.js';
-import type { Clock } from '../../platform/clock.js';
-import { commandLine } from '../../platform/command-line.js';
-import { type HeapNode, Profiler, ProfilerBusyError, readSource } from '../../platform/profiler.js';
+import { commandLine } from '../../base/platform/process/command-line.js';
+import {
+  type HeapNode,
+  Profiler,
+  ProfilerBusyError,
+  readSource,
+} from '../../base/platform/process/profiler.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { reply, replyError, replyText } from '../../protocol/net/responses.js';
 import { functionNames } from './function-names.js';
 import { encodePprof, type Profile } from './pprof-format.js';
 import { fromCpuProfile, fromHeapProfile, type NameFunction } from './v8-profiles.js';

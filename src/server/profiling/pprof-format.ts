@@ -1,4 +1,4 @@
-import { BinaryWriter } from '../../proto/wire/writer.js';
+import { BinaryWriter } from '../../protocol/proto/wire/writer.js';
 
 /** A kind of measured value and its unit, for example `cpu` and `nanoseconds`. */
 export interface ValueType {

@@ -4,7 +4,7 @@ import {
   HEAP_SAMPLE_BYTES,
   type HeapNode,
   type ProfiledFunction,
-} from '../../platform/profiler.js';
+} from '../../base/platform/process/profiler.js';
 import type { Frame, Profile, StackSample } from './pprof-format.js';
 
 /** V8's name for the time in which the thread had nothing to do. */

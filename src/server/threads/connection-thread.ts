@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/logger.js';
-import type { ServedMethod } from '../../grpc/http2/http2-call.js';
-import { CallDispatcher } from '../../grpc/threads/call-dispatcher.js';
-import { RecordWriter, readRecords } from '../../grpc/threads/records.js';
-import type { RpcTransportOptions } from '../../grpc/transport-options.js';
+import type { ServedMethod } from '../../protocol/grpc/http2/http2-call.js';
+import { CallDispatcher } from '../../protocol/grpc/threads/call-dispatcher.js';
+import { RecordWriter, readRecords } from '../../protocol/grpc/threads/records.js';
+import type { RpcTransportOptions } from '../../protocol/grpc/transport-options.js';
 import type { ConnectionRoom } from '../http/connection-room.js';
 import { HttpConnection } from './http-connection.js';
 import type {

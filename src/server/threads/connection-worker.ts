@@ -3,15 +3,15 @@ import { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { parentPort, type Transferable, workerData } from 'node:worker_threads';
 import type { LogFields, Logger } from '../../base/logger.js';
-import { CallForwarder } from '../../grpc/threads/call-forwarder.js';
-import { ForwardingTransport } from '../../grpc/threads/forwarding-transport.js';
-import { RecordWriter, readRecords } from '../../grpc/threads/records.js';
-import type { Http2Listener } from '../../grpc/transport-options.js';
-import { remoteAddressOf } from '../../net/address.js';
-import { nodeClock } from '../../platform/node-clock.js';
-import { nodeFs } from '../../platform/node-fs.js';
-import { readWhole } from '../../tls/listener-tls.js';
-import { TlsAcceptor } from '../../tls/tls-acceptor.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { CallForwarder } from '../../protocol/grpc/threads/call-forwarder.js';
+import { ForwardingTransport } from '../../protocol/grpc/threads/forwarding-transport.js';
+import { RecordWriter, readRecords } from '../../protocol/grpc/threads/records.js';
+import type { Http2Listener } from '../../protocol/grpc/transport-options.js';
+import { remoteAddressOf } from '../../protocol/net/address.js';
+import { readWhole } from '../../protocol/tls/server/listener-tls.js';
+import { TlsAcceptor } from '../../protocol/tls/server/tls-acceptor.js';
 import { forwardConnection, requestForwarder, type Tell } from './http-forwarding.js';
 import type {
   ConnectionThreadSettings,

@@ -2,7 +2,7 @@ import { type ClientRequest, request as openRequest, type RequestListener } from
 import { pipeline } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { MessageChannel } from 'node:worker_threads';
-import { presentedCertificates } from '../../platform/x509/peer-certificates.js';
+import { presentedCertificates } from '../../protocol/tls/x509/peer-certificates.js';
 import { PortStream } from './port-stream.js';
 import type { FromConnectionThread } from './thread-messages.js';
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { RpcTransport } from '../../grpc/transport.js';
+import type { RpcTransport } from '../../protocol/grpc/transport.js';
 
 /**
  * Number of connections that the main thread serves itself. A call through another thread takes

@@ -1,7 +1,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { LogFields } from '../../base/logger.js';
-import type { ForwardedMethod } from '../../grpc/threads/forwarding-transport.js';
-import type { KeepAliveOptions } from '../../grpc/transport-options.js';
+import type { ForwardedMethod } from '../../protocol/grpc/threads/forwarding-transport.js';
+import type { KeepAliveOptions } from '../../protocol/grpc/transport-options.js';
 import type { ThreadTls } from './thread-tls.js';
 
 /** Startup settings of a connection thread. */

@@ -1,12 +1,12 @@
-import { nodeClock } from '../../platform/node-clock.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { CertificateSource, type ReadFile } from '../../protocol/tls/server/certificate-source.js';
+import { certificateChecks } from '../../protocol/tls/server/listener-tls.js';
+import type { ListenerTls } from '../../protocol/tls/server/tls-acceptor.js';
+import type { TlsConfig } from '../../protocol/tls/server/tls-config.js';
 import {
   parseTrustedCertificates,
   systemTrustedCertificates,
-} from '../../platform/x509/trusted-certificates.js';
-import { CertificateSource, type ReadFile } from '../../tls/certificate-source.js';
-import { certificateChecks } from '../../tls/listener-tls.js';
-import type { ListenerTls } from '../../tls/tls-acceptor.js';
-import type { TlsConfig } from '../../tls/tls-config.js';
+} from '../../protocol/tls/x509/trusted-certificates.js';
 
 /** The TLS settings of client listeners in a form that can be sent to a thread. */
 export interface ThreadTls {

@@ -1,15 +1,15 @@
 import type { Socket } from 'node:net';
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { servedMethods } from '../../grpc/threads/call-dispatcher.js';
-import type { RpcTransport } from '../../grpc/transport.js';
+import type { DuplicateSocket } from '../../base/platform/network/duplicate-socket.js';
+import { servedMethods } from '../../protocol/grpc/threads/call-dispatcher.js';
+import type { RpcTransport } from '../../protocol/grpc/transport.js';
 import {
   DEFAULT_KEEP_ALIVE,
   DEFAULT_MAX_RECEIVE_BYTES,
   DEFAULT_MAX_STREAMS,
   type RpcTransportOptions,
-} from '../../grpc/transport-options.js';
-import type { DuplicateSocket } from '../../platform/duplicate-socket.js';
+} from '../../protocol/grpc/transport-options.js';
 import type { ConnectionRoom } from '../http/connection-room.js';
 import { ConnectionThread } from './connection-thread.js';
 import type { ThreadTls } from './thread-tls.js';

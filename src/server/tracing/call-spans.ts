@@ -1,7 +1,7 @@
 import { type Span, SpanStatusCode } from '@opentelemetry/api';
-import type { MethodObserver, RpcObserver } from '../../grpc/rpc-observer.js';
-import type { CallContext } from '../../grpc/transport.js';
-import { GrpcCode } from '../../proto/errors.js';
+import type { MethodObserver, RpcObserver } from '../../protocol/grpc/rpc-observer.js';
+import type { CallContext } from '../../protocol/grpc/transport.js';
+import { GrpcCode } from '../../protocol/proto/errors.js';
 
 /** Status codes that indicate a server failure. The other codes are caused by the client. */
 const FAILURES: ReadonlySet<GrpcCode> = new Set([

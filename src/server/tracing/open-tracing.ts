@@ -13,11 +13,16 @@ import {
 } from '@opentelemetry/sdk-trace';
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import type { CallContext, CallMetadata, RpcMethod, ServerStream } from '../../grpc/transport.js';
-import { splitHostPort } from '../../net/address.js';
-import type { Clock } from '../../platform/clock.js';
-import { SERVICES } from '../../proto/services.js';
+import type {
+  CallContext,
+  CallMetadata,
+  RpcMethod,
+  ServerStream,
+} from '../../protocol/grpc/transport.js';
+import { splitHostPort } from '../../protocol/net/address.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import type { TracingConfig } from '../config/tracing-config.js';
 import { CallSpans } from './call-spans.js';
 import { REQUEST_SPANS, type ReadRequestSpan, type RequestSpan } from './request-spans.js';

@@ -17,8 +17,8 @@ import {
   type RequestOp,
   TxnRequest,
   type WatchCreateRequest,
-} from '../../proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../../proto/services.js';
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 
 /** Name and attributes of a request's span, as in etcd. */
 export interface RequestSpan {

@@ -1,6 +1,6 @@
 import type { Span } from '@opentelemetry/api';
-import { WatchRequest } from '../../proto/gen/etcdserverpb/rpc.js';
-import { readWatchAnswer } from '../../proto/watch-answer.js';
+import { WatchRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { readWatchAnswer } from '../../protocol/proto/watch-answer.js';
 import { type ReadRequestSpan, type RequestSpan, watchSpan } from './request-spans.js';
 import type { StreamFollower } from './traced-stream.js';
 

@@ -1,4 +1,4 @@
-import type { CallContext, ServerStream } from '../../grpc/transport.js';
+import type { CallContext, ServerStream } from '../../protocol/grpc/transport.js';
 
 /** Follows the messages of a stream. */
 export interface StreamFollower {

@@ -1,5 +1,5 @@
-import type { RpcObserver } from '../../grpc/rpc-observer.js';
-import type { RpcMethod } from '../../grpc/transport.js';
+import type { RpcObserver } from '../../protocol/grpc/rpc-observer.js';
+import type { RpcMethod } from '../../protocol/grpc/transport.js';
 
 /** Sends traces of the requests to a collector. */
 export interface Tracing {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
 /** Limits after which a batch is committed even if nobody calls `commit`. */
 export interface BatchLimits {

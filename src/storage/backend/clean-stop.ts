@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES, META_PAGES } from './lmdb-page.js';
 
 /** Name of the file that records a clean stop. It is stored next to the database. */

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
-import { isSystemError } from '../../platform/errno.js';
-import type { Fs } from '../../platform/fs.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 
 /** Name of the file for the test write. If a crash leaves it behind, the next start removes it. */
 const PROBE_NAME = 'db.tmp.probe';

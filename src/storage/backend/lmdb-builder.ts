@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError, type RowBatch, type RowSource } from './backend.js';
 import { removeCleanStop } from './clean-stop.js';
 import { LmdbEnvironment } from './lmdb-environment.js';

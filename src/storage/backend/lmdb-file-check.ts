@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { errorMessage } from '../../base/errors.js';
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError } from './backend.js';
 import {
   checkLmdbLeaf,

@@ -1,4 +1,4 @@
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { FileWindows, KEPT_WINDOWS } from '../file-windows.js';
 import type { Row } from './backend.js';
 import {

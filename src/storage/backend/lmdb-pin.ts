@@ -1,8 +1,8 @@
 import { statSync } from 'node:fs';
-import { freeAddressSpace } from '../../platform/address-space.js';
-import { setBackgroundPeriodic } from '../../platform/background-timer.js';
-import type { Fs } from '../../platform/fs.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { freeAddressSpace } from '../../base/platform/process/address-space.js';
+import { setBackgroundPeriodic } from '../../base/platform/time/background-timer.js';
 import { canMapForReading } from './lmdb-map.js';
 import { hasReaderTable } from './lmdb-open.js';
 

@@ -1,4 +1,4 @@
-import type { SyncFile } from '../../platform/sync-file.js';
+import type { SyncFile } from '../../base/platform/files/sync-file.js';
 import type { Row, RowVisitor } from './backend.js';
 import {
   decodeLmdbLeaf,

@@ -3,9 +3,9 @@ import { asBuffer, asKeyText, type KeyText, keyText } from '../../base/bytes.js'
 import { defragmentedFields, sizeFields } from '../../base/database-size.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { type Gauge, type Histogram, silentGauge, silentHistogram } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Fs } from '../../platform/fs.js';
-import { nodeFs } from '../../platform/node-fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import {
   type Backend,
   BackendOpenError,

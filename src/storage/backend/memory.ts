@@ -1,5 +1,5 @@
 import { asBuffer, asKeyText, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import {
   type Backend,
   type BackendSize,

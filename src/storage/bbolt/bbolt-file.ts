@@ -1,4 +1,4 @@
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BboltError } from './bbolt-error.js';
 import { decodeBranch } from './branch.js';
 import {

@@ -1,5 +1,5 @@
 import { PACKING_HEAD_BYTES, packingOf, packingText } from '../../base/packing.js';
-import type { FileHandle } from '../../platform/fs.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
 import { FileWindows } from '../file-windows.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
 import { type BboltMeta, decodeMetaPage, META_PAGE_BYTES, secondMetaOffsets } from './meta.js';

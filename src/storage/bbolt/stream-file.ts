@@ -1,4 +1,4 @@
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import type { Row } from '../backend/backend.js';
 import { PageEncoder } from './image.js';
 import { encodeBucket } from './leaf.js';

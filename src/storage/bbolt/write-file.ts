@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import {
   type ImageLayout,
   type ImageOptions,

@@ -1,5 +1,5 @@
 import { keyText } from '../../base/bytes.js';
-import { keyOf, versionOf } from '../../proto/hot/key-value.js';
+import { keyOf, versionOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../backend/backend.js';
 import { DeleteEvent } from './delete-event.js';
 import {

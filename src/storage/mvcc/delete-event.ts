@@ -1,5 +1,5 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
-import { encodeDeletedKeyValue } from '../../proto/hot/key-value.js';
+import { encodeDeletedKeyValue } from '../../protocol/proto/hot/key-value.js';
 import type { MvccEvent } from './types.js';
 
 /** A deletion. Its KeyValue is encoded only when a watcher needs it. */

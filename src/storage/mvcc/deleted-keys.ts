@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { encodeTombstones } from '../../proto/hot/key-value.js';
+import { encodeTombstones } from '../../protocol/proto/hot/key-value.js';
 import type { DeferredRows, Rows } from '../backend/sorted-rows.js';
 import { DeleteEvent } from './delete-event.js';
 import { revisionKeyText } from './revision-key.js';

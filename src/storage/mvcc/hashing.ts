@@ -1,7 +1,7 @@
 import { keyText } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
-import type { Clock } from '../../platform/clock.js';
-import { keyOf } from '../../proto/hot/key-value.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { keyOf } from '../../protocol/proto/hot/key-value.js';
 import { type BackendSnapshot, BUCKETS, type Bucket } from '../backend/backend.js';
 import { VisibleRevision } from './key-history.js';
 import type { KeyIndex } from './key-index.js';

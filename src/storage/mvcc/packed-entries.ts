@@ -1,6 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 import { sharedPrefixLength } from '../../base/key-coverage.js';
-import { writeVarint } from '../../proto/wire/varint.js';
+import { writeVarint } from '../../protocol/proto/wire/varint.js';
 import { DeletedRevision, Generation, KeyHistory, SingleRevision } from './key-history.js';
 import type { KeyRecord } from './key-record.js';
 import type { Entries, PackedLeaf } from './key-tree-nodes.js';

@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { VisibleRevision } from './key-history.js';
 import type { IndexEntry, RowFetcher, SelectedKeys } from './key-index.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';

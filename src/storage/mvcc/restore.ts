@@ -1,10 +1,10 @@
 import type { KeyText } from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { finish, type Steps } from '../../base/steps.js';
-import type { Clock } from '../../platform/clock.js';
-import { DecodeError } from '../../proto/decode-error.js';
-import { KeyValue } from '../../proto/gen/mvccpb/kv.js';
-import { PlainKeyValue } from '../../proto/hot/key-value.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { PlainKeyValue } from '../../protocol/proto/hot/key-value.js';
 import type { Backend, BackendSnapshot } from '../backend/backend.js';
 import { readCompactionMarks } from './compaction-marks.js';
 import { RestoredRows } from './restored-rows.js';

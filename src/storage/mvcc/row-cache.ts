@@ -1,5 +1,5 @@
 import { Slab } from '../../base/slab.js';
-import { rangeKeyValueSize, writeRangeKeyValue } from '../../proto/hot/range.js';
+import { rangeKeyValueSize, writeRangeKeyValue } from '../../protocol/proto/hot/range.js';
 import { KeySlots } from './key-slots.js';
 import { LargeRows, MAX_LARGE_ROWS_BYTES } from './large-rows.js';
 

@@ -1,8 +1,8 @@
 import type { KeyText } from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { Steps } from '../../base/steps.js';
-import type { Clock } from '../../platform/clock.js';
-import { etcdError } from '../../proto/errors.js';
+import { etcdError } from '../../protocol/proto/errors.js';
 import type { Backend } from '../backend/backend.js';
 import { readChanges } from './change-log.js';
 import { type CompactionLimits, CompactionQueue } from './compaction.js';

@@ -1,6 +1,6 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { finish, type Steps } from '../../base/steps.js';
-import { encodeKeyValue, encodeTombstone } from '../../proto/hot/key-value.js';
+import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
 import { DeleteEvent } from './delete-event.js';
 import { DeletedKeys, MixedEvents } from './deleted-keys.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Histogram } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { hex16 } from '../wal/segment-name.js';
 import { snapshotDatabaseName } from './snapshot-file.js';
 

@@ -1,8 +1,8 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
-import { DecodeError } from '../../proto/decode-error.js';
-import { Snapshot as WireSnapshot } from '../../proto/gen/raftpb/raft.js';
-import { snapshot as SnapshotEnvelope } from '../../proto/gen/snappb/snap.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { Snapshot as WireSnapshot } from '../../protocol/proto/gen/raftpb/raft.js';
+import { snapshot as SnapshotEnvelope } from '../../protocol/proto/gen/snappb/snap.js';
 import { type ConfState, confStateFromWire, confStateToWire } from '../conf-state.js';
 import { hex16 } from '../wal/segment-name.js';
 import { SnapError } from './snap-error.js';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import type { Histogram } from '../../base/metrics.js';
-import type { Clock } from '../../platform/clock.js';
-import { failureText } from '../../platform/file-error-text.js';
-import type { Fs } from '../../platform/fs.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { SnapError } from './snap-error.js';
 import {
   decodeSnapshotFile,

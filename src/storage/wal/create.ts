@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { WalTail } from './reader.js';
 import { RecordEncoder } from './record-encoder.js';
 import { encodeSnapshotRecord, RecordType } from './record-types.js';

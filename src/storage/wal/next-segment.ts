@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 
 export interface PreparedSegment {
   readonly file: FileHandle;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type Logger, silentLogger } from '../../base/logger.js';
-import { isErrno } from '../../platform/errno.js';
-import type { Fs } from '../../platform/fs.js';
+import { isErrno } from '../../base/platform/errno.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 
 export interface PurgeOptions {
   /** Name suffix of the files to purge: `.wal`, `.snap` or `.snap.db`. */

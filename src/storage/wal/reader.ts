@@ -1,8 +1,8 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
-import type { Fs } from '../../platform/fs.js';
-import type { EntryFields } from '../../proto/hot/entry.js';
-import type { RecordFields } from '../../proto/hot/record.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
+import type { RecordFields } from '../../protocol/proto/hot/record.js';
 import { type RecordPosition, readRecords, SEGMENT_START, type WalEnd } from './record-reader.js';
 import {
   decodeHardState,

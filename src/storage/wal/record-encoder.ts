@@ -1,8 +1,12 @@
 import { dataViewOf, EMPTY_BYTES } from '../../base/bytes.js';
 import { crc32c, crc32cRange } from '../../base/crc32c.js';
-import { type EntryFields, encodeEntryInto, entryEncodedSize } from '../../proto/hot/entry.js';
-import { writeLengthPrefix } from '../../proto/wire/fields.js';
-import { varintSize, writeBigintVarint, writeVarint } from '../../proto/wire/varint.js';
+import {
+  type EntryFields,
+  encodeEntryInto,
+  entryEncodedSize,
+} from '../../protocol/proto/hot/entry.js';
+import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
+import { varintSize, writeBigintVarint, writeVarint } from '../../protocol/proto/wire/varint.js';
 import { LENGTH_FIELD_BYTES, paddingOf, writeLengthField } from './frame.js';
 import { type HardState, hardStateBytes, RecordType } from './record-types.js';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
-import type { Fs } from '../../platform/fs.js';
-import { DecodeError } from '../../proto/decode-error.js';
-import { decodeRecord, type RecordFields } from '../../proto/hot/record.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { decodeRecord, type RecordFields } from '../../protocol/proto/hot/record.js';
 import { isTorn, LENGTH_FIELD_BYTES } from './frame.js';
 import { RecordType } from './record-types.js';
 import { SegmentDecoder } from './segment-decoder.js';

@@ -1,9 +1,9 @@
-import { DecodeError } from '../../proto/decode-error.js';
-import { Metadata } from '../../proto/gen/etcdserverpb/etcdserver.js';
-import { HardState as WireHardState } from '../../proto/gen/raftpb/raft.js';
-import { Snapshot as WireSnapshot } from '../../proto/gen/walpb/record.js';
-import { decodeEntry, type EntryFields } from '../../proto/hot/entry.js';
-import { bigintVarintSize, varintSize } from '../../proto/wire/varint.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { Metadata } from '../../protocol/proto/gen/etcdserverpb/etcdserver.js';
+import { HardState as WireHardState } from '../../protocol/proto/gen/raftpb/raft.js';
+import { Snapshot as WireSnapshot } from '../../protocol/proto/gen/walpb/record.js';
+import { decodeEntry, type EntryFields } from '../../protocol/proto/hot/entry.js';
+import { bigintVarintSize, varintSize } from '../../protocol/proto/wire/varint.js';
 import { type ConfState, confStateFromWire, confStateToWire } from '../conf-state.js';
 
 /** Record types, with the numbers that represent them on disk (etcd: server/storage/wal/wal.go). */

@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { type Logger, silentLogger } from '../../base/logger.js';
-import { isErrno } from '../../platform/errno.js';
-import type { FileHandle, Fs } from '../../platform/fs.js';
+import { isErrno } from '../../base/platform/errno.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { readWal, type WalContents, type WalReadOptions, type WalStart } from './reader.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';

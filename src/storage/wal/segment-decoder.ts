@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import type { FileHandle } from '../../platform/fs.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
 import { isEndMark, LENGTH_FIELD_BYTES, padBytesAt, recordBytesAt } from './frame.js';
 import { WalError } from './wal-error.js';
 

@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import type { Fs } from '../../platform/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import { parseSegmentName, type SegmentName } from './segment-name.js';
 
 /**

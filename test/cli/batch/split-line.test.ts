@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { argumentBytes } from '../../../src/base/argument-bytes.js';
-import { shellWord } from '../../../src/cli/args/shell-word.js';
+import { shellWord } from '../../../src/base/shell-word.js';
 import { LineError, splitLine } from '../../../src/cli/batch/split-line.js';
 
 describe('splitLine', () => {

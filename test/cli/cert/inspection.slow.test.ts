@@ -1,11 +1,11 @@
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pairFlags, startTls, type TlsServer } from '../../protocol/tls/server/world.js';
 import { type LeafFiles, TestAuthority } from '../../support/certificates.js';
 import { listenOnLoopback } from '../../support/loopback.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { type RunResult, runBinary } from '../../support/run-binary.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
-import { pairFlags, startTls, type TlsServer } from '../../tls/world.js';
 
 let directory: TempDir;
 let authority: TestAuthority;

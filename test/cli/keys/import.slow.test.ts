@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { readRecords } from '../../../src/cli/keys/read-records.js';
 import { withRepeatableInput } from '../../../src/cli/keys/repeatable-input.js';
-import { processTerminal } from '../../../src/cli/terminal.js';
+import { processTerminal } from '../../../src/cli/terminal/terminal.js';
 import { Client } from '../../../src/client/client.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { kubernetesEntryText, yamlEntryText } from '../../../src/cli/logs/entry-documents.js';
-import { decodeEntryContent } from '../../../src/offline/logs/decode-entry.js';
-import { InternalRaftRequest } from '../../../src/proto/gen/etcdserverpb/raft_internal.js';
+import { InternalRaftRequest } from '../../../src/protocol/proto/gen/etcdserverpb/raft_internal.js';
 import {
   DeleteRangeRequest,
   PutRequest,
   TxnRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { EntryType } from '../../../src/proto/gen/raftpb/raft.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { EntryType } from '../../../src/protocol/proto/gen/raftpb/raft.js';
+import { decodeEntryContent } from '../../../src/tools/offline/logs/decode-entry.js';
 
 const ID = 2n ** 62n + 1n;
 

@@ -8,8 +8,8 @@ import {
   ResponseHeader,
   StatusResponse,
   TxnResponse,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 
 const CLUSTER = 0x04bd_d3a8_f9af_d5a1n;
 const header = ResponseHeader.create({

@@ -3,7 +3,7 @@ import { createPrinter } from '../../../src/cli/printers/create-printer.js';
 import type { OutputFormat } from '../../../src/cli/printers/output-format.js';
 import type { Printer } from '../../../src/cli/printers/printer.js';
 import { Client } from '../../../src/client/client.js';
-import { Permission_Type } from '../../../src/proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
@@ -12,7 +12,7 @@ import {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { isRealBefore } from '../../support/real-programs.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';

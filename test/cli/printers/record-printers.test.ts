@@ -14,8 +14,8 @@ import {
   RangeResponse,
   ResponseHeader,
   TxnResponse,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { Event, Event_EventType, KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { Event, Event_EventType, KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { kubernetesObjects } from '../../support/kubernetes-objects.js';
 
 const LEASE = 0x0123_4567_89ab_cdefn;

@@ -1,11 +1,11 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
+import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { CallContext } from '../../../src/client/call-context.js';
 import { parseEndpoints } from '../../../src/client/endpoint.js';
 import { Http2Transport } from '../../../src/client/transport/http2-transport.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeRandom } from '../../../src/platform/node-random.js';
-import type { RpcError } from '../../../src/proto/errors.js';
+import type { RpcError } from '../../../src/protocol/proto/errors.js';
 import { startFakeServer } from '../../support/fake-grpc-server.js';
 import { listenOnLoopback } from '../../support/loopback.js';
 

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
-import { PutResponse, RangeResponse } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutResponse, RangeResponse } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   answer,
   type FakeGrpcServer,

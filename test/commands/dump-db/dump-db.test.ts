@@ -2,18 +2,18 @@ import { readFileSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import DumpHash from '../../../src/commands/dump-db/hash.js';
 import IterateBucket from '../../../src/commands/dump-db/iterate-bucket.js';
 import ListBucket from '../../../src/commands/dump-db/list-bucket.js';
 import ScanKeys from '../../../src/commands/dump-db/scan-keys.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
 import { BUCKETS } from '../../../src/storage/backend/backend.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
-import { keyRow } from '../../offline/support.js';
 import { FIXTURES } from '../../support/fixtures.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';
 import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { keyRow } from '../../tools/offline/support.js';
 
 const lines = (text: string) => text.split('\n').filter((line) => line !== '');
 

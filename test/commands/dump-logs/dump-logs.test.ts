@@ -6,10 +6,10 @@ import { Client } from '../../../src/client/client.js';
 import DumpLogs from '../../../src/commands/dump-logs.js';
 import WalVerify from '../../../src/commands/wal/verify.js';
 import { startEtcd } from '../../../src/testing.js';
-import { SEGMENT } from '../../offline/logs/support.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';
 import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { SEGMENT } from '../../tools/offline/logs/support.js';
 import { ENTRIES, KINDS, rows, writeLog } from './support.js';
 
 const HEAD = 'term\t     index\ttype\tdata';

@@ -1,12 +1,12 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
-import { Request } from '../../../src/proto/gen/etcdserverpb/etcdserver.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { Request } from '../../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
 import {
   InternalAuthenticateRequest,
   InternalRaftRequest,
-} from '../../../src/proto/gen/etcdserverpb/raft_internal.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/raft_internal.js';
 import {
   AlarmRequest,
   AuthRoleGrantPermissionRequest,
@@ -20,10 +20,10 @@ import {
   PutRequest,
   RangeRequest,
   TxnRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { ClusterVersionSetRequest } from '../../../src/proto/gen/membershippb/membership.js';
-import { ConfChange } from '../../../src/proto/gen/raftpb/raft.js';
-import type { EntryFields } from '../../../src/proto/hot/entry.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { ClusterVersionSetRequest } from '../../../src/protocol/proto/gen/membershippb/membership.js';
+import { ConfChange } from '../../../src/protocol/proto/gen/raftpb/raft.js';
+import type { EntryFields } from '../../../src/protocol/proto/hot/entry.js';
 import { encodeWalIdentity } from '../../../src/storage/wal/record-types.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
 

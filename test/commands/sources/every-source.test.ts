@@ -5,9 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { openStore } from '../../../src/backup/open-store.js';
 import { readOnlyCommand, serveReadOnly } from '../../../src/cli/read-only/serve-read-only.js';
-import { processServeHost } from '../../../src/cli/serve-host.js';
+import { processServeHost } from '../../../src/cli/serve/serve-host.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import BackupVerify from '../../../src/commands/backup/verify.js';
 import DataDu from '../../../src/commands/data/du.js';
@@ -20,6 +19,7 @@ import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import SnapshotStatus from '../../../src/commands/snapshot/status.js';
 import Top from '../../../src/commands/top.js';
 import Undelete from '../../../src/commands/undelete.js';
+import { openStore } from '../../../src/tools/backup/open-store.js';
 import { runCommand } from '../../support/run-command.js';
 import {
   hasS3Server,

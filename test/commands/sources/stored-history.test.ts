@@ -1,13 +1,13 @@
 import { readdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { writeManifest } from '../../../src/backup/catalog.js';
-import { openStore } from '../../../src/backup/open-store.js';
-import { readChains } from '../../../src/backup/segments/recovery-plan.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import Diff from '../../../src/commands/diff.js';
 import History from '../../../src/commands/history.js';
 import Undelete from '../../../src/commands/undelete.js';
+import { writeManifest } from '../../../src/tools/backup/catalog.js';
+import { openStore } from '../../../src/tools/backup/open-store.js';
+import { readChains } from '../../../src/tools/backup/segments/recovery-plan.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { startBackedUp } from './support.js';

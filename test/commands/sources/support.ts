@@ -3,12 +3,12 @@ import { deflateRawSync } from 'node:zlib';
 import { Encrypter } from 'age-encryption';
 import CRC32 from 'crc-32';
 import { expect } from 'vitest';
-import { parseSegment } from '../../../src/backup/segments/segment.js';
 import { Client } from '../../../src/client/client.js';
 import BackupFollow from '../../../src/commands/backup/follow.js';
 import BackupRun from '../../../src/commands/backup/run.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import { startEtcd } from '../../../src/testing.js';
+import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { runCommand } from '../../support/run-command.js';
 import { until } from '../../support/until.js';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { AlarmType } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { AlarmType } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { tempDir } from '../../support/temp-dir.js';

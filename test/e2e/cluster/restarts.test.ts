@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { GrpcCode, RpcError } from '../../../src/proto/errors.js';
+import { GrpcCode, RpcError } from '../../../src/protocol/proto/errors.js';
 import { AcknowledgedLoad, clientWriter, etcdctlWriter } from '../../support/acknowledged-load.js';
 import type { ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { finishLoad, testCluster, untilWritten } from '../../support/cluster-test.js';

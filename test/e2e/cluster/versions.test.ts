@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ClusterMember } from '../../support/cluster-processes.js';
 import { testCluster } from '../../support/cluster-test.js';
 import { until } from '../../support/until.js';

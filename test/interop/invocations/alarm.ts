@@ -1,4 +1,4 @@
-import { AlarmType } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { AlarmType } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   alarmHeader,
   alarmsAreUnhealthy,

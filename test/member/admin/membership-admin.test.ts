@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   type AdministeredMember,
   MembershipAdmin,
@@ -6,8 +7,7 @@ import {
 } from '../../../src/member/admin/membership-admin.js';
 import { memberId } from '../../../src/member/membership/identity.js';
 import type { Member } from '../../../src/member/membership/member.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { etcdError } from '../../../src/proto/errors.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import type { RaftStatus } from '../../../src/raft/status.js';
 import type { MemoryBackend } from '../../../src/storage/backend/memory.js';

@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Applier } from '../../../src/member/apply/applier.js';
 import { ConsistentIndex } from '../../../src/member/apply/consistent-index.js';
 import { EntryApplier } from '../../../src/member/apply/entry-applier.js';
 import type { AppliedKind } from '../../../src/member/apply/requests.js';
 import { versionEntry } from '../../../src/member/membership/entry-form.js';
 import { PendingRequests } from '../../../src/member/proposals/pending-requests.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { Request } from '../../../src/proto/gen/etcdserverpb/etcdserver.js';
-import { encodeInternalRequest } from '../../../src/proto/hot/internal-request.js';
+import { Request } from '../../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
+import { encodeInternalRequest } from '../../../src/protocol/proto/hot/internal-request.js';
 import { EMPTY_CONF_STATE, type Entry, EntryType } from '../../../src/raft/types.js';
 import { MemoryBackend, MemoryDisk } from '../../../src/storage/backend/memory.js';
 

@@ -7,7 +7,7 @@ import {
   LeaseRevokeRequest,
   PutRequest,
   TxnRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MvccChange } from '../../../src/storage/mvcc/types.js';
 import { type MemberDisks, newDisks, startMember } from '../../support/in-memory-member.js';
 

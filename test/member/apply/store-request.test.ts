@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeLoggedRequest, StoreWriteError } from '../../../src/member/apply/store-request.js';
-import { DecodeError } from '../../../src/proto/decode-error.js';
-import { Request } from '../../../src/proto/gen/etcdserverpb/etcdserver.js';
+import { DecodeError } from '../../../src/protocol/proto/decode-error.js';
+import { Request } from '../../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
 
 function stored(fields: Partial<Request>): Buffer {
   return Buffer.from(Request.encode(Request.create({ ID: 3n, Dir: false, ...fields })).finish());

@@ -7,12 +7,12 @@ import {
   Permission_Type,
   Role,
   User,
-} from '../../../src/proto/gen/authpb/auth.js';
+} from '../../../src/protocol/proto/gen/authpb/auth.js';
 import {
   AuthRoleGrantPermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 
 const { READ, WRITE, READWRITE } = Permission_Type;

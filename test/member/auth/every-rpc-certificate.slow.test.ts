@@ -2,10 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pairFlags, startTls, type TlsServer } from '../../protocol/tls/server/world.js';
 import { AuthCalls } from '../../support/auth-calls.js';
 import { type LeafOptions, TestAuthority } from '../../support/certificates.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
-import { pairFlags, startTls, type TlsServer } from '../../tls/world.js';
 import {
   methodsWithoutRow,
   NAMED_ROWS,

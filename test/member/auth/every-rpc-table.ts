@@ -1,12 +1,12 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
-import { Permission_Type } from '../../../src/proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import {
   METHODS_BY_PATH,
   type RpcDefinition,
   type RpcKind,
   SERVICES,
-} from '../../../src/proto/services.js';
+} from '../../../src/protocol/proto/services.js';
 import { type AuthCalls, errorName, hasOwnCode, signedToken } from '../../support/auth-calls.js';
 
 /** The secret with which the server signs its tokens. */

@@ -1,6 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import { bcryptPasswordHasher } from '../../../src/base/platform/passwords/bcrypt-password-hasher.js';
+import type { PasswordHasher } from '../../../src/base/platform/passwords/password-hasher.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { type LogInOptions, logIn } from '../../../src/member/auth/log-in.js';
 import {
@@ -17,10 +20,7 @@ import {
   PasswordWork,
 } from '../../../src/member/auth/password-work.js';
 import { plainPasswordHasher } from '../../../src/member/auth/plain-password.js';
-import { bcryptPasswordHasher } from '../../../src/platform/bcrypt-password-hasher.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import type { PasswordHasher } from '../../../src/platform/password-hasher.js';
-import { AuthUserAddRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { AuthUserAddRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 
 const TOO_MANY = 'etcdserver: too many requests';

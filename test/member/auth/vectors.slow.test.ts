@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Permission_Type } from '../../../src/proto/gen/authpb/auth.js';
+import { Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import {
   type Compare,
   DeleteRangeRequest,
@@ -9,8 +9,8 @@ import {
   RangeRequest,
   type RequestOp,
   TxnRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../../../src/proto/services.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { type StartEtcdOptions, startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { AuthCalls } from '../../support/auth-calls.js';
 import { tempDir } from '../../support/temp-dir.js';

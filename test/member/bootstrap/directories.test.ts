@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { makeDirectories, memberDirectories } from '../../../src/member/bootstrap/directories.js';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
 
 const directories = memberDirectories('/data', '');
 

@@ -7,7 +7,7 @@ import {
 } from '../../../src/member/bootstrap/force-new-cluster.js';
 import type { LocalMember } from '../../../src/member/local-member.js';
 import type { Member } from '../../../src/member/membership/member.js';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { decodeConfChange, encodeConfChange } from '../../../src/raft/confchange/codec.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { MemoryStorage } from '../../../src/raft/memory-storage.js';

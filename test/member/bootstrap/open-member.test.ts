@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import type { FileHandle, OpenOptions } from '../../../src/base/platform/files/fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { planCluster } from '../../../src/member/bootstrap/new-member.js';
 import { createLog } from '../../../src/member/bootstrap/open-log.js';
 import type { LocalMember } from '../../../src/member/local-member.js';
-import type { FileHandle, OpenOptions } from '../../../src/platform/fs.js';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { encodeConfChange } from '../../../src/raft/confchange/codec.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { MemoryDisk } from '../../../src/storage/backend/memory.js';

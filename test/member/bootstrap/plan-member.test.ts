@@ -1,11 +1,14 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BootstrapOptions } from '../../../src/member/bootstrap/bootstrap-options.js';
 import { type InitialCluster, planCluster } from '../../../src/member/bootstrap/new-member.js';
 import { planMember } from '../../../src/member/bootstrap/plan-member.js';
 import type { Member } from '../../../src/member/membership/member.js';
-import { createPeerEndpoints, type PeerEndpointSource } from '../../../src/peers/peer-endpoints.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import {
+  createPeerEndpoints,
+  type PeerEndpointSource,
+} from '../../../src/server/peers/peer-endpoints.js';
 import { serveHttp, type TestHttpServer } from '../../support/http-server.js';
 import { freePort } from '../../support/loopback.js';
 import { peerSource } from '../../support/peer-source.js';

@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
 import { silentLogger } from '../../../src/base/logger.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BootstrapOptions } from '../../../src/member/bootstrap/bootstrap-options.js';
 import type { ServiceDiscovery } from '../../../src/member/bootstrap/cluster-discovery.js';
 import type { HostResolver } from '../../../src/member/bootstrap/host-resolver.js';
 import type { InitialCluster } from '../../../src/member/bootstrap/new-member.js';
-import { HttpPeerCalls } from '../../../src/peers/http-peer-calls.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import { HttpPeerCalls } from '../../../src/server/peers/http-peer-calls.js';
 import { plainRequestOptions } from '../../support/peer-source.js';
 
 export const noDns: HostResolver = {

@@ -2,11 +2,11 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { acquireDirectoryLock } from '../../../src/base/platform/locks/directory-lock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { decodeMember } from '../../../src/member/membership/member.js';
-import { exportDataDirectory } from '../../../src/offline/export/export-data-directory.js';
-import { acquireDirectoryLock } from '../../../src/platform/directory-lock.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { exportDataDirectory } from '../../../src/tools/offline/export/export-data-directory.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {

@@ -1,7 +1,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import type { Bucket } from '../../../src/storage/backend/backend.js';
 import { BboltError } from '../../../src/storage/bbolt/bbolt-error.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';

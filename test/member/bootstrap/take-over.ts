@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { LogFields, Logger } from '../../../src/base/logger.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 import { backendImageSource } from '../../../src/storage/bbolt/backend-image.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';

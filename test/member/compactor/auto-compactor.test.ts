@@ -1,14 +1,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { type LogFields, type Logger, silentLogger } from '../../../src/base/logger.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AutoCompactor } from '../../../src/member/compactor/auto-compactor.js';
 import {
   PeriodicRetention,
   type Retention,
   RevisionRetention,
 } from '../../../src/member/compactor/retention.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { etcdError } from '../../../src/proto/errors.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

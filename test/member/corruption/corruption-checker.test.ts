@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { CorruptionChecker } from '../../../src/member/corruption/corruption-checker.js';
 import type { LocalMember } from '../../../src/member/local-member.js';
-import { isEtcdError } from '../../../src/proto/errors.js';
+import { isEtcdError } from '../../../src/protocol/proto/errors.js';
 import {
   AlarmType,
   CompactionRequest,
   DeleteRangeRequest,
   PutRequest,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryCluster } from '../../support/memory-cluster.js';
 import { RecordingLogger } from '../../support/peer-member.js';
 

@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   CONCURRENT_REVOKES,
   EXPIRY_INTERVAL_MILLIS,
   LeaseExpirer,
 } from '../../../src/member/lease/lease-expirer.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 
 describe('LeaseExpirer', () => {

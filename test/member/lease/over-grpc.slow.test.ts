@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../../src/client/client.js';
-import { Event_EventType as EventType } from '../../../src/proto/gen/mvccpb/kv.js';
-import { SERVICES } from '../../../src/proto/services.js';
+import { Event_EventType as EventType } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { failureOf, GrpcClient } from '../../support/grpc-client.js';
 import { RawStream } from '../../support/raw-stream.js';

@@ -6,7 +6,7 @@ import {
   updateContext,
 } from '../../../src/member/membership/change-context.js';
 import type { Cluster } from '../../../src/member/membership/cluster.js';
-import { isEtcdError } from '../../../src/proto/errors.js';
+import { isEtcdError } from '../../../src/protocol/proto/errors.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import type { MemoryBackend } from '../../../src/storage/backend/memory.js';
 import { changeEntry, clusterOf, member, unstarted } from './support.js';

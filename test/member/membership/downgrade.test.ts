@@ -6,7 +6,7 @@ import {
   parseDowngradeTarget,
   refusalToDowngrade,
 } from '../../../src/member/membership/downgrade.js';
-import { isEtcdError } from '../../../src/proto/errors.js';
+import { isEtcdError } from '../../../src/protocol/proto/errors.js';
 import { clusterOf, member } from './support.js';
 
 describe('a downgrade', () => {

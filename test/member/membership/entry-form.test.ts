@@ -1,19 +1,19 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { decodeLoggedRequest } from '../../../src/member/apply/store-request.js';
 import {
   attributesEntry,
   entryForm,
   versionEntry,
 } from '../../../src/member/membership/entry-form.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
-import { Request } from '../../../src/proto/gen/etcdserverpb/etcdserver.js';
-import { InternalRaftRequest } from '../../../src/proto/gen/etcdserverpb/raft_internal.js';
+import { Request } from '../../../src/protocol/proto/gen/etcdserverpb/etcdserver.js';
+import { InternalRaftRequest } from '../../../src/protocol/proto/gen/etcdserverpb/raft_internal.js';
 import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
-} from '../../../src/proto/gen/membershippb/membership.js';
-import type { InternalRequest } from '../../../src/proto/hot/internal-request.js';
+} from '../../../src/protocol/proto/gen/membershippb/membership.js';
+import type { InternalRequest } from '../../../src/protocol/proto/hot/internal-request.js';
 import { readWal } from '../../../src/storage/wal/reader.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';
 import { tempDir } from '../../support/temp-dir.js';

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { additionContext } from '../../../src/member/membership/change-context.js';
 import { Cluster } from '../../../src/member/membership/cluster.js';
 import { MembershipChanges } from '../../../src/member/membership-changes.js';
@@ -7,7 +8,6 @@ import {
   MAX_PENDING_REQUESTS,
   PendingRequests,
 } from '../../../src/member/proposals/pending-requests.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
 import { encodeConfChange } from '../../../src/raft/confchange/codec.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import type { RawNode } from '../../../src/raft/raw-node.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { Cluster } from '../../../src/member/membership/cluster.js';
 import { Proposals } from '../../../src/member/proposals/proposals.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
 import { NONE } from '../../../src/raft/types.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 

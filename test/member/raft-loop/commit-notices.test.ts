@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { CommitNotices } from '../../../src/member/raft-loop/commit-notices.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
 import { EntryType, type Message, MessageType, newMessage } from '../../../src/raft/types.js';
 
 function setUp(isChanging = false) {

@@ -1,9 +1,9 @@
 import { silentLogger } from '../../../src/base/logger.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { RaftLoop } from '../../../src/member/raft-loop/raft-loop.js';
 import type { StateMachine } from '../../../src/member/raft-loop/state-machine.js';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
 import { decodeConfChange } from '../../../src/raft/confchange/codec.js';
 import { MemoryStorage } from '../../../src/raft/memory-storage.js';
 import { RawNode } from '../../../src/raft/raw-node.js';

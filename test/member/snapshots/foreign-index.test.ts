@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import type { LocalMember } from '../../../src/member/local-member.js';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { BackendSnapshot } from '../../../src/storage/backend/backend.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 import { MemoryCluster } from '../../support/memory-cluster.js';

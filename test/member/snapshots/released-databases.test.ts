@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { snapshotDatabaseName } from '../../../src/storage/snap/snapshot-file.js';
 import { newDisks, startMember } from '../../support/in-memory-member.js';
 

@@ -1,21 +1,21 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../../src/base/bytes.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Caller } from '../../../src/member/auth/caller.js';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
-import { etcdError } from '../../../src/proto/errors.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import {
   WatchCancelRequest,
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../../../src/proto/services.js';
-import type { Callers } from '../../../src/services/callers.js';
-import { LocalStream } from '../../../src/services/local-stream.js';
-import { watchService } from '../../../src/services/watch-service.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
+import type { Callers } from '../../../src/server/services/callers.js';
+import { LocalStream } from '../../../src/server/services/local-stream.js';
+import { watchService } from '../../../src/server/services/watch-service.js';
 import { openToAll } from '../../support/callers.js';
 
 const encode = (requestUnion: WatchRequest['requestUnion']) =>

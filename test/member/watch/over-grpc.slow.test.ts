@@ -4,8 +4,8 @@ import {
   WatchCreateRequest,
   type WatchRequest,
   WatchResponse,
-} from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import { SERVICES } from '../../../src/proto/services.js';
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { RawStream } from '../../support/raw-stream.js';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import type { Random } from '../../../src/base/platform/random/random.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { WatchStream } from '../../../src/member/watch/watch-stream.js';
-import type { Random } from '../../../src/platform/random.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { openTestHub, showEvent, type TestHub, watch } from './support.js';
 

@@ -1,10 +1,14 @@
 import { onTestFinished } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { WatchHub, type WatchHubOptions } from '../../../src/member/watch/watch-hub.js';
 import type { WatchMessage, WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { WatcherOptions } from '../../../src/member/watch/watcher-options.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { Event, Event_EventType as EventType, KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+import {
+  Event,
+  Event_EventType as EventType,
+  KeyValue,
+} from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { openTestStore } from '../../storage/mvcc/support.js';
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
 import { WATCH_STREAM_CAPACITY, type WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { WatcherOptions } from '../../../src/member/watch/watcher-options.js';
-import { Event, Event_EventType } from '../../../src/proto/gen/mvccpb/kv.js';
+import { Event, Event_EventType } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { openTestStore } from '../../storage/mvcc/support.js';
 

@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/platform/random.js';
+import type { Random } from '../../../src/base/platform/random/random.js';
 import { decodeConfChange } from '../../../src/raft/confchange/codec.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import { RaftError } from '../../../src/raft/errors.js';

@@ -1,5 +1,5 @@
 import { silentLogger } from '../../../src/base/logger.js';
-import type { Random } from '../../../src/platform/random.js';
+import type { Random } from '../../../src/base/platform/random/random.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import type { MemoryStorage } from '../../../src/raft/memory-storage.js';
 

@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
-import { MetricRegistry } from '../../../src/metrics/registry.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { PAGE_SIZE } from '../../../src/platform/memory-file.js';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
-import { GrpcCode } from '../../../src/proto/errors.js';
+import { MetricRegistry } from '../../../src/base/metrics/registry.js';
+import { PAGE_SIZE } from '../../../src/base/platform/files/memory-file.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { openAuditFile } from '../../../src/server/audit/audit-file.js';
 import { AuditQueue } from '../../../src/server/audit/audit-queue.js';
 import { type AuditOutput, LineWriter } from '../../../src/server/audit/line-writer.js';

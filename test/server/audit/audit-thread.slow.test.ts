@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
-import { GrpcCode } from '../../../src/proto/errors.js';
+import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { AuditThread } from '../../../src/server/audit/audit-thread.js';
 import { RecordChunk } from '../../../src/server/audit/record-chunk.js';
 import type { LogRotation } from '../../../src/server/config/log-rotation.js';
+import { logKeeper } from '../../protocol/tls/server/world.js';
 import { binaryPath } from '../../support/binary.js';
 import { logLines, startEtcdProcess } from '../../support/etcd-process.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { logKeeper } from '../../tls/world.js';
 
 const CALLER = Buffer.from(',"user":"u"');
 

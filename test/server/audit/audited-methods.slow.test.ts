@@ -1,18 +1,22 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
-import type { IdentifiedCall, RpcMethod, UnaryHandler } from '../../../src/grpc/transport.js';
-import { MetricRegistry } from '../../../src/metrics/registry.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { etcdError } from '../../../src/proto/errors.js';
-import { SERVICES } from '../../../src/proto/services.js';
+import { MetricRegistry } from '../../../src/base/metrics/registry.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import type {
+  IdentifiedCall,
+  RpcMethod,
+  UnaryHandler,
+} from '../../../src/protocol/grpc/transport.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { auditedMethods } from '../../../src/server/audit/audit-log.js';
 import { AuditQueue } from '../../../src/server/audit/audit-queue.js';
 import { requestMembers } from '../../../src/server/audit/field-scan.js';
 import { LineWriter } from '../../../src/server/audit/line-writer.js';
 import { REQUEST_FIELDS } from '../../../src/server/audit/method-fields.js';
 import { auditMetrics } from '../../../src/server/metrics/service-metrics.js';
-import { guardedMethods } from '../../../src/services/checks.js';
+import { guardedMethods } from '../../../src/server/services/checks.js';
 
 const { kv } = SERVICES;
 

@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
-import { SERVICES } from '../../../src/proto/services.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
+import { pairFlags, startTls } from '../../protocol/tls/server/world.js';
 import { AuthCalls } from '../../support/auth-calls.js';
 import { type LeafOptions, TestAuthority } from '../../support/certificates.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { pairFlags, startTls } from '../../tls/world.js';
 
 const { kv, lease } = SERVICES;
 

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { LocalMember } from '../../../src/member/local-member.js';
 import type { PeerReceiver } from '../../../src/member/ports/peer-transport.js';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { CountedClock } from '../../support/counted-clock.js';
 import { newDisks, openInMemory } from '../../support/in-memory-member.js';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { LocalMember } from '../../../src/member/local-member.js';
-import { isEtcdError } from '../../../src/proto/errors.js';
-import { PutRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
+import { isEtcdError } from '../../../src/protocol/proto/errors.js';
+import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryCluster } from '../../support/memory-cluster.js';
 
 let cluster: MemoryCluster | undefined;

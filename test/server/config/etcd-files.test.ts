@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberUrl } from '../../../src/net/address.js';
+import type { MemberUrl } from '../../../src/protocol/net/address.js';
 import type { FileSettings } from './etcd-files/file-settings.js';
 import { REFUSED_FILES } from './etcd-files/refused.js';
 import { STRUCTURE_FILES } from './etcd-files/structure.js';

@@ -2,7 +2,9 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { CertificateSource } from '../../../src/protocol/tls/server/certificate-source.js';
+import type { ListenerTls } from '../../../src/protocol/tls/server/tls-acceptor.js';
 import {
   type ConnectionKind,
   ConnectionRoom,
@@ -10,8 +12,6 @@ import {
   RESERVED_DESCRIPTORS,
 } from '../../../src/server/http/connection-room.js';
 import { PortMultiplexer } from '../../../src/server/http/port-multiplexer.js';
-import { CertificateSource } from '../../../src/tls/certificate-source.js';
-import type { ListenerTls } from '../../../src/tls/tls-acceptor.js';
 import { TEST_CERTIFICATE, TEST_KEY } from '../../support/test-certificate.js';
 import { until } from '../../support/until.js';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MetricRegistry } from '../../../src/metrics/registry.js';
-import type { Clock, Timer } from '../../../src/platform/clock.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
+import { MetricRegistry } from '../../../src/base/metrics/registry.js';
+import type { Clock, Timer } from '../../../src/base/platform/time/clock.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   EventLoopMonitor,
   eventLoopMetrics,

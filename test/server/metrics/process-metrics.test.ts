@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MetricRegistry } from '../../../src/metrics/registry.js';
+import { MetricRegistry } from '../../../src/base/metrics/registry.js';
 import {
   ipOctets,
   processMetrics,

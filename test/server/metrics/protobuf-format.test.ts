@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { MetricRegistry } from '../../../src/metrics/registry.js';
-import { BinaryReader } from '../../../src/proto/wire/reader.js';
+import { MetricRegistry } from '../../../src/base/metrics/registry.js';
+import { BinaryReader } from '../../../src/protocol/proto/wire/reader.js';
 import { metricsProtobuf } from '../../../src/server/metrics/protobuf-format.js';
 
 type Message = Record<number, (number | string | Message)[]>;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { CallContext } from '../../../src/grpc/transport.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { GrpcCode } from '../../../src/proto/errors.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import type { CallContext } from '../../../src/protocol/grpc/transport.js';
+import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { resolveFeatureGates } from '../../../src/server/config/feature-gates.js';
 import { createRpcMetrics } from '../../../src/server/metrics/rpc-metrics.js';
 import {

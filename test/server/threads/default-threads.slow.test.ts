@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { defaultThreads } from '../../../src/server/config/default-threads.js';
 import { MAX_LOCAL_CONNECTIONS } from '../../../src/server/threads/overflow-transport.js';
+import { pairFlags } from '../../protocol/tls/server/world.js';
 import { binaryPath } from '../../support/binary.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { logLines, spawnEtcd } from '../../support/etcd-process.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { pairFlags } from '../../tls/world.js';
 
 /** A gRPC message with a PutRequest for the key `k`. */
 const PUT = Buffer.from([0, 0, 0, 0, 3, 0x0a, 1, 0x6b]);

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
-import { SERVICES } from '../../../src/proto/services.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
+import { pairFlags, replacePair } from '../../protocol/tls/server/world.js';
 import { AuthCalls } from '../../support/auth-calls.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { logLines, startEtcdProcess } from '../../support/etcd-process.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { pairFlags, replacePair } from '../../tls/world.js';
 
 const { kv } = SERVICES;
 const KEY = Buffer.from('key');

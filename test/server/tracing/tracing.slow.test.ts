@@ -1,9 +1,12 @@
 import { createServer } from 'node:net';
 import { Client, credentials, Metadata, Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { PutRequest, WatchCreateRequest } from '../../../src/proto/gen/etcdserverpb/rpc.js';
-import type { RpcDefinition } from '../../../src/proto/services.js';
-import { SERVICES } from '../../../src/proto/services.js';
+import {
+  PutRequest,
+  WatchCreateRequest,
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RpcDefinition } from '../../../src/protocol/proto/services.js';
+import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { listenOnLoopback } from '../../support/loopback.js';
 import { type CollectedSpan, TraceCollector } from '../../support/trace-collector.js';

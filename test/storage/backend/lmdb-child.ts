@@ -8,7 +8,7 @@
  * is on disk.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { KEPT_ROWS, rowKey } from './lmdb-child-rows.js';
 

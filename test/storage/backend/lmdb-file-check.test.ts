@@ -1,8 +1,8 @@
 import { chmod, copyFile, mkdir, open, readFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackendOpenError } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { checkLmdbFile } from '../../../src/storage/backend/lmdb-file-check.js';

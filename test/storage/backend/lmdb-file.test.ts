@@ -1,9 +1,9 @@
 import { readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Row } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { LmdbFile } from '../../../src/storage/backend/lmdb-file.js';

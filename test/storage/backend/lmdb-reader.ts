@@ -1,6 +1,6 @@
 /** Pins an LMDB file as an offline tool does, and runs until its parent disconnects. */
 
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { pinLmdbFile } from '../../../src/storage/backend/lmdb-pin.js';
 
 const NEVER_IDLE_MILLIS = 1e9;

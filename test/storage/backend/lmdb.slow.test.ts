@@ -1,16 +1,16 @@
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { openDatabase } from '../../../src/offline/database.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BackendSnapshot } from '../../../src/storage/backend/backend.js';
 import { MAX_BUFFERED_OPERATIONS } from '../../../src/storage/backend/commit-queue.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { LmdbEnvironment, MAX_SNAPSHOTS } from '../../../src/storage/backend/lmdb-environment.js';
 import { checkLmdbFile } from '../../../src/storage/backend/lmdb-file-check.js';
 import { MAX_WHOLE_ROWS, WRITTEN_AHEAD_KEY } from '../../../src/storage/backend/written-ahead.js';
+import { openDatabase } from '../../../src/tools/offline/database/database.js';
 import { makeTempDir, tempDir } from '../../support/temp-dir.js';
 import { describeBackend } from './suite.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { MemoryBackend, MemoryDisk } from '../../../src/storage/backend/memory.js';
 import { describeBackend } from './suite.js';
 

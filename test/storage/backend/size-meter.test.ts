@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { tempDir } from '../../support/temp-dir.js';

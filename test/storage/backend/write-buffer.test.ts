@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { MAX_ARENA_VALUE_BYTES } from '../../../src/storage/backend/value-arena.js';
 import { makeTempDir } from '../../support/temp-dir.js';

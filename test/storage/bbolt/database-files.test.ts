@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import type { RowBatch } from '../../../src/storage/backend/backend.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 import { backendImageSource } from '../../../src/storage/bbolt/backend-image.js';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BackendSnapshot, Bucket, Row } from '../../../src/storage/backend/backend.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { backendImageSource } from '../../../src/storage/bbolt/backend-image.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { decodeBranch } from '../../../src/storage/bbolt/branch.js';
 import { BLOCK_BYTES, planImage, writeImage } from '../../../src/storage/bbolt/image.js';

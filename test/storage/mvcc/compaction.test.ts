@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { silentCounter } from '../../../src/base/metrics.js';
-import { etcdError } from '../../../src/proto/errors.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { silentMvccMetrics } from '../../../src/storage/mvcc/metrics.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { del, get, openClosingStore, put, show, stateAt } from './support.js';

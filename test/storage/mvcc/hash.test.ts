@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { etcdError } from '../../../src/proto/errors.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { del, openTestStore, put, type TestStore } from './support.js';
 

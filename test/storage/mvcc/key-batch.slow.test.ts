@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
 import { KeyBatch } from '../../../src/storage/mvcc/key-batch.js';
 
 /** Checks the order in which a batch returns the positions of these keys. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Backend } from '../../../src/storage/backend/backend.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
 import { IDLE_PASSES } from '../../../src/storage/mvcc/idle-leaves.js';
 import {
   DeletedRevision,

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { finish } from '../../../src/base/steps.js';
-import { KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { MemoryBackend, type MemoryDisk } from '../../../src/storage/backend/memory.js';
 import { IDLE_PASSES } from '../../../src/storage/mvcc/idle-leaves.js';
 import { MvccStore } from '../../../src/storage/mvcc/store.js';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
 import { KeyIndex } from '../../../src/storage/mvcc/key-index.js';
 import { RestoredRows } from '../../../src/storage/mvcc/restored-rows.js';
 

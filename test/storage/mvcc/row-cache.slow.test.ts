@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { encodeKeyValue } from '../../../src/proto/hot/key-value.js';
-import { rangeKeyValueSize, writeRangeKeyValue } from '../../../src/proto/hot/range.js';
+import { encodeKeyValue } from '../../../src/protocol/proto/hot/key-value.js';
+import { rangeKeyValueSize, writeRangeKeyValue } from '../../../src/protocol/proto/hot/range.js';
 import {
   MAX_CACHED_ROW_BYTES,
   ROW_CACHE_BYTES,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
-import { etcdError } from '../../../src/proto/errors.js';
-import { KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { snapshotRows } from '../../../src/storage/backend/row-source.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';

@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest';
 import { type KeyText, keyText } from '../../../src/base/bytes.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import type { Clock } from '../../../src/platform/clock.js';
-import { KeyValue } from '../../../src/proto/gen/mvccpb/kv.js';
+import type { Clock } from '../../../src/base/platform/time/clock.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { Backend } from '../../../src/storage/backend/backend.js';
 import { MemoryBackend, type MemoryDisk } from '../../../src/storage/backend/memory.js';
 import { MvccStore, type MvccStoreOptions } from '../../../src/storage/mvcc/store.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { SnapError } from '../../../src/storage/snap/snap-error.js';
 import {
   decodeSnapshotFile,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { isTorn, paddingOf } from '../../../src/storage/wal/frame.js';
 import { RecordEncoder } from '../../../src/storage/wal/record-encoder.js';
 import { readRecords } from '../../../src/storage/wal/record-reader.js';

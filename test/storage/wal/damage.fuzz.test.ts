@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import {
   readWal,
   validSnapshots,

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { Snapshotter } from '../../../src/storage/snap/snapshotter.js';
 import { decodeV2Store } from '../../../src/storage/snap/v2-store-json.js';
 import {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { newestSnapshot, validSnapshots } from '../../../src/storage/wal/reader.js';
 import { createWriter, entry, state, VOTERS, WAL } from './support.js';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type CrashMode, MemoryFs } from '../../../src/platform/memory-fs.js';
-import type { Random } from '../../../src/platform/random.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { type CrashMode, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import type { Random } from '../../../src/base/platform/random/random.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { HardState } from '../../../src/storage/wal/record-types.js';
 import { isWalFault } from '../../../src/storage/wal/wal-error.js';
 import { createWriter, entry, reopen, state, texts } from './support.js';

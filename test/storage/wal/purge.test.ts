@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/platform/memory-fs.js';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { purgeOldest, removeSnapshotDatabasesBefore } from '../../../src/storage/wal/purge.js';
 import { createWriter, entries, putFile, readEntries, state, WAL } from './support.js';
 

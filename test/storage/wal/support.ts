@@ -1,7 +1,7 @@
 import { silentLogger } from '../../../src/base/logger.js';
-import type { Fs } from '../../../src/platform/fs.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import type { EntryFields } from '../../../src/proto/hot/entry.js';
+import type { Fs } from '../../../src/base/platform/files/fs.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import type { EntryFields } from '../../../src/protocol/proto/hot/entry.js';
 import { readWal, WAL_BEGINNING, type WalContents } from '../../../src/storage/wal/reader.js';
 import { encodeWalIdentity, type HardState } from '../../../src/storage/wal/record-types.js';
 import { readWalWithRepair } from '../../../src/storage/wal/repair.js';

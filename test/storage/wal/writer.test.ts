@@ -4,11 +4,11 @@ import { describe, expect, it } from 'vitest';
 import type { LogFields } from '../../../src/base/logger.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { silentGauge } from '../../../src/base/metrics.js';
-import { ManualClock } from '../../../src/platform/manual-clock.js';
-import { type FsOperation, MemoryFs } from '../../../src/platform/memory-fs.js';
-import { nodeClock } from '../../../src/platform/node-clock.js';
-import { nodeFs } from '../../../src/platform/node-fs.js';
-import { seededRandom } from '../../../src/platform/seeded-random.js';
+import { type FsOperation, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import {
   readWal,
   validSnapshots,

@@ -14,15 +14,15 @@ import {
   MAX_WINDOW_BYTES,
   Setting,
   writeFrameHeader,
-} from '../../../grpc/framing/frames.js';
-import { encodeHeader } from '../../../grpc/framing/hpack.js';
+} from '../../../protocol/grpc/framing/frames.js';
+import { encodeHeader } from '../../../protocol/grpc/framing/hpack.js';
 import {
   ConnectionError,
   checkLength,
   protocolError,
-} from '../../../grpc/http2/connection-error.js';
-import { type FrameSink, FrameSplitter } from '../../../grpc/http2/frame-splitter.js';
-import { type HeaderBlock, paddingOf } from '../../../grpc/http2/header-blocks.js';
+} from '../../../protocol/grpc/http2/connection-error.js';
+import { type FrameSink, FrameSplitter } from '../../../protocol/grpc/http2/frame-splitter.js';
+import { type HeaderBlock, paddingOf } from '../../../protocol/grpc/http2/header-blocks.js';
 import { ClientStream, type Headers, type StreamOwner } from './client-stream.js';
 import { ResponseHeaders } from './response-headers.js';
 

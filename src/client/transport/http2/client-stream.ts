@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { Http2Code } from '../../../grpc/framing/frames.js';
+import { Http2Code } from '../../../protocol/grpc/framing/frames.js';
 
 /** Header fields by name. The name of the status field is `:status`. */
 export type Headers = Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
-import { HeaderDecoder } from '../../../grpc/framing/hpack.js';
-import { connectionErrorOf, HeaderBlocks } from '../../../grpc/http2/header-blocks.js';
+import { HeaderDecoder } from '../../../protocol/grpc/framing/hpack.js';
+import { connectionErrorOf, HeaderBlocks } from '../../../protocol/grpc/http2/header-blocks.js';
 import type { Headers } from './client-stream.js';
 
 /** Maximum size of the headers of a response, in bytes. They include the error message. */

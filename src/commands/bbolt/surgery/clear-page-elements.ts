@@ -2,7 +2,7 @@ import { valueFlag } from '../../../base/flags/declaration.js';
 import { clampToSafe } from '../../../base/flags/flag-values.js';
 import type { ParsedArguments } from '../../../cli/args/flag-set.js';
 import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bbolt/surgery-command.js';
-import { clearElements } from '../../../offline/surgery/edit-pages.js';
+import { clearElements } from '../../../tools/offline/surgery/edit-pages.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,

@@ -4,8 +4,8 @@ import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
-import { leaseOf, valueBytesOf } from '../../../proto/hot/key-value.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { leaseOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 

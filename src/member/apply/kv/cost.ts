@@ -1,4 +1,8 @@
-import type { PutRequest, RequestOp, TxnRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
+import type {
+  PutRequest,
+  RequestOp,
+  TxnRequest,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** Estimated number of bytes that a put adds to the backend besides its key and value. */
 const PUT_OVERHEAD = 256;

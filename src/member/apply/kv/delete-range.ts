@@ -1,6 +1,6 @@
 import { keyText } from '../../../base/bytes.js';
 import type { Steps } from '../../../base/steps.js';
-import type { DeleteRangeRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
+import type { DeleteRangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 import type { WriteTransaction } from '../../../storage/mvcc/write-transaction.js';
 

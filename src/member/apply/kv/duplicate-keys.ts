@@ -1,6 +1,6 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
-import { etcdError } from '../../../proto/errors.js';
-import type { RequestOp } from '../../../proto/gen/etcdserverpb/rpc.js';
+import { etcdError } from '../../../protocol/proto/errors.js';
+import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyIntervals } from './key-intervals.js';
 
 /** The keys that a branch puts and deletes, including those of its nested transactions. */

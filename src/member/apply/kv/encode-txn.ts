@@ -1,13 +1,13 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
-import { encodeDeleteRangeResponse } from '../../../proto/hot/delete-range.js';
-import { encodeRevisionHeader } from '../../../proto/hot/header.js';
-import { encodePutResponse } from '../../../proto/hot/put.js';
-import { encodeRangeResponse } from '../../../proto/hot/range.js';
+import { encodeDeleteRangeResponse } from '../../../protocol/proto/hot/delete-range.js';
+import { encodeRevisionHeader } from '../../../protocol/proto/hot/header.js';
+import { encodePutResponse } from '../../../protocol/proto/hot/put.js';
+import { encodeRangeResponse } from '../../../protocol/proto/hot/range.js';
 import {
   type EncodedResponse,
   encodeOnePutResponse,
   encodeTxnResponse,
-} from '../../../proto/hot/txn.js';
+} from '../../../protocol/proto/hot/txn.js';
 import type { BranchResult, OperationResult } from './txn.js';
 
 /**

@@ -1,4 +1,4 @@
-import type { RequestOp, TxnRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
+import type { RequestOp, TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /**
  * Whether a transaction only reads, so that it need not go through the log: every operation of both

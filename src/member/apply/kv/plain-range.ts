@@ -3,13 +3,13 @@ import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
-import { encodeRangeResponse, encodeRangeRow } from '../../../proto/hot/range.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeRangeResponse, encodeRangeRow } from '../../../protocol/proto/hot/range.js';
 import {
   RangeBuilder,
   REFERENCE_BYTES,
   type SplitMessage,
-} from '../../../proto/hot/range-builder.js';
+} from '../../../protocol/proto/hot/range-builder.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import { hasFilters, type RangeBounds } from './range.js';
 

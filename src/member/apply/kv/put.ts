@@ -1,7 +1,7 @@
 import { keyText } from '../../../base/bytes.js';
-import { etcdError } from '../../../proto/errors.js';
-import type { PutRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
-import { leaseOf, valueBytesOf } from '../../../proto/hot/key-value.js';
+import { etcdError } from '../../../protocol/proto/errors.js';
+import type { PutRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { leaseOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 import type { WriteTransaction } from '../../../storage/mvcc/write-transaction.js';

@@ -4,8 +4,8 @@ import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
-import { valueBytesOf, withoutValue } from '../../../proto/hot/key-value.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { valueBytesOf, withoutValue } from '../../../protocol/proto/hot/key-value.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import {

@@ -5,10 +5,10 @@ import {
   type RangeRequest,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
-import { appendRangeKeyValue, appendRangeSummary } from '../../../proto/hot/range.js';
-import { fieldOf } from '../../../proto/message-table.js';
-import { MessagePieces } from '../../../proto/wire/message-pieces.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { appendRangeKeyValue, appendRangeSummary } from '../../../protocol/proto/hot/range.js';
+import { fieldOf } from '../../../protocol/proto/message-table.js';
+import { MessagePieces } from '../../../protocol/proto/wire/message-pieces.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import { isPlainRange } from './plain-range.js';

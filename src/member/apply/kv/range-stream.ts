@@ -2,9 +2,9 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import {
   type RangeRequest,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
-import { withoutValue } from '../../../proto/hot/key-value.js';
-import { bytesFieldsSize } from '../../../proto/wire/fields.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { withoutValue } from '../../../protocol/proto/hot/key-value.js';
+import { bytesFieldsSize } from '../../../protocol/proto/wire/fields.js';
 import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
 import type { RangeEnd } from '../../../storage/mvcc/key-range.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { NumberTable } from '../../../base/number-table.js';
-import { valueBytesOf, withoutValue } from '../../../proto/hot/key-value.js';
+import { valueBytesOf, withoutValue } from '../../../protocol/proto/hot/key-value.js';
 
 /** Small rows are copied into blocks of this size. */
 const BLOCK_BYTES = 256 * 1024;

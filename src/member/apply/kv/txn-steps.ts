@@ -1,9 +1,13 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
-import type { Compare, RangeRequest, TxnRequest } from '../../../proto/gen/etcdserverpb/rpc.js';
-import { encodeRevisionHeader } from '../../../proto/hot/header.js';
-import { encodeRangeResponse } from '../../../proto/hot/range.js';
-import { appendTxnResponse, beginTxnResponse } from '../../../proto/hot/txn.js';
-import type { MessagePieces } from '../../../proto/wire/message-pieces.js';
+import type {
+  Compare,
+  RangeRequest,
+  TxnRequest,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeRevisionHeader } from '../../../protocol/proto/hot/header.js';
+import { encodeRangeResponse } from '../../../protocol/proto/hot/range.js';
+import { appendTxnResponse, beginTxnResponse } from '../../../protocol/proto/hot/txn.js';
+import type { MessagePieces } from '../../../protocol/proto/wire/message-pieces.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import { compareAbsent, compareEntry } from './compare.js';
 import { AT_ONCE, executeRangeWithin } from './range.js';

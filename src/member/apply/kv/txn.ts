@@ -1,12 +1,12 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { finish, type Steps } from '../../../base/steps.js';
-import { etcdError } from '../../../proto/errors.js';
+import { etcdError } from '../../../protocol/proto/errors.js';
 import type {
   PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { FROM_KEY } from '../../../storage/mvcc/key-range.js';
 import type { MvccReader } from '../../../storage/mvcc/reader.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';

@@ -1,4 +1,4 @@
-import { etcdError, GrpcCode, RpcError } from '../../../proto/errors.js';
+import { etcdError, GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -7,7 +7,7 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
   type TxnRequest,
-} from '../../../proto/gen/etcdserverpb/rpc.js';
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { checkDuplicateKeys } from './duplicate-keys.js';
 import { hasDefaultOrder, hasFilters } from './range.js';
 

@@ -12,9 +12,9 @@ import { applyTxn } from '../../../../src/member/apply/kv/txn.js';
 import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../../src/proto/gen/etcdserverpb/rpc.js';
-import { encodeDeleteRangeResponse } from '../../../../src/proto/hot/delete-range.js';
-import type { MessagePieces } from '../../../../src/proto/wire/message-pieces.js';
+} from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeDeleteRangeResponse } from '../../../../src/protocol/proto/hot/delete-range.js';
+import type { MessagePieces } from '../../../../src/protocol/proto/wire/message-pieces.js';
 import { openTestStore, type TestStore } from '../../../storage/mvcc/support.js';
 import { Client, op, range, txn } from './support.js';
 

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import {
   encodeNewestRow,
   encodePlainRange,
   isPlainRange,
 } from '../../../../src/member/apply/kv/plain-range.js';
 import { AT_ONCE, executeRange } from '../../../../src/member/apply/kv/range.js';
-import { seededRandom } from '../../../../src/platform/seeded-random.js';
-import type { RangeRequest } from '../../../../src/proto/gen/etcdserverpb/rpc.js';
-import { encodeRangeResponse } from '../../../../src/proto/hot/range.js';
-import type { SplitMessage } from '../../../../src/proto/hot/range-builder.js';
+import type { RangeRequest } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeRangeResponse } from '../../../../src/protocol/proto/hot/range.js';
+import type { SplitMessage } from '../../../../src/protocol/proto/hot/range-builder.js';
 import type { MvccReader } from '../../../../src/storage/mvcc/reader.js';
 import { openClosingStore } from '../../../storage/mvcc/support.js';
 import { Client, range } from './support.js';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { putCost, txnCost } from '../../../../src/member/apply/kv/cost.js';
-import { etcdError } from '../../../../src/proto/errors.js';
-import { KeyValue } from '../../../../src/proto/gen/mvccpb/kv.js';
+import { etcdError } from '../../../../src/protocol/proto/errors.js';
+import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { openTestStore, TestLeases, type TestStore } from '../../../storage/mvcc/support.js';
 import { Client, keyValues, NEVER, op, put, txn } from './support.js';
 

@@ -8,9 +8,9 @@ import { readTxnInSteps } from '../../../../src/member/apply/kv/txn-steps.js';
 import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../../src/proto/gen/etcdserverpb/rpc.js';
-import { encodeRangeResponse } from '../../../../src/proto/hot/range.js';
-import type { MessagePieces } from '../../../../src/proto/wire/message-pieces.js';
+} from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeRangeResponse } from '../../../../src/protocol/proto/hot/range.js';
+import type { MessagePieces } from '../../../../src/protocol/proto/wire/message-pieces.js';
 import { openTestStore, type TestStore } from '../../../storage/mvcc/support.js';
 import { Client, compare, op, range, txn } from './support.js';
 

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type RangeChunk, RangeStream } from '../../../../src/member/apply/kv/range-stream.js';
 import { checkRangeStreamRequest } from '../../../../src/member/apply/kv/validate.js';
-import { etcdError, GrpcCode } from '../../../../src/proto/errors.js';
+import { etcdError, GrpcCode } from '../../../../src/protocol/proto/errors.js';
 import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
-} from '../../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { openTestStore, type TestStore } from '../../../storage/mvcc/support.js';
 import { Client, keys, keyValues, range } from './support.js';
 

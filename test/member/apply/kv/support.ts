@@ -26,8 +26,8 @@ import {
   RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from '../../../../src/proto/gen/etcdserverpb/rpc.js';
-import { KeyValue } from '../../../../src/proto/gen/mvccpb/kv.js';
+} from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../../src/storage/mvcc/store.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');

@@ -9,14 +9,14 @@ import {
   HalfAppliedTxnError,
 } from '../../../../src/member/apply/kv/txn.js';
 import { checkTxnRequest } from '../../../../src/member/apply/kv/validate.js';
-import { etcdError } from '../../../../src/proto/errors.js';
+import { etcdError } from '../../../../src/protocol/proto/errors.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
   type RequestOp,
   TxnResponse,
-} from '../../../../src/proto/gen/etcdserverpb/rpc.js';
+} from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { openTestStore, type TestStore } from '../../../storage/mvcc/support.js';
 import { ALWAYS, Client, compare, keys, keyValues, NEVER, op, txn } from './support.js';
 

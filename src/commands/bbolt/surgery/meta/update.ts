@@ -11,7 +11,7 @@ import {
   CHANGEABLE_FIELDS,
   type ChangeableField,
   updateMeta,
-} from '../../../../offline/surgery/edit-meta.js';
+} from '../../../../tools/offline/surgery/edit-meta.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,

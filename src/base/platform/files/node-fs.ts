@@ -1,0 +1,309 @@
+import * as fs from 'node:fs';
+import * as fsPromises from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { isErrno } from '../errno.js';
+import type { FileHandle, FileStat, Fs, OpenOptions, WriteOptions } from './fs.js';
+import { WritePace } from './write-pace.js';
+
+const DEFAULT_FILE_MODE = 0o600;
+const PERMISSION_BITS = 0o7777;
+
+/**
+ * O_DSYNC saves a second trip through the thread pool. Compared with write and fdatasync, it
+ * achieves 10 to 33 percent more 300-byte appends per second. O_DSYNC is used only on Linux, where
+ * it is known to flush the drive's cache as well.
+ */
+const HAS_DURABLE_WRITES = process.platform === 'linux' && fs.constants.O_DSYNC !== undefined;
+/**
+ * Maximum length of a write that may block this thread. Longer writes contain many requests. They
+ * go through the thread pool, so that this thread can process further requests in the meantime.
+ */
+const MAX_DIRECT_BYTES = 4096;
+
+/**
+ * The file system of the machine. Uses file descriptors directly, because that is faster than
+ * Node's FileHandle.
+ */
+export const nodeFs: Fs = {
+  async open(path, options) {
+    const descriptor = await openDescriptor(path, options);
+    if (options.durableWrites !== true) return new NodeFileHandle(path, descriptor, false);
+    return HAS_DURABLE_WRITES
+      ? new DurableFileHandle(path, descriptor)
+      : new NodeFileHandle(path, descriptor, true);
+  },
+
+  async readDirectory(path) {
+    const names = await fsPromises.readdir(path, { encoding: 'buffer' });
+    return names.sort(Buffer.compare).map((name) => name.toString('utf8'));
+  },
+
+  async makeDirectory(path, options = {}) {
+    if (options.recursive === true) await makeMissing(resolve(path), options.mode);
+    else await fsPromises.mkdir(path, options);
+  },
+
+  rename: (from, to) => fsPromises.rename(from, to),
+  link: (from, to) => fsPromises.link(from, to),
+  remove: (path) => fsPromises.unlink(path),
+  removeTree: (path) => fsPromises.rm(path, { recursive: true, force: true }),
+
+  async stat(path) {
+    try {
+      return fileStat(await fsPromises.stat(path));
+    } catch (error) {
+      if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined;
+      throw error;
+    }
+  },
+
+  async changedMillis(path) {
+    try {
+      return (await fsPromises.stat(path)).ctimeMs;
+    } catch (error) {
+      if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined;
+      throw error;
+    }
+  },
+
+  async availableBytes(path) {
+    const { bavail, bsize } = await fsPromises.statfs(path);
+    return bavail * bsize;
+  },
+
+  async syncDirectory(path) {
+    const directory = await fsPromises.open(path, 'r');
+    try {
+      await directory.sync();
+    } finally {
+      await directory.close();
+    }
+  },
+};
+
+/**
+ * Creates a directory and its missing parents. Node's recursive `mkdir` reports ENOENT on a
+ * read-only file system and never returns for paths below /proc.
+ */
+async function makeMissing(path: string, mode: number | undefined): Promise<void> {
+  try {
+    await fsPromises.mkdir(path, mode);
+  } catch (error) {
+    if (isErrno(error, 'ENOENT') && dirname(path) !== path) {
+      await makeMissing(dirname(path), mode);
+      await fsPromises.mkdir(path, mode).catch(unlessDirectory(path));
+      return;
+    }
+    await unlessDirectory(path)(error);
+  }
+}
+
+/**
+ * Returns a handler that ignores an error if the directory exists. Another process may have created
+ * the directory, or it may already exist on a read-only file system.
+ */
+function unlessDirectory(path: string): (error: unknown) => Promise<void> {
+  return async (error) => {
+    const stats = await fsPromises.stat(path).catch(() => undefined);
+    if (stats?.isDirectory() !== true) throw error;
+  };
+}
+
+class NodeFileHandle implements FileHandle {
+  readonly path: string;
+  readonly #descriptor: number;
+  readonly #syncAfterWrite: boolean;
+
+  constructor(path: string, descriptor: number, syncAfterWrite: boolean) {
+    this.path = path;
+    this.#descriptor = descriptor;
+    this.#syncAfterWrite = syncAfterWrite;
+  }
+
+  async read(
+    position: number,
+    length: number,
+    memory: Buffer = Buffer.allocUnsafe(length),
+  ): Promise<Buffer> {
+    const buffer = memory.subarray(0, length);
+    let filled = 0;
+    while (filled < length) {
+      const count = await this.#readSome(buffer, filled, position + filled);
+      if (count === 0) break;
+      filled += count;
+    }
+    return buffer.subarray(0, filled);
+  }
+
+  write(buffers: readonly Uint8Array[], position: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const done = this.#settle(resolve, reject);
+      const written: Done = (error) => (error ? done(error) : fs.fdatasync(this.#descriptor, done));
+      writeAll(this.#descriptor, buffers, position, this.#syncAfterWrite ? written : done);
+    });
+  }
+
+  datasync(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      fs.fdatasync(this.#descriptor, this.#settle(resolve, reject));
+    });
+  }
+
+  sync(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      fs.fsync(this.#descriptor, this.#settle(resolve, reject));
+    });
+  }
+
+  truncate(length: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      fs.ftruncate(this.#descriptor, length, this.#settle(resolve, reject));
+    });
+  }
+
+  size(): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.fstat(this.#descriptor, (error, stats) => (error ? reject(error) : resolve(stats.size)));
+    });
+  }
+
+  close(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      fs.close(this.#descriptor, (error) => (error ? reject(error) : resolve()));
+    });
+  }
+
+  /**
+   * Adds the path to errors, because Node's errors for open descriptors do not contain the path.
+   */
+  #settle(resolve: () => void, reject: (error: Error) => void): Done {
+    return (error) => (error ? reject(withPath(error, this.path)) : resolve());
+  }
+
+  #readSome(buffer: Buffer, offset: number, position: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.read(this.#descriptor, buffer, offset, buffer.length - offset, position, (error, count) =>
+        error ? reject(withPath(error, this.path)) : resolve(count),
+      );
+    });
+  }
+}
+
+/**
+ * A file whose writes are durable when their promise resolves. Short writes with `mayBlock` are
+ * made directly in this thread if the disk is fast. A trip to the thread pool needs two thread
+ * switches, which take longer than a write to a fast disk. On a machine with few processors, each
+ * switch may also have to wait for a free processor. If the disk becomes slow, {@link WritePace}
+ * detects this after a few writes, and later writes go through the thread pool.
+ */
+class DurableFileHandle extends NodeFileHandle {
+  readonly #descriptor: number;
+  readonly #pace = new WritePace();
+
+  constructor(path: string, descriptor: number) {
+    super(path, descriptor, false);
+    this.#descriptor = descriptor;
+  }
+
+  override async write(
+    buffers: readonly Uint8Array[],
+    position: number,
+    { mayBlock = false }: WriteOptions = {},
+  ): Promise<void> {
+    const [first] = buffers;
+    const isShort = buffers.length === 1 && first !== undefined && first.length <= MAX_DIRECT_BYTES;
+    const started = performance.now();
+    if (mayBlock && isShort && this.#pace.isFast) {
+      const written = this.#writeNow(first, position);
+      if (written < first.length) await super.write([first.subarray(written)], position + written);
+    } else {
+      await super.write(buffers, position);
+    }
+    this.#pace.note(performance.now() - started);
+  }
+
+  #writeNow(bytes: Uint8Array, position: number): number {
+    try {
+      return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
+    } catch (error) {
+      throw withPath(error as NodeJS.ErrnoException, this.path);
+    }
+  }
+}
+
+function withPath(error: NodeJS.ErrnoException, path: string): NodeJS.ErrnoException {
+  error.path ??= path;
+  return error;
+}
+
+/** Maximum number of buffers in one writev call (IOV_MAX on Linux). */
+const MAX_VECTORS = 1024;
+
+type Done = (error: NodeJS.ErrnoException | null) => void;
+
+/**
+ * Writes all buffers. The system may write only a part, so the rest is written with further calls.
+ */
+function writeAll(
+  descriptor: number,
+  buffers: readonly Uint8Array[],
+  position: number,
+  done: Done,
+): void {
+  const first = buffers[0];
+  if (first === undefined) {
+    done(null);
+  } else if (buffers.length === 1) {
+    fs.write(descriptor, first, 0, first.length, position, (error, written) => {
+      if (error) done(error);
+      else if (written === first.length) done(null);
+      else writeAll(descriptor, [first.subarray(written)], position + written, done);
+    });
+  } else {
+    const batch = buffers.slice(0, MAX_VECTORS);
+    fs.writev(descriptor, batch, position, (error, written) => {
+      if (error) done(error);
+      else writeAll(descriptor, dropBytes(buffers, written), position + written, done);
+    });
+  }
+}
+
+/** Returns `buffers` without their first `count` bytes. */
+function dropBytes(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
+  const rest: Uint8Array[] = [];
+  let drop = count;
+  for (const buffer of buffers) {
+    if (drop >= buffer.length) drop -= buffer.length;
+    else {
+      rest.push(drop === 0 ? buffer : buffer.subarray(drop));
+      drop = 0;
+    }
+  }
+  return rest;
+}
+
+function openDescriptor(path: string, options: OpenOptions): Promise<number> {
+  return new Promise((resolve, reject) => {
+    fs.open(path, openFlags(options), options.mode ?? DEFAULT_FILE_MODE, (error, descriptor) =>
+      error ? reject(error) : resolve(descriptor),
+    );
+  });
+}
+
+function openFlags(options: OpenOptions): number {
+  const { O_RDONLY, O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC } = fs.constants;
+  let flags = options.write ? (options.read ? O_RDWR : O_WRONLY) : O_RDONLY;
+  if (options.create || options.exclusive) flags |= O_CREAT;
+  if (options.exclusive) flags |= O_EXCL;
+  if (options.durableWrites && HAS_DURABLE_WRITES) flags |= fs.constants.O_DSYNC;
+  if (options.truncate) flags |= O_TRUNC;
+  return flags;
+}
+
+function fileStat(stats: fs.Stats): FileStat {
+  return {
+    size: stats.size,
+    isDirectory: stats.isDirectory(),
+    mode: stats.mode & PERMISSION_BITS,
+  };
+}

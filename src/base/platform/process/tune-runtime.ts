@@ -1,0 +1,31 @@
+import { setFlagsFromString } from 'node:v8';
+import { useNativeCrc32c } from '../../crc32c.js';
+import { loadNativeCrc32c } from './native-crc32c.js';
+
+/**
+ * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
+ * several small buffers, so with the default of 8 KiB Node.js would create a new pool every few
+ * requests.
+ */
+const BUFFER_POOL_BYTES = 64 * 1024;
+
+/**
+ * Tunes global Node.js settings for a server. Call it only in a process that runs nothing but the
+ * server.
+ */
+export function tuneRuntime(): void {
+  Buffer.poolSize = BUFFER_POOL_BYTES;
+  useNativeCrc32c(loadNativeCrc32c());
+  // Node.js defines these globals with getters, which V8 calls on every access. Replace them with
+  // plain properties, which V8 treats as constants.
+  for (const name of ['Buffer', 'performance'] as const) {
+    Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
+  }
+  // If many requests are in flight during a garbage collection, V8 may conclude that request
+  // objects are long-lived and allocate all later ones in the old generation. Their buffers then
+  // stay in memory until a full collection, which costs time and about 100 MB under load.
+  setFlagsFromString('--no-allocation-site-pretenuring');
+  // A request passes through many small functions. Doubling V8's default inlining budget saves
+  // about 5 % of the CPU time of a write.
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
+}

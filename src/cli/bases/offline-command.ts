@@ -1,0 +1,28 @@
+import type { Flags } from '../../base/flags/declaration.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { createPrinter } from '../printers/create-printer.js';
+import { type Printer, UnsupportedFormatError } from '../printers/printer.js';
+import { BaseCommand } from './base-command.js';
+
+/** Base of the commands that work on files and need no server. */
+export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand<Declared> {
+  // oclif collects inherited static properties for its manifest, but stops at the first class that
+  // declares none. This class therefore has to declare a static property.
+  static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
+
+  /**
+   * Runs `work` and prints its result in the requested format.
+   * @throws CommandFailure; an unknown format is rejected before `work` starts
+   */
+  protected async print(work: (printer: Printer) => Promise<Uint8Array>): Promise<void> {
+    const { hex } = this.parsedArguments.flags;
+    const format = this.requireFormat();
+    try {
+      this.terminal.out(await work(await createPrinter(format, hex === true)));
+    } catch (error) {
+      if (!(error instanceof UnsupportedFormatError)) throw error;
+      throw new CommandFailure(ExitCode.BadFeature, error.message);
+    }
+  }
+}

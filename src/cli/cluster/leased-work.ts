@@ -1,0 +1,54 @@
+import { aborted } from '../../base/aborted.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Client } from '../../client/client.js';
+import type { Session as Lease } from '../../client/concurrency/session.js';
+import { deadlineError } from '../../client/errors.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { abortedBySignals } from '../terminal/interruption.js';
+
+/**
+ * Waits for the requests of `lock` and `elect`, and fails if the lease is lost first. After a
+ * signal, the command has a limited time to delete its key, so that it ends even if no server
+ * answers.
+ */
+export class LeasedWork {
+  /** Aborted when the user asks the command to end. */
+  readonly interrupted: AbortSignal = abortedBySignals();
+  readonly #client: Client;
+  readonly #lease: Lease;
+  readonly #limitMillis: number;
+
+  /** @param limitMillis how long to wait for an answer after a signal, and for the last request */
+  constructor(client: Client, lease: Lease, limitMillis: number) {
+    this.#client = client;
+    this.#lease = lease;
+    this.#limitMillis = limitMillis;
+  }
+
+  /**
+   * Waits for `work`, which must end soon after a signal.
+   * @param lostText message of the failure if the lease is lost first
+   * @throws CommandFailure, CallError
+   */
+  wait<Result>(work: Promise<Result>, lostText: string): Promise<Result> {
+    const lost = aborted(this.#lease.lost).then(() => {
+      throw new CommandFailure(ExitCode.Error, lostText);
+    });
+    const late = aborted(this.interrupted).then(() => this.#limit());
+    return Promise.race([work, lost, late]);
+  }
+
+  /**
+   * Waits for the last request of the command.
+   * @throws CallError if there is no answer in time
+   */
+  finish<Result>(request: Promise<Result>): Promise<Result> {
+    return Promise.race([request, this.#limit()]);
+  }
+
+  #limit(): Promise<never> {
+    return new Promise((_, reject) => {
+      nodeClock.setTimer(this.#limitMillis, () => reject(deadlineError(this.#client.diagnoses())));
+    });
+  }
+}

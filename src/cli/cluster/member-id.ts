@@ -1,0 +1,19 @@
+import { errorMessage } from '../../base/errors.js';
+import { parseGoUint } from '../../base/flags/flag-values.js';
+import { singleArgument } from '../args/argument-count.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+
+/**
+ * Parses the member id that is the only argument of a `member` command.
+ * @throws CommandFailure
+ */
+export function memberIdArgument(positionals: readonly string[]): bigint {
+  const text = singleArgument(positionals, 'member ID is not provided');
+  try {
+    return parseGoUint(text, 16);
+  } catch (error) {
+    const cause = errorMessage(error);
+    const message = `bad member ID arg (${cause}), expecting ID in Hex`;
+    throw new CommandFailure(ExitCode.BadArguments, message);
+  }
+}

@@ -1,0 +1,83 @@
+import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import type { NotifyServiceManager } from '../../base/platform/process/service-manager.js';
+import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
+import type { ProgramName } from '../catalog/programs.js';
+
+/** Signals that stop a server. */
+const SIGNALS: readonly StopSignal[] = ['SIGINT', 'SIGTERM'];
+
+/**
+ * Whether the log on stderr is written for a person. Under the name `etcd` it never is: programs
+ * that read etcd's JSON lines often attach a terminal (`docker run -t`, etcd's test harness).
+ */
+export function logsForTerminal(program: ProgramName, isTerminal: boolean): boolean {
+  return isTerminal && program !== 'etcd';
+}
+
+/** The interface between a server and this process, which was started under the name `program`. */
+export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
+  return {
+    environment: process.env,
+    // This variable changes the default of `--grpc-transport`.
+    ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
+    cores: availableParallelism(),
+    build: {
+      gitSha: '',
+      runtime: `node${process.versions.node}`,
+      platform: `${process.platform}/${process.arch}`,
+    },
+    readFile: (path) => readFileSync(path),
+    connectDiscovery: async (settings) =>
+      (await import('../connection/discovery-store.js')).connectDiscovery(settings),
+    ...processNotifier(),
+    stdout: (text) => void process.stdout.write(text),
+    stderr: (text) => void process.stderr.write(text),
+    stderrIsTerminal: logsForTerminal(program, process.stderr.isTTY === true),
+    onStopSignal(callback) {
+      let signalled = false;
+      for (const signal of SIGNALS) {
+        process.on(signal, () => {
+          if (!signalled) callback(signal);
+          signalled = true;
+        });
+      }
+    },
+  };
+}
+
+/**
+ * Returns a function that notifies the service manager, if this process runs under a service
+ * manager.
+ */
+export function processNotifier(): { readonly notifyServiceManager?: NotifyServiceManager } {
+  const socket = process.env.NOTIFY_SOCKET ?? '';
+  if (socket === '') return {};
+  return {
+    async notifyServiceManager(state) {
+      const { serviceManagerAt } = await import('../../base/platform/process/service-manager.js');
+      await serviceManagerAt(socket)(state);
+    },
+  };
+}
+
+/**
+ * Ends the process. If a signal stopped the server, raises that signal again so that the parent
+ * process sees it as the cause of the exit.
+ */
+export async function exitAs(end: ServeEnd): Promise<never> {
+  await flushed(process.stdout);
+  await flushed(process.stderr);
+  if (end.kind === 'exit') process.exit(end.code);
+  // In a container, PID 1 is not terminated by a signal that it sends to itself.
+  if (process.pid === 1) process.exit(0);
+  process.removeAllListeners(end.signal);
+  process.kill(process.pid, end.signal);
+  return new Promise(() => {});
+}
+
+function flushed(stream: NodeJS.WriteStream): Promise<void> {
+  return new Promise((resolve) => {
+    stream.write('', () => resolve());
+  });
+}

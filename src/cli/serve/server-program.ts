@@ -1,0 +1,31 @@
+import { writeFileSync } from 'node:fs';
+import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { exitAs, processServeHost } from './serve-host.js';
+
+/**
+ * Runs a server until it stops, then ends the process. The build bundles this function and the
+ * server as `dist/cli/server.cjs`.
+ */
+export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
+  nameProcess();
+  tuneRuntime();
+  const { runServe } = await import('../../server/serve.js');
+  return exitAs(await runServe(argv, processServeHost(program)));
+}
+
+/**
+ * Names this process `etcd` for ps, top, pgrep and killall. The command line does not change, so
+ * `ps -f` still shows the flags.
+ */
+function nameProcess(): void {
+  if (process.platform !== 'linux') {
+    process.title = 'etcd';
+    return;
+  }
+  try {
+    writeFileSync('/proc/self/comm', 'etcd');
+  } catch {
+    // Without /proc the process keeps the name `node`, which is harmless.
+  }
+}

@@ -1,0 +1,92 @@
+import { execa } from 'execa';
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { quoteGo } from '../../base/go-format.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { ExitCode } from '../exit.js';
+
+/** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */
+const EXIT_BY_SIGNAL = 255;
+
+/** Why a program did not succeed. */
+export interface ProgramFailure {
+  /** Go's message: `exit status 1`, `signal: killed`. */
+  readonly message: string;
+  /** The exit code with which etcdctl passes on the failure. */
+  readonly exitCode: number;
+  /** The signal that ended the program. */
+  readonly signal?: string | undefined;
+  /** Whether the program did not start. */
+  readonly isMissing?: boolean;
+}
+
+export interface RunOptions {
+  /**
+   * `inherit` if the program reads the stdin of this process; by default the program has no stdin.
+   */
+  readonly stdin?: 'ignore' | 'inherit' | undefined;
+  /** Whether to pass on SIGTERM, which reaches only this process. Default: false. */
+  readonly passesTermination?: boolean | undefined;
+}
+
+/**
+ * Runs a program without a shell and waits until it exits. The program writes to the stdout and
+ * stderr of this process.
+ * @returns undefined if the program succeeded
+ */
+export async function runProgram(
+  [program = '', ...rest]: readonly string[],
+  environment: NodeJS.ProcessEnv,
+  { stdin = 'ignore', passesTermination = false }: RunOptions = {},
+): Promise<ProgramFailure | undefined> {
+  const child = execa(program, rest, {
+    env: environment,
+    extendEnv: false,
+    stdin,
+    stdout: 'inherit',
+    stderr: 'inherit',
+    reject: false,
+    // As in Go, the child keeps running if this process is killed.
+    cleanup: false,
+  });
+  const terminate = (): void => void child.kill('SIGTERM');
+  if (passesTermination) process.on('SIGTERM', terminate);
+  // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
+  const result: Ending & { readonly failed: boolean } = await child.catch(
+    (error: Ending & { readonly failed: boolean }) => error,
+  );
+  process.removeListener('SIGTERM', terminate);
+  return result.failed ? failureOf(program, result) : undefined;
+}
+
+/** How a program ended. If it did not start, this is the error of `spawn`. */
+interface Ending {
+  readonly exitCode?: number | undefined;
+  readonly signal?: string | undefined;
+}
+
+function failureOf(program: string, ending: Ending): ProgramFailure {
+  const { exitCode, signal } = ending;
+  if (exitCode !== undefined) return { message: `exit status ${exitCode}`, exitCode };
+  if (signal !== undefined) {
+    const message = `signal: ${SIGNAL_WORDS[signal] ?? signal}`;
+    return { message, exitCode: EXIT_BY_SIGNAL, signal };
+  }
+  const isMissing = program === '' || (isErrno(ending, 'ENOENT') && !program.includes('/'));
+  const message = isMissing
+    ? `exec: ${quoteGo(argumentBytes(program))}: executable file not found in $PATH`
+    : fileErrorText('fork/exec', program, ending);
+  return { message, exitCode: ExitCode.Error, isMissing: true };
+}
+
+/** Go's names of signals. */
+const SIGNAL_WORDS: Readonly<Record<string, string>> = {
+  SIGABRT: 'aborted',
+  SIGHUP: 'hangup',
+  SIGINT: 'interrupt',
+  SIGKILL: 'killed',
+  SIGPIPE: 'broken pipe',
+  SIGQUIT: 'quit',
+  SIGSEGV: 'segmentation fault',
+  SIGTERM: 'terminated',
+};

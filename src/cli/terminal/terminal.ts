@@ -1,0 +1,100 @@
+import { once } from 'node:events';
+import type { Readable } from 'node:stream';
+import { EXIT_BROKEN_PIPE, ExitCode } from '../exit.js';
+import { StatusLineWriter } from './status-line.js';
+
+/** The streams and the environment of a command. Tests pass their own implementation. */
+export interface Terminal {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly stdin: Readable;
+  /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
+  readonly errorIsTerminal: boolean;
+  /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
+  readonly outIsTerminal?: boolean;
+  /**
+   * Writes to stdout, in the order of the calls. Text is written as UTF-8, and bytes are written
+   * unchanged.
+   */
+  out(content: string | Uint8Array): void;
+  /** Writes to stderr. */
+  error(content: string | Uint8Array): void;
+  /** Resolves when stdout accepts more data. Absent if stdout never blocks. */
+  readonly outDrained?: () => Promise<void>;
+}
+
+type StreamName = 'stdout' | 'stderr';
+
+/** The streams that have been used. Node.js creates a stream on first use, which takes time. */
+const used = new Map<StreamName, NodeJS.WriteStream>();
+
+/**
+ * Returns a stream of the process. If the reader of the output closes the pipe (`etcdctl get ... |
+ * head`), the process ends silently, as SIGPIPE ends a Go program.
+ */
+function use(name: StreamName): NodeJS.WriteStream {
+  const known = used.get(name);
+  if (known !== undefined) return known;
+  const stream = process[name];
+  // oclif has a listener that throws most errors, so this one must run first.
+  stream.prependListener('error', exitForStreamError);
+  used.set(name, stream);
+  return stream;
+}
+
+const outputOf = (name: StreamName) => ({
+  get isTTY() {
+    return use(name).isTTY === true;
+  },
+  write: (content: string | Uint8Array) => use(name).write(content),
+});
+const writer = new StatusLineWriter(outputOf('stdout'), outputOf('stderr'));
+
+/** The terminal of this process. */
+export const processTerminal: Terminal = {
+  environment: process.env,
+  get stdin() {
+    return process.stdin;
+  },
+  get errorIsTerminal() {
+    return use('stderr').isTTY === true;
+  },
+  get outIsTerminal() {
+    return use('stdout').isTTY === true;
+  },
+  out: (content) => writer.out(content),
+  error: (content) => writer.error(content),
+  outDrained: async () => {
+    const stdout = use('stdout');
+    if (stdout.writableNeedDrain) await once(stdout, 'drain');
+  },
+};
+
+/** Prepares stdout and stderr for commands that write to them without a {@link Terminal}. */
+export function prepareStreams(): void {
+  use('stdout');
+  use('stderr');
+}
+
+/** Ends the process after all its output has been written. */
+export function exitAfterFlush(exitCode: number): void {
+  process.exitCode = exitCode;
+  const streams = [...used.values()];
+  const flushNext = (): void => {
+    const stream = streams.shift();
+    if (stream === undefined) process.exit(exitCode);
+    flush(stream, flushNext);
+  };
+  flushNext();
+}
+
+function flush(stream: NodeJS.WriteStream, done: () => void): void {
+  stream.write('', (error) => {
+    // The callback gets the error of a failed write before the error event is emitted.
+    if (error) exitForStreamError(error);
+    done();
+  });
+}
+
+function exitForStreamError(error: NodeJS.ErrnoException): never {
+  process.exit(error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : ExitCode.Error);
+}

@@ -1,0 +1,141 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import type { WatchClient } from '../../client/watch-client.js';
+import type { Watcher } from '../../client/watcher.js';
+import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import {
+  type KeySource,
+  keyAt,
+  type SourceChange,
+  type SourceRange,
+} from '../../tools/sources/source.js';
+import { changeText } from '../keys/change-text.js';
+import { leaseId } from '../printers/go-text.js';
+import { shownKey, shownValue } from '../printers/shown-value.js';
+import { keyVersions } from './model/key-versions.js';
+import type { Navigation, Page } from './page.js';
+import { TextPage } from './text-page.js';
+import { countText } from './view/numbers.js';
+
+/** For a file, only this many of the latest changes are shown. */
+const MAX_CHANGES = 1_000;
+
+/** The dependencies of the pages that show keys. */
+export interface KeyPagesContext {
+  readonly navigation: Navigation;
+  readonly source: KeySource;
+  /** The client for watches; undefined if the source never changes. */
+  readonly watches: Pick<WatchClient, 'watch'> | undefined;
+  readonly showSecrets: boolean;
+  /** Reports how much of a file has been read; undefined for a cluster. */
+  readonly progress: () => string | undefined;
+}
+
+/** Shows a key with its decoded value, and keeps it up to date. */
+export function valuePage(context: KeyPagesContext, key: Buffer): Page {
+  const { navigation, source, watches, showSecrets, progress } = context;
+  let shown: KeyValue | undefined;
+  return new TextPage({
+    navigation,
+    title: shownKey(key),
+    help: 'h history  c changes',
+    progress,
+    reload: watches === undefined ? undefined : 'regularly',
+    load: async (page) => {
+      const found = await keyAt(source, key);
+      if (found !== undefined && found.modRevision === shown?.modRevision) return;
+      shown = found;
+      page.show(
+        found === undefined ? ['This key does not exist any more.'] : valueText(found, showSecrets),
+      );
+    },
+    onKey: (pressed) => {
+      if (pressed === 'h' && shown !== undefined) navigation.open(historyPage(context, shown));
+      else if (pressed === 'c')
+        navigation.open(changesPage(context, { key, rangeEnd: EMPTY_BYTES }, shownKey(key)));
+      else return false;
+      return true;
+    },
+  });
+}
+
+/** Returns a line with the metadata of a key, followed by the lines of its value. */
+function valueText(keyValue: KeyValue, showSecrets: boolean): string[] {
+  const { key, value, createRevision, modRevision, version, lease } = keyValue;
+  const facts = [
+    `revision ${countText(modRevision)}`,
+    `version ${countText(version)}`,
+    `created at ${countText(createRevision)}`,
+    `${countText(value.length)} bytes`,
+    ...(lease === 0n ? [] : [`lease ${leaseId(lease)}`]),
+  ];
+  return [facts.join(', '), '', ...shownValue(key, value, 'auto', { showSecrets }).split('\n')];
+}
+
+/** Shows the versions of a key, newest first, and the differences between them. */
+export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
+  const { navigation, source, showSecrets, progress } = context;
+  const versions = keyVersions(source, newest);
+  const options = { showsKey: false, showsValues: true, showSecrets };
+  return new TextPage({
+    navigation,
+    title: `history of ${shownKey(newest.key)}`,
+    help: '',
+    progress,
+    reload: 'at-end',
+    load: async (page) => {
+      const { done, value } = await versions.next();
+      if (done !== true) {
+        page.append([...changeText(value, options).split('\n'), '']);
+        return;
+      }
+      page.complete();
+      page.append([value === 'created' ? 'created here' : 'Earlier versions are compacted.']);
+    },
+  });
+}
+
+/**
+ * Shows the changes in a range: live changes for a cluster, or the latest changes for a file.
+ * @param name describes the range in the title
+ */
+export function changesPage(context: KeyPagesContext, range: SourceRange, name: string): Page {
+  const { navigation, source, watches, showSecrets, progress } = context;
+  const options = { showsKey: true, showsValues: false, showSecrets };
+  const textOf = (change: SourceChange) => changeText({ ...change, previous: undefined }, options);
+  let isClosed = false;
+  let watcher: Watcher | undefined;
+  const readFile = async (page: TextPage): Promise<void> => {
+    // Only the lines are kept, because the values may be large.
+    let latest: string[] = [];
+    for await (const changes of source.changes({ range })) {
+      if (isClosed) return;
+      latest = [...latest, ...changes.slice(-MAX_CHANGES).map(textOf)].slice(-MAX_CHANGES);
+    }
+    page.show(latest.length === 0 ? ['no changes since the last compaction'] : latest);
+    page.complete();
+  };
+  const watch = async (page: TextPage, watching: Watcher): Promise<void> => {
+    watcher = watching;
+    for await (const { events, error } of watching) {
+      if (error !== undefined) throw error;
+      const time = new Date().toTimeString().slice(0, 8);
+      const lines = events.flatMap(({ type, kv: keyValue }) => {
+        if (keyValue === undefined) return [];
+        return [`${time} ${textOf({ isDelete: type === EventType.DELETE, keyValue })}`];
+      });
+      if (lines.length > 0) page.append(lines);
+    }
+  };
+  return new TextPage({
+    navigation,
+    title: `changes of ${name}`,
+    help: '',
+    progress: watches === undefined ? progress : () => 'no changes yet',
+    follows: true,
+    load: (page) => (watches === undefined ? readFile(page) : watch(page, watches.watch(range))),
+    onClose: () => {
+      isClosed = true;
+      watcher?.cancel();
+    },
+  });
+}

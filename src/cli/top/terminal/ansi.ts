@@ -1,0 +1,35 @@
+import { BASIC_COLOURS } from '../../../base/platform/colours.js';
+import { clipped, type Line, lineText, type Style, textWidth } from '../view/line.js';
+
+/** `selected` is inverted, so it is visible on every background. */
+const STYLES: Readonly<Record<Style, (text: string) => string>> = {
+  title: BASIC_COLOURS.bold,
+  dim: BASIC_COLOURS.dim,
+  selected: BASIC_COLOURS.inverse,
+  bad: BASIC_COLOURS.red,
+};
+
+/** Matches control characters and other invisible characters, which a terminal could interpret. */
+const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu;
+
+/**
+ * Returns a line as it is written to the terminal, truncated to `columns`. Control characters are
+ * always replaced.
+ * @param hasColour whether styles are used
+ */
+export function ansiLine(line: Line, columns: number, hasColour: boolean): string {
+  const spans = typeof line === 'string' ? [{ text: line, style: undefined }] : line;
+  let left = columns;
+  let shown = '';
+  for (const { text, style } of spans) {
+    const safe = clipped(text.replace(UNPRINTABLE, '\ufffd'), left);
+    left -= textWidth(safe);
+    shown += style === undefined || !hasColour ? safe : STYLES[style](safe);
+  }
+  return shown;
+}
+
+/** Returns a line as plain text, for output that does not go to a terminal. */
+export function plainLine(line: Line): string {
+  return lineText(line).replace(UNPRINTABLE, '\ufffd').trimEnd();
+}

@@ -1,0 +1,39 @@
+import { type KeyText, keyBytes } from '../../../base/bytes.js';
+import { shownKey } from '../../printers/shown-value.js';
+import type { ListingEntry } from '../model/key-listing.js';
+import { padded } from './line.js';
+import { countText, rateText } from './numbers.js';
+
+/** Maps an entry's name to its changes per second; undefined if the rate column is not shown. */
+export type ChangeRates = ReadonlyMap<KeyText, number> | undefined;
+
+export function listingHeadings(rates?: ChangeRates): string {
+  return entryLine(['REVISION', 'VERSION', ...(rates === undefined ? [] : ['CHANGES/S'])], 'KEY');
+}
+
+/**
+ * Returns the line that describes a key or directory.
+ * @param directory the prefix that is omitted from the entry's name
+ */
+export function entryText(
+  { name, keyValue }: ListingEntry,
+  directory: KeyText,
+  rates?: ChangeRates,
+): string {
+  const relative = keyBytes(name.slice(directory.length));
+  const rate = rates?.get(name);
+  const numbers = [
+    keyValue === undefined ? '' : countText(keyValue.modRevision),
+    keyValue === undefined ? '' : countText(keyValue.version),
+    ...(rates === undefined ? [] : [rate === undefined ? '' : rateText(rate)]),
+  ];
+  return entryLine(numbers, relative.length === 0 ? '(the key itself)' : shownKey(relative));
+}
+
+const WIDTHS = [11, 8, 9];
+
+/** The name is the last column, because it may have any length. */
+function entryLine(numbers: readonly string[], name: string): string {
+  const cells = numbers.map((text, column) => padded(text, -(WIDTHS[column] ?? 0)));
+  return [...cells, name].join('  ');
+}

@@ -1,0 +1,73 @@
+import { dataViewOf } from '../../../base/bytes.js';
+import type { RequestHead } from './request-head.js';
+
+/** Number of cached blocks per connection; must be a power of two. */
+const SLOTS = 64;
+/** Maximum size of a cached block, bytes. */
+const MAX_BLOCK_BYTES = 512;
+
+interface Slot {
+  readonly block: DataView;
+  readonly length: number;
+  readonly head: RequestHead;
+  /**
+   * Version of the decoder's dynamic table for which this entry is valid, or -1 for any version.
+   */
+  readonly tableVersion: number;
+}
+
+/** Caches decoded header blocks. Clients repeat the same few blocks, so most need no decoding. */
+export class HeadCache {
+  readonly #slots: (Slot | undefined)[] = [];
+  /** The slot that was found last. Consecutive requests often have the same block. */
+  #last: Slot | undefined;
+
+  find(bytes: Buffer, start: number, end: number, tableVersion: number): RequestHead | undefined {
+    if (!isBlock(this.#last, bytes, start, end)) {
+      const slot = this.#slots[slotOf(bytes, start, end)];
+      if (!isBlock(slot, bytes, start, end)) return undefined;
+      this.#last = slot;
+    }
+    const { head, tableVersion: needed } = this.#last as Slot;
+    return needed === -1 || needed === tableVersion ? head : undefined;
+  }
+
+  /** Adds a block. The block must not change the dynamic table. */
+  keep(bytes: Buffer, start: number, end: number, head: RequestHead, tableVersion: number): void {
+    if (end - start > MAX_BLOCK_BYTES) return;
+    const block = dataViewOf(Buffer.from(bytes.subarray(start, end)));
+    this.#last = { block, length: end - start, head, tableVersion };
+    this.#slots[slotOf(bytes, start, end)] = this.#last;
+  }
+}
+
+/**
+ * The most recently compared chunk and its DataView, cached because a chunk may have many blocks.
+ */
+let chunk: Buffer | undefined;
+let chunkView: DataView;
+
+/** Compares four bytes at a time, which is faster than a call of `Buffer.compare`. */
+function isBlock(slot: Slot | undefined, bytes: Buffer, start: number, end: number): slot is Slot {
+  if (slot?.length !== end - start) return false;
+  if (bytes !== chunk) {
+    chunk = bytes;
+    chunkView = dataViewOf(bytes);
+  }
+  const { block, length } = slot;
+  const view = chunkView;
+  let at = 0;
+  for (; at + 4 <= length; at += 4) {
+    if (block.getInt32(at, true) !== view.getInt32(start + at, true)) return false;
+  }
+  for (; at < length; at++) if (block.getUint8(at) !== view.getUint8(start + at)) return false;
+  return true;
+}
+
+function slotOf(bytes: Buffer, start: number, end: number): number {
+  let hash = end - start;
+  for (let position = start; position < end; position++) {
+    hash = (Math.imul(hash, 31) + (bytes[position] ?? 0)) | 0;
+  }
+  return (hash ^ (hash >>> 16)) & (SLOTS - 1);
+}

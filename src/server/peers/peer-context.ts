@@ -1,0 +1,88 @@
+import type { OutgoingHttpHeaders } from 'node:http';
+import type { Logger } from '../../base/logger.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { formatId } from '../../member/membership/member.js';
+import type { PeerIdentity, PeerReceiver } from '../../member/ports/peer-transport.js';
+import type { PeerAgents } from './peer-agent.js';
+import { IncompatiblePeerError, REFUSALS } from './peer-errors.js';
+import type { peerMetrics } from './peer-metrics.js';
+import { MIN_CLUSTER_VERSION } from './peer-version.js';
+
+export type PeerMetrics = ReturnType<typeof peerMetrics>;
+
+export interface HttpPeerTransportOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: PeerMetrics;
+  readonly agents: PeerAgents;
+  /**
+   * Advertised peer URLs of this member. All requests except probes contain these URLs, so that a
+   * peer can reach this member even before it knows the member.
+   */
+  readonly advertisedPeerUrls: readonly string[];
+  /** etcd version of this member, for example `3.7.1`. */
+  readonly serverVersion: string;
+  /** Time limit for connecting to a peer: 1 s plus an election timeout. */
+  readonly dialTimeoutMillis: number;
+  /** `--raft-read-timeout`: a stream is closed if it delivers no data for this long. */
+  readonly readTimeoutMillis: number;
+  /** `--raft-write-timeout`: a stream is closed if it accepts no data for this long. */
+  readonly writeTimeoutMillis: number;
+}
+
+/** Dependencies shared by all parts of one member's transport. */
+export interface PeerContext extends HttpPeerTransportOptions {
+  readonly identity: PeerIdentity;
+  readonly receiver: PeerReceiver;
+  /** Ids of the member and its cluster in hexadecimal, for headers, labels and log lines. */
+  readonly localId: string;
+  readonly clusterId: string;
+  /** Headers that identify this member. */
+  readonly headers: OutgoingHttpHeaders;
+}
+
+export function createContext(
+  options: HttpPeerTransportOptions,
+  identity: PeerIdentity,
+  receiver: PeerReceiver,
+): PeerContext {
+  const localId = formatId(identity.memberId);
+  const clusterId = formatId(identity.clusterId);
+  return {
+    ...options,
+    identity,
+    receiver,
+    localId,
+    clusterId,
+    headers: {
+      'X-Server-From': localId,
+      'X-Server-Version': options.serverVersion,
+      'X-Min-Cluster-Version': MIN_CLUSTER_VERSION,
+      'X-Etcd-Cluster-ID': clusterId,
+      'X-PeerURLs': options.advertisedPeerUrls.join(','),
+    },
+  };
+}
+
+/**
+ * Logs that a peer refused a request because of a different cluster id or an incompatible version.
+ */
+export function logRefusal(context: PeerContext, peer: string, error: unknown): void {
+  if (!(error instanceof IncompatiblePeerError)) return;
+  const { logger, localId, clusterId } = context;
+  if (error.message === REFUSALS.clusterIdMismatch) {
+    logger.warn('request sent was ignored by remote peer due to cluster ID mismatch', {
+      'remote-peer-id': peer,
+      'remote-peer-cluster-id': error.remoteClusterId,
+      'local-member-id': localId,
+      'local-member-cluster-id': clusterId,
+      error: error.message,
+    });
+  } else {
+    logger.warn('request sent was ignored by remote peer due to server version incompatibility', {
+      'local-member-id': localId,
+      'remote-peer-id': peer,
+      error: error.message,
+    });
+  }
+}

@@ -1,0 +1,166 @@
+import { asBuffer } from '../../base/bytes.js';
+import { LEASE_GRANT_COST } from '../../member/alarm/quota.js';
+import type { LocalMember } from '../../member/local-member.js';
+import type { RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import {
+  LeaseGrantRequest,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  type LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  type LeaseTimeToLiveResponse,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../protocol/proto/services.js';
+import type { Callers } from './callers.js';
+import { inParts, listMethod } from './list-method.js';
+import { decodeRequest, drained, unaryMethod } from './methods.js';
+import { ReadTurns } from './reads/read-turns.js';
+
+/**
+ * Maximum number of queued keep-alive requests of one stream. A client sends one request per lease
+ * every third of its TTL, so a longer queue means that the client is flooding the server.
+ */
+const MAX_QUEUED_KEEP_ALIVES = 100_000;
+
+/** The service etcdserverpb.Lease. */
+export function leaseService(member: LocalMember, callers: Callers): RpcMethod[] {
+  const { lease: definitions } = SERVICES;
+  const turns = new ReadTurns(member.clock);
+  return [
+    unaryMethod(definitions.leaseGrant, async (request, context) => {
+      await member.checkQuota(LEASE_GRANT_COST);
+      const caller = await callers.known(context);
+      const ID = request.ID === 0n ? member.newLeaseId() : request.ID;
+      const grant = { ID, TTL: request.TTL };
+      const payload = LeaseGrantRequest.encode(grant).finish();
+      const result = await member.propose('leaseGrant', grant, payload, caller);
+      return { header: member.header(), ID, TTL: result.ttlSeconds, error: '' };
+    }),
+    unaryMethod(definitions.leaseRevoke, async (request, context) => {
+      const caller = await callers.known(context);
+      const payload = LeaseRevokeRequest.encode(request).finish();
+      const { revision } = await member.propose('leaseRevoke', request, payload, caller);
+      return { header: member.header(revision) };
+    }),
+    listMethod(definitions.leaseTimeToLive, turns, async ({ ID, keys }, context) => {
+      const caller = await callers.known(context);
+      if (keys) member.authorizer.requireLeaseRead(caller, ID);
+      const header = member.header();
+      const time = await member.leases.timeToLive(ID, keys);
+      // etcd answers with TTL -1 for an unknown lease, not with an error.
+      if (time === undefined) return [{ header, ID, TTL: -1 }];
+      // Check again, because the lease may have gained keys that this caller is not allowed to
+      // read.
+      if (keys) member.authorizer.requireLeaseRead(caller, ID);
+      const { ttlSeconds, grantedTtlSeconds } = time;
+      const first: Partial<LeaseTimeToLiveResponse> = {
+        header,
+        ID,
+        TTL: ttlSeconds,
+        grantedTTL: grantedTtlSeconds,
+      };
+      return inParts(first, time.keys, (some) => ({ keys: some }));
+    }),
+    listMethod(definitions.leaseLeases, turns, async (_request, context) => {
+      member.authorizer.requireAllLeasesRead(await callers.known(context));
+      const all = await turns.finish(member.lessor.listInSteps());
+      const first: Partial<LeaseLeasesResponse> = { header: member.header() };
+      return inParts(first, all, (some) => ({
+        leases: some.map(({ id }) => ({ ID: id })),
+      }));
+    }),
+    {
+      path: definitions.leaseKeepAlive.path,
+      kind: 'bidiStream',
+      handle: (stream) => new KeepAliveStream(member, callers, stream).start(),
+    },
+  ];
+}
+
+/**
+ * One stream of lease renewals. As in etcd, requests are processed one after the other, so a lease
+ * that is being revoked delays the renewals after it.
+ */
+class KeepAliveStream {
+  readonly #member: LocalMember;
+  readonly #callers: Callers;
+  readonly #stream: ServerStream;
+  readonly #queue: Buffer[] = [];
+  readonly #abort = new AbortController();
+  #working = false;
+  #halfClosed = false;
+
+  constructor(member: LocalMember, callers: Callers, stream: ServerStream) {
+    this.#member = member;
+    this.#callers = callers;
+    this.#stream = stream;
+  }
+
+  start(): void {
+    this.#stream.onMessage((message) => {
+      if (this.#queue.length >= MAX_QUEUED_KEEP_ALIVES) {
+        this.#stream.end(new Error('etcdkit: too many keep-alive requests are queued'));
+        return;
+      }
+      this.#queue.push(asBuffer(message));
+      this.#work();
+    });
+    this.#stream.onHalfClose(() => {
+      this.#halfClosed = true;
+      this.#work();
+    });
+    this.#stream.onClose(() => {
+      this.#queue.length = 0;
+      this.#abort.abort();
+    });
+  }
+
+  #work(): void {
+    if (this.#working) return;
+    this.#working = true;
+    this.#drain().catch((error: unknown) => this.#stream.end(error));
+  }
+
+  async #drain(): Promise<void> {
+    const queue = this.#queue;
+    try {
+      for (let message = queue.shift(); message !== undefined; message = queue.shift()) {
+        const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
+        // Avoid the `await` if possible, so that the responses to many requests are sent together.
+        const response = this.#renewNow(ID) ?? (await this.#renew(ID));
+        if (this.#abort.signal.aborted) return;
+        const bytes = LeaseKeepAliveResponse.encode(response).finish();
+        // If the client does not read, wait here; further requests fill the bounded queue.
+        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#abort.signal);
+      }
+      if (this.#halfClosed) this.#stream.end();
+    } finally {
+      // Reset this before the promise settles. Otherwise a request that arrives in between would
+      // stay in the queue.
+      this.#working = false;
+    }
+  }
+
+  #renewNow(ID: bigint): LeaseKeepAliveResponse | undefined {
+    if (this.#callers.enabled) return undefined;
+    const TTL = this.#member.leases.renewNow(ID);
+    return TTL === undefined ? undefined : { header: this.#member.header(), ID, TTL };
+  }
+
+  async #renew(ID: bigint): Promise<LeaseKeepAliveResponse> {
+    // Like etcd, take the header before the renewal.
+    const header = this.#member.header();
+    if (this.#callers.enabled) {
+      const caller = await this.#callers.known(this.#stream.context);
+      this.#member.authorizer.requireLeaseWrite(caller, ID);
+    }
+    try {
+      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#abort.signal) };
+    } catch (error) {
+      // etcd answers with TTL 0 for an unknown lease, not with an error.
+      if (isEtcdError(error, 'LeaseNotFound')) return { header, ID, TTL: 0 };
+      throw error;
+    }
+  }
+}

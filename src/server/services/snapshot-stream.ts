@@ -1,0 +1,90 @@
+import { createHash } from 'node:crypto';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
+import type { Logger } from '../../base/logger.js';
+import {
+  type DatabaseImage,
+  type DatabaseImageParts,
+  openDatabaseImage,
+} from '../../member/snapshots/database-image.js';
+import type { ServerStream } from '../../protocol/grpc/transport.js';
+import { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { fieldOf } from '../../protocol/proto/message-table.js';
+import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
+import { drained } from './methods.js';
+
+/** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
+const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
+const BLOB_HEAD_BYTES = 6;
+const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
+
+/**
+ * Handles Maintenance.Snapshot: sends the database as a bbolt file in blocks of 28 KiB, followed by
+ * a message with its SHA-256 hash.
+ */
+export async function sendSnapshot(
+  parts: DatabaseImageParts,
+  stream: ServerStream,
+  logger: Logger,
+): Promise<void> {
+  if (stream.context.signal.aborted) return;
+  const closed = new AbortController();
+  stream.onClose(() => closed.abort());
+  stream.context.signal.addEventListener('abort', () => closed.abort(), { once: true });
+  const image = await openDatabaseImage(parts, () => !closed.signal.aborted);
+  if (image === undefined) return;
+  const started = parts.clock.monotonicMillis();
+  try {
+    const facts = { 'total-bytes': image.bytes, size: humanizeBytes(image.bytes) };
+    const version = { 'storage-version': storageVersion(image) };
+    logger.info('sending database snapshot to client', { ...facts, ...version });
+    if (!(await sendImage(image, stream, closed.signal))) return;
+    const took = formatGoMillis(parts.clock.monotonicMillis() - started);
+    logger.info('successfully sent database snapshot to client', { ...facts, took, ...version });
+  } finally {
+    image.close();
+  }
+}
+
+function storageVersion({ view }: DatabaseImage): string {
+  return view.get('meta', STORAGE_VERSION_KEY)?.toString() ?? '';
+}
+
+/**
+ * Returns whether everything was sent.
+ * @param signal aborted when the stream is closed
+ */
+async function sendImage(
+  image: DatabaseImage,
+  stream: ServerStream,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const version = storageVersion(image);
+  const hash = createHash('sha256');
+  let remainingBytes = image.bytes;
+  for await (const blob of image.blocks()) {
+    if (signal.aborted) return false;
+    remainingBytes -= blob.length;
+    hash.update(blob);
+    const isFull = !stream.send(beforeBlob(remainingBytes, version, blob.length), blob);
+    if (isFull) await drained(stream, signal);
+    if (signal.aborted) return false;
+  }
+  // The last data message has 0 remaining bytes, too. Clients must read until the stream ends.
+  const last = { header: undefined, remainingBytes: 0, blob: hash.digest(), version };
+  stream.send(SnapshotResponse.encode(last).finish());
+  stream.end();
+  return true;
+}
+
+/**
+ * Encodes the part of a message that precedes the blob's bytes. The blob is the last field, so it
+ * can be sent without a copy.
+ */
+function beforeBlob(remainingBytes: number, version: string, blobBytes: number): Buffer {
+  const message = { header: undefined, remainingBytes, blob: EMPTY_BYTES, version };
+  const fields = SnapshotResponse.encode(message).finish();
+  const head = Buffer.allocUnsafe(fields.length + BLOB_HEAD_BYTES);
+  head.set(fields);
+  return head.subarray(0, writeLengthPrefix(head, fields.length, BLOB, blobBytes));
+}

@@ -1,0 +1,98 @@
+import type { Gauge } from '../../base/metrics.js';
+import { readManifest } from './catalog.js';
+import { backupOf, type Manifest, ManifestError, manifestFile } from './manifest.js';
+import type { BackupStore } from './store.js';
+
+const METRIC_PREFIX = 'etcdkit_backup_';
+/** Number of recent backups that are searched for the last drill. */
+const MAX_MANIFESTS = 100;
+
+/** Creates gauges without labels. A gauge has no value until `with()` is used. */
+export interface GaugeRegistry {
+  labelledGauge(name: string, help: string): { with(): Gauge };
+}
+
+/** `follow` is an attempt of `backup follow` to store the latest changes. */
+export type OutcomeKind = 'backup' | 'drill' | 'follow';
+
+/** The outcome of a backup, or of a drill. */
+export interface Outcome {
+  /** When the backup or drill ended, in milliseconds since the Unix epoch. */
+  readonly endedAt: number;
+  readonly isSuccess: boolean;
+  readonly durationMillis: number | undefined;
+  /** Size of the backup's file; undefined if there is no file. */
+  readonly bytes: number | undefined;
+}
+
+/** Gauges for the last backup, or for the last drill. */
+export class OutcomeGauges {
+  readonly #gauges: Readonly<Record<keyof typeof HELP, { with(): Gauge }>>;
+
+  constructor(registry: GaugeRegistry, what: OutcomeKind) {
+    const prefix = METRIC_PREFIX + (what === 'backup' ? '' : `${what}_`);
+    const noun = what === 'follow' ? 'attempt to store changes' : what;
+    const gauge = (name: keyof typeof HELP) =>
+      registry.labelledGauge(prefix + name, HELP[name].replace('%', noun));
+    this.#gauges = {
+      last_timestamp_seconds: gauge('last_timestamp_seconds'),
+      last_success_timestamp_seconds: gauge('last_success_timestamp_seconds'),
+      last_succeeded: gauge('last_succeeded'),
+      last_duration_seconds: gauge('last_duration_seconds'),
+      last_size_bytes: gauge('last_size_bytes'),
+    };
+  }
+
+  record({ endedAt, isSuccess, durationMillis, bytes }: Outcome): void {
+    const gauges = this.#gauges;
+    gauges.last_timestamp_seconds.with().set(endedAt / 1000);
+    gauges.last_succeeded.with().set(isSuccess ? 1 : 0);
+    // This gauge is 0 before the first success, so that alerts on its age fire.
+    const lastSuccess = gauges.last_success_timestamp_seconds.with();
+    if (isSuccess) lastSuccess.set(endedAt / 1000);
+    if (durationMillis !== undefined) {
+      gauges.last_duration_seconds.with().set(durationMillis / 1000);
+    }
+    if (bytes !== undefined) gauges.last_size_bytes.with().set(bytes);
+  }
+}
+
+const HELP = {
+  last_timestamp_seconds: 'When the last % ended, successful or not.',
+  last_success_timestamp_seconds: 'When the last successful % ended.',
+  last_succeeded: 'Whether the last % was successful (1) or failed (0).',
+  last_duration_seconds: 'How long the last % took.',
+  last_size_bytes: 'Size of the file of the last %.',
+};
+
+/** Returns the outcome that a manifest describes. */
+export function backupOutcome({ startedAt, durationMillis, file }: Manifest): Outcome {
+  const endedAt = Date.parse(startedAt) + durationMillis;
+  return { endedAt, isSuccess: true, durationMillis, bytes: file.bytes };
+}
+
+/**
+ * Finds the latest backup that was drilled, and returns the outcome of its last drill. Looks only
+ * at the latest {@link MAX_MANIFESTS} backups; returns undefined if none of them was drilled.
+ * @throws StoreError
+ */
+export async function lastDrill(store: BackupStore): Promise<Outcome | undefined> {
+  const files = (await store.list()).map(({ name }) => name);
+  const names = files.filter((file) => manifestFile(backupOf(file) ?? '') === file);
+  for (const file of names.reverse().slice(0, MAX_MANIFESTS)) {
+    const manifest = await readManifest(store, backupOf(file) ?? '').catch((error: unknown) => {
+      if (error instanceof ManifestError) return undefined;
+      throw error;
+    });
+    const { drilledAt, drillProblemAt } = manifest?.verification ?? {};
+    const at = drillProblemAt ?? drilledAt;
+    if (at === undefined) continue;
+    return {
+      endedAt: Date.parse(at),
+      isSuccess: drillProblemAt === undefined,
+      durationMillis: manifest?.verification.drillMillis,
+      bytes: manifest?.file.bytes,
+    };
+  }
+  return undefined;
+}

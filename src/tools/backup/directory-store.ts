@@ -1,0 +1,234 @@
+import { dirname, join } from 'node:path';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Random } from '../../base/platform/random/random.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import { sha256Of } from './chunks.js';
+import {
+  ABANDONED_MILLIS,
+  type ClaimFiles,
+  Claims,
+  publishedFiles,
+  type StoreEntry,
+} from './claims.js';
+import {
+  type BackupStore,
+  type Claim,
+  type StoredFile,
+  StoreError,
+  type UnpublishedFile,
+} from './store.js';
+
+/**
+ * Matches the names of files that are being written. These are hidden and have a random part.
+ * `SnapshotFile` adds a second `.part`.
+ */
+const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
+const READ_BYTES = 1024 * 1024;
+
+export interface DirectoryStoreOptions {
+  readonly fs: Fs;
+  readonly clock: Pick<Clock, 'wallMillis'>;
+  readonly random: Random;
+  readonly path: string;
+}
+
+/**
+ * Stores backups in a directory. Several processes can use it at the same time, even over a network
+ * file system, because each writes under its own temporary name.
+ */
+export class DirectoryStore implements BackupStore, ClaimFiles {
+  readonly #options: DirectoryStoreOptions;
+  readonly #claims = new Claims(this);
+
+  constructor(options: DirectoryStoreOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Creates the directory if it is missing. Does not create its parent, because a missing parent
+   * may mean that a disk is not mounted. Removes files that killed processes left in the directory.
+   */
+  async prepare(): Promise<void> {
+    const { fs, path } = this.#options;
+    await guarded('mkdir', path, async () => {
+      if ((await fs.stat(path)) !== undefined) return;
+      await fs.makeDirectory(path, { mode: 0o700 });
+      await fs.syncDirectory(dirname(path));
+    });
+    const entries = await this.entries();
+    for (const { name, ageMillis = 0 } of entries) {
+      if (UNPUBLISHED.test(name) && ageMillis > ABANDONED_MILLIS) {
+        // Ignore a failure: the file may belong to another user.
+        await this.remove(name).catch(() => {});
+      }
+    }
+    await this.#claims.removeAbandoned(entries);
+  }
+
+  claim(backup: string): Promise<Claim | undefined> {
+    return this.#claims.claim(backup);
+  }
+
+  removeBackup(backup: string): Promise<void> {
+    return this.#claims.removeBackup(backup);
+  }
+
+  /** Returns the path of a new temporary file in the directory. */
+  temporaryPath(name: string): string {
+    const suffix = this.#options.random.bytes(8).toString('hex');
+    return this.locate(`.${name}.${suffix}.part`);
+  }
+
+  locate(name: string): string {
+    return join(this.#options.path, name);
+  }
+
+  async list(): Promise<readonly StoredFile[]> {
+    return publishedFiles(await this.entries());
+  }
+
+  entries(): Promise<readonly StoreEntry[]> {
+    const { fs, clock, path } = this.#options;
+    return guarded('open', path, async () => {
+      const files: StoreEntry[] = [];
+      for (const name of await fs.readDirectory(path)) {
+        const stat = await fs.stat(this.locate(name));
+        if (stat === undefined || stat.isDirectory) continue;
+        const changed = name.startsWith('.')
+          ? await fs.changedMillis?.(this.locate(name))
+          : undefined;
+        const ageMillis = changed === undefined ? undefined : clock.wallMillis() - changed;
+        files.push({ name, bytes: stat.size, ageMillis });
+      }
+      return files;
+    });
+  }
+
+  createExclusively(name: string): Promise<boolean> {
+    const { fs, path } = this.#options;
+    return guarded('open', this.locate(name), async () => {
+      try {
+        const file = await fs.open(this.locate(name), { write: true, exclusive: true });
+        await file.close();
+      } catch (error) {
+        if (isErrno(error, 'EEXIST')) return false;
+        throw error;
+      }
+      await fs.syncDirectory(path).catch(async (error: unknown) => {
+        await fs.remove(this.locate(name));
+        throw error;
+      });
+      return true;
+    });
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    const path = this.locate(name);
+    const file = await guarded('open', path, () => this.#options.fs.open(path, { read: true }));
+    try {
+      for (let at = 0; ; ) {
+        const chunk = await guarded('read', path, () => file.read(at, READ_BYTES));
+        if (chunk.length === 0) return;
+        at += chunk.length;
+        yield chunk;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  async create(name: string): Promise<UnpublishedFile> {
+    const { fs } = this.#options;
+    const partPath = this.temporaryPath(name);
+    const file = await guarded('open', partPath, () =>
+      fs.open(partPath, { write: true, exclusive: true }),
+    );
+    return new DirectoryFile(fs, file, this.#options.path, this.locate(name));
+  }
+
+  /**
+   * Makes a hard link, after checking the file against its SHA-256. Both names refer to the same
+   * bytes on disk, so without the check, damage would pass from one backup to all later ones.
+   */
+  async duplicate(
+    { name, sha256 }: { readonly name: string; readonly sha256: string },
+    to: string,
+  ): Promise<boolean> {
+    const { fs, path } = this.#options;
+    try {
+      if ((await sha256Of(this.read(name))) !== sha256) return false;
+      await fs.link(this.locate(name), this.locate(to));
+      await fs.syncDirectory(path);
+      return true;
+    } catch (error) {
+      if (error instanceof StoreError || isSystemError(error)) return false;
+      throw error;
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    const path = this.locate(name);
+    await guarded('remove', path, () => removeIfPresent(this.#options.fs, path));
+  }
+}
+
+class DirectoryFile implements UnpublishedFile {
+  readonly #fs: Fs;
+  readonly #file: FileHandle;
+  readonly #directory: string;
+  readonly #path: string;
+  #written = 0;
+  #isClosed = false;
+  #isPublished = false;
+
+  constructor(fs: Fs, file: FileHandle, directory: string, path: string) {
+    this.#fs = fs;
+    this.#file = file;
+    this.#directory = directory;
+    this.#path = path;
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    await guarded('write', this.#path, () => this.#file.write([chunk], this.#written));
+    this.#written += chunk.length;
+  }
+
+  async publish(): Promise<void> {
+    await guarded('write', this.#path, async () => {
+      await this.#file.sync();
+      await this.#close();
+      await this.#fs.rename(this.#file.path, this.#path);
+      this.#isPublished = true;
+      await this.#fs.syncDirectory(this.#directory);
+    });
+  }
+
+  async discard(): Promise<void> {
+    await this.#close();
+    if (!this.#isPublished) await removeIfPresent(this.#fs, this.#file.path);
+  }
+
+  async #close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    await this.#file.close();
+  }
+}
+
+async function removeIfPresent(fs: Fs, path: string): Promise<void> {
+  await fs.remove(path).catch((error: unknown) => {
+    if (!isErrno(error, 'ENOENT')) throw error;
+  });
+}
+
+/** Runs `work` and turns a system error into a StoreError that names the file. */
+async function guarded<T>(operation: string, path: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    throw new StoreError(fileErrorText(operation, path, error), error, isErrno(error, 'ENOENT'));
+  }
+}

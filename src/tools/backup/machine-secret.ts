@@ -1,0 +1,61 @@
+import { dirname, join } from 'node:path';
+import { isSystemError } from '../../base/platform/errno.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import type { Random } from '../../base/platform/random/random.js';
+
+const SECRET_BYTES = 32;
+
+/** Returns where the user's secret is kept; undefined if neither HOME nor XDG_STATE_HOME is set. */
+export function machineSecretPath(
+  environment: Readonly<Record<string, string | undefined>>,
+): string | undefined {
+  const { HOME: home, XDG_STATE_HOME: state } = environment;
+  const directory = state || (home && join(home, '.local', 'state'));
+  return directory ? join(directory, 'etcdkit', 'backup-secret') : undefined;
+}
+
+/**
+ * Returns the random secret that a file holds, and creates the file if it is missing or too short.
+ * With the secret, this machine recognizes encrypted backups with the same content; see
+ * fingerprintOf. Returns undefined if there is no path or the file cannot be used. In that case,
+ * the only consequence is that unchanged data is stored again.
+ */
+export async function machineSecret(
+  fs: Fs,
+  random: Random,
+  path: string | undefined,
+): Promise<Buffer | undefined> {
+  if (path === undefined) return undefined;
+  try {
+    return (await readSecret(fs, path)) ?? (await createSecret(fs, random, path));
+  } catch (error) {
+    if (isSystemError(error)) return undefined;
+    throw error;
+  }
+}
+
+async function readSecret(fs: Fs, path: string): Promise<Buffer | undefined> {
+  if ((await fs.stat(path)) === undefined) return undefined;
+  const file = await fs.open(path, { read: true });
+  try {
+    const secret = await file.read(0, SECRET_BYTES);
+    return secret.length === SECRET_BYTES ? secret : undefined;
+  } finally {
+    await file.close();
+  }
+}
+
+async function createSecret(fs: Fs, random: Random, path: string): Promise<Buffer | undefined> {
+  await fs.makeDirectory(dirname(path), { recursive: true, mode: 0o700 });
+  const temporaryPath = `${path}.${random.bytes(8).toString('hex')}`;
+  const file = await fs.open(temporaryPath, { write: true, exclusive: true });
+  try {
+    await file.write([random.bytes(SECRET_BYTES)], 0);
+  } finally {
+    await file.close();
+  }
+  await fs.rename(temporaryPath, path);
+  // Read the file back: another process may have written its own secret at the same time, and the
+  // last write wins.
+  return readSecret(fs, path);
+}

@@ -1,0 +1,161 @@
+import { createHash } from 'node:crypto';
+import { isError } from '../../base/errors.js';
+
+/** Version of the manifest's format. A reader refuses any other version. */
+const FORMAT = 1;
+/** The encodings of backups that this version can read. */
+const ENCODINGS: readonly string[] = ['gzip', 'age'];
+const MANIFEST_SUFFIX = '.json';
+const SNAPSHOT_SUFFIX = '.db.gz';
+const ENCRYPTED_SUFFIX = '.db.gz.age';
+const BACKUP_FILE = /^(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)(\.json|\.db\.gz|\.db\.gz\.age)$/;
+
+/** What the last checks of a backup found. Times are ISO 8601 in UTC. */
+export interface Verification {
+  /** When the backup last passed all checks of its content. */
+  readonly verifiedAt?: string | undefined;
+  /** When a member last started from the backup and served it. */
+  readonly drilledAt?: string | undefined;
+  /** What the last check of the content found wrong; undefined if it found nothing. */
+  readonly problem?: string | undefined;
+  readonly problemAt?: string | undefined;
+  /** Why the last drill failed, although the content was sound; undefined if it passed. */
+  readonly drillProblem?: string | undefined;
+  readonly drillProblemAt?: string | undefined;
+  /** How long the last drill took, including the checks that preceded it. */
+  readonly drillMillis?: number | undefined;
+}
+
+/** The file that holds the snapshot. */
+export interface BackupFile {
+  readonly name: string;
+  readonly bytes: number;
+  /** SHA-256 of the file in hexadecimal. */
+  readonly sha256: string;
+  /** The encodings that were applied to the snapshot, in order. */
+  readonly encodings: readonly string[];
+}
+
+/** Describes a backup. It is stored beside the backup's file, as `<name>.json`. */
+export interface Manifest {
+  /** The backup's start time in the form used in file names: `2026-01-31T12-00-00.000Z`. */
+  readonly name: string;
+  readonly startedAt: string;
+  readonly durationMillis: number;
+  /** Program and version that made the backup. */
+  readonly createdBy: string;
+  /** The cluster id and the member id are in hexadecimal. */
+  readonly clusterId: string;
+  readonly memberId: string;
+  /** Server version of the member that was backed up. */
+  readonly serverVersion: string;
+  readonly revision: number;
+  /** The compacted revision, or -1 if there was no compaction. */
+  readonly compactRevision: number;
+  readonly raftTerm: number;
+  readonly raftIndex: number;
+  /**
+   * HashKV at `revision`. Encrypted backups have none, because anybody could use it to check a
+   * guess at the data.
+   */
+  readonly hashKv?: number | undefined;
+  /** Number of existing keys. */
+  readonly keys: number;
+  /** Size of the snapshot: the database and its hash, not compressed. */
+  readonly snapshotBytes: number;
+  readonly file: BackupFile;
+  /**
+   * Fingerprint of the data; see fingerprintOf. Two backups of a cluster have the same fingerprint
+   * if the data did not change between them. Undefined if no fingerprint could be computed.
+   */
+  readonly content?: string | undefined;
+  readonly verification: Verification;
+}
+
+/** A manifest cannot be used. */
+export class ManifestError extends Error {
+  override readonly name = 'ManifestError';
+  /** Whether the manifest is missing. */
+  readonly isMissing: boolean;
+
+  constructor(message: string, isMissing = false) {
+    super(message);
+    this.isMissing = isMissing;
+  }
+}
+
+/** Returns the name of a backup that starts at this time. Names sort by time. */
+export function backupName(wallMillis: number): string {
+  return new Date(wallMillis).toISOString().replaceAll(':', '-');
+}
+
+export function manifestFile(name: string): string {
+  return name + MANIFEST_SUFFIX;
+}
+
+/** Returns the name of the file with the compressed snapshot. */
+export function snapshotFile(name: string, isEncrypted: boolean): string {
+  return name + (isEncrypted ? ENCRYPTED_SUFFIX : SNAPSHOT_SUFFIX);
+}
+
+/** Returns the possible names of the snapshot file. A backup uses one of them. */
+export function snapshotFiles(name: string): readonly string[] {
+  return [snapshotFile(name, false), snapshotFile(name, true)];
+}
+
+/** Returns the name of the backup to which a file belongs; undefined for other files. */
+export function backupOf(file: string): string | undefined {
+  return BACKUP_FILE.exec(file)?.[1];
+}
+
+/** Returns what is known to be wrong with a backup. */
+export function problemOf({ verification }: Manifest): string | undefined {
+  return verification.problem ?? verification.drillProblem;
+}
+
+/** Encodes a manifest as readable JSON that ends with a hash of itself. */
+export function encodeManifest(manifest: Manifest): string {
+  const content = { format: FORMAT, ...manifest };
+  return `${JSON.stringify({ ...content, checksum: checksum(content) }, undefined, 2)}\n`;
+}
+
+/**
+ * @param name the backup that the manifest must describe
+ * @throws ManifestError if the manifest is damaged, does not belong to this backup and its file, or
+ *   was written by a later release
+ */
+export function decodeManifest(name: string, text: string): Manifest {
+  const { checksum: stored, ...content } = parse(text);
+  if (stored !== checksum(content)) throw new ManifestError('the manifest is damaged');
+  const { format, ...fields } = content;
+  if (format !== FORMAT) {
+    throw new ManifestError(`the manifest has the format ${format}; a later etcdkit may read it`);
+  }
+  // The checksum proves that encodeManifest wrote the fields.
+  const manifest = fields as unknown as Manifest;
+  if (manifest.name !== name) {
+    throw new ManifestError(`the manifest belongs to the backup ${manifest.name}`);
+  }
+  const unknown = manifest.file.encodings.find((encoding) => !ENCODINGS.includes(encoding));
+  if (unknown !== undefined) {
+    throw new ManifestError(`the backup has the encoding ${unknown}; a later etcdkit may read it`);
+  }
+  if (!snapshotFiles(name).includes(manifest.file.name)) {
+    throw new ManifestError(`the manifest names another file, ${manifest.file.name}`);
+  }
+  return manifest;
+}
+
+function parse(text: string): Record<string, unknown> {
+  try {
+    const value: unknown = JSON.parse(text);
+    if (typeof value === 'object' && value !== null) return { ...value };
+  } catch (error) {
+    if (!isError(error)) throw error;
+  }
+  throw new ManifestError('the manifest is damaged');
+}
+
+function checksum(content: object): string {
+  return createHash('sha256').update(JSON.stringify(content)).digest('hex');
+}

@@ -1,0 +1,93 @@
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type KeySource, keyAt, keyPages, type SourceRange } from '../../sources/source.js';
+
+/** How a key of a backup compares with the same key of a cluster. */
+export type DifferenceKind =
+  /** Only the backup has the key. */
+  | 'added'
+  /** The cluster has an older value, for example because it was restored from an earlier backup. */
+  | 'changed'
+  /** The cluster has a different value, possibly a newer one than the backup's. */
+  | 'conflict'
+  /** Only the cluster has the key. */
+  | 'created'
+  | 'unchanged';
+
+export interface KeyDifference {
+  readonly kind: DifferenceKind;
+  readonly key: Buffer;
+  readonly stored: KeyValue | undefined;
+  readonly current: KeyValue | undefined;
+}
+
+/** The keys of a source at a revision. */
+export interface KeysAt {
+  readonly source: Pick<KeySource, 'page'>;
+  readonly revision: number;
+}
+
+/**
+ * Compares the keys of a range in key order. A key with the same value on both sides counts as
+ * unchanged, even if its revisions or leases differ.
+ */
+export async function* keyDifferences(
+  backup: BackupKeys,
+  cluster: KeysAt,
+  range: SourceRange,
+): AsyncGenerator<KeyDifference> {
+  const left = keysOf(backup, range);
+  const right = keysOf(cluster, range);
+  let [stored, current] = [await left.next(), await right.next()];
+  for (;;) {
+    const [a, b] = [keyValueOf(stored), keyValueOf(current)];
+    if (a === undefined && b === undefined) return;
+    const order = compareKeys(a, b);
+    if (order < 0 && a !== undefined) {
+      yield { kind: 'added', key: a.key, stored: a, current: undefined };
+    } else if (order > 0 && b !== undefined) {
+      yield { kind: 'created', key: b.key, stored: undefined, current: b };
+    } else if (a !== undefined && b !== undefined) {
+      const isSame = a.value.equals(b.value);
+      const kind = isSame ? 'unchanged' : (await hadBefore(backup, b)) ? 'changed' : 'conflict';
+      yield { kind, key: a.key, stored: a, current: b };
+    }
+    if (order <= 0) stored = await left.next();
+    if (order >= 0) current = await right.next();
+  }
+}
+
+interface BackupKeys extends KeysAt {
+  /** Revision of the last compaction, or 0. */
+  readonly compacted: number;
+}
+
+/**
+ * Whether the cluster's value is an earlier version of the key in the backup's history. Comparing
+ * revisions is not enough, because a restored cluster reuses revision numbers.
+ */
+async function hadBefore(
+  { source, revision, compacted }: BackupKeys,
+  { key, modRevision, value }: KeyValue,
+): Promise<boolean> {
+  if (modRevision > revision) return false;
+  const past = await keyAt(source, key, Math.max(modRevision, compacted));
+  return past?.modRevision === modRevision && past.value.equals(value);
+}
+
+async function* keysOf(
+  { source, revision }: KeysAt,
+  range: SourceRange,
+): AsyncGenerator<KeyValue, undefined> {
+  for await (const { keyValues } of keyPages(source, { range, revision })) yield* keyValues;
+  return undefined;
+}
+
+function keyValueOf(result: IteratorResult<KeyValue, undefined>): KeyValue | undefined {
+  return result.done === true ? undefined : result.value;
+}
+
+/** Orders by key; undefined sorts last. */
+function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
+  if (a === undefined) return 1;
+  return b === undefined ? -1 : a.key.compare(b.key);
+}

@@ -1,0 +1,102 @@
+import type { Clock } from '../../base/platform/time/clock.js';
+import { PACKAGE_VERSION } from '../../base/version.js';
+import { SnapshotFile } from '../offline/snapshots/snapshot-save.js';
+import { writeManifest } from './catalog.js';
+import { claimName } from './claims.js';
+import type { EncryptionKeys } from './encryption-keys.js';
+import type { Manifest } from './manifest.js';
+import type { SnapshotSource } from './snapshot-source.js';
+import type { BackupStore } from './store.js';
+import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
+
+export interface RunBackupOptions extends StoreSnapshotOptions {
+  readonly clock: Clock;
+  readonly source: SnapshotSource;
+  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
+  readonly temporaryPath: string;
+  /** Called from time to time with the bytes fetched and the total. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  /** Called with the text of {@link encryptionWarning}, if there is one. */
+  readonly onWarning?: ((warning: string) => void) | undefined;
+}
+
+/**
+ * Returns a warning if an unencrypted backup is about to join encrypted ones, which usually means
+ * that a flag was lost.
+ * @throws StoreError
+ */
+export async function encryptionWarning(
+  store: BackupStore,
+  keys: EncryptionKeys | undefined,
+): Promise<string | undefined> {
+  if (keys !== undefined) return undefined;
+  const encrypted = (await store.list()).findLast(({ name }) => name.endsWith('.age'));
+  if (encrypted === undefined) return undefined;
+  return `this backup is not encrypted, but others in the same place are, such as ${store.locate(encrypted.name)}`;
+}
+
+/**
+ * Backs up a member. The snapshot is first downloaded at full speed, because the member cannot
+ * reuse old pages of its database until the download ends. Then the snapshot is read completely and
+ * stored. If the latest backup has the same data, the store duplicates that backup's file instead.
+ * The new backup becomes visible when its manifest is published.
+ * @throws SnapshotSaveError if the snapshot is incomplete or cannot be stored
+ * @throws RpcError if the member fails
+ * @throws StoreError
+ * @throws what snapshotFacts throws if the member's database is damaged
+ */
+export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
+  const { fs, clock, source, store, temporaryPath, signal } = options;
+  const warning = options.onWarning && (await encryptionWarning(store, options.keys));
+  if (warning !== undefined) options.onWarning?.(warning);
+  const startedMillis = clock.monotonicMillis();
+  const snapshot = await SnapshotFile.create(fs, temporaryPath);
+  const claimed = await claimName(store, clock.wallMillis()).catch(async (error: unknown) => {
+    await snapshot.discard();
+    throw error;
+  });
+  const { name, startedAt } = claimed;
+  try {
+    await fetchSnapshot(snapshot, options);
+    const stored = await storeSnapshot(name, snapshot, options);
+    const manifest: Manifest = {
+      name,
+      startedAt: startedAt.toISOString(),
+      durationMillis: Math.round(clock.monotonicMillis() - startedMillis),
+      createdBy: `etcdkit ${PACKAGE_VERSION}`,
+      clusterId: source.clusterId.toString(16),
+      memberId: source.memberId.toString(16),
+      serverVersion: source.serverVersion,
+      ...stored,
+      ...(options.keys === undefined ? {} : { hashKv: undefined }),
+      raftTerm: stored.raftTerm || source.raftTerm,
+      verification: {},
+    };
+    await writeManifest(store, manifest);
+    // If the release fails, the claim expires later. A leftover claim does not affect a complete
+    // backup.
+    await claimed.release().catch(() => {});
+    return manifest;
+  } catch (error) {
+    // Remove the backup, because a file may have been published although the store reported an
+    // error. If the store refuses to remove the file, the claim stays: the file is not listed, and
+    // a later backup removes it.
+    await store.removeBackup(name).catch(() => {});
+    signal?.throwIfAborted();
+    throw error;
+  } finally {
+    await snapshot.discard();
+  }
+}
+
+async function fetchSnapshot(
+  snapshot: SnapshotFile,
+  { source, signal, onProgress }: RunBackupOptions,
+): Promise<void> {
+  for await (const { blob, remainingBytes } of source.snapshot(signal)) {
+    signal?.throwIfAborted();
+    await snapshot.write(blob);
+    onProgress?.(snapshot.size, snapshot.size + remainingBytes);
+  }
+  await snapshot.complete();
+}

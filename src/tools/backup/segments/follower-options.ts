@@ -1,0 +1,35 @@
+import type { Clock } from '../../../base/platform/time/clock.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import type { EncryptionKeys } from '../encryption-keys.js';
+import type { Manifest } from '../manifest.js';
+import type { BackupStore } from '../store.js';
+import type { Segment } from './segment.js';
+
+/** What a follower reports. */
+export type FollowerEvent =
+  | { readonly kind: 'backup'; readonly manifest: Manifest }
+  | { readonly kind: 'following'; readonly backup: string; readonly revision: number }
+  | { readonly kind: 'segment'; readonly segment: Segment }
+  | { readonly kind: 'problem'; readonly problem: string };
+
+export interface FollowerOptions {
+  readonly client: Pick<Client, 'kv' | 'watch' | 'lease' | 'maintenance'>;
+  readonly store: BackupStore;
+  readonly clock: Clock;
+  /** If given, all segments are encrypted with these keys. */
+  readonly keys?: EncryptionKeys | undefined;
+  /** Makes a full backup. It must end when the signal is aborted. */
+  readonly backUp: (signal: AbortSignal) => Promise<Manifest>;
+  /** Returns the options, including the time limit, for a short call. */
+  readonly callOptions: () => CallOptions;
+  /** How long changes are collected before they are published. */
+  readonly intervalMillis: number;
+  /** How long the follower retries if it cannot store anything. 0 or absent: for ever. */
+  readonly giveUpMillis?: number | undefined;
+  readonly onEvent: (event: FollowerEvent) => void;
+  /** Called after each failure, and whenever the store is known to be up to date. */
+  readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;
+  /** Stops the follower gracefully: changes that were already received are still published. */
+  readonly signal: AbortSignal;
+}

@@ -1,0 +1,63 @@
+import { errorMessage } from '../../../base/errors.js';
+import { StoreError } from '../store.js';
+import type { FollowerOptions } from './follower-options.js';
+
+/** A follower could not store anything for too long. `cause` is the last failure. */
+export class GaveUpError extends Error {
+  override readonly name = 'GaveUpError';
+}
+
+/** Tracks for how long a follower has been unable to store changes. */
+export class Outage {
+  readonly #options: FollowerOptions;
+  /** The time of the first failure since the last success. */
+  #sinceMillis: number | undefined;
+  /** The last failure of the store, unless something was stored after it. */
+  #storeError: StoreError | undefined;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
+
+  /** Time until the follower gives up. */
+  get leftMillis(): number {
+    const { clock, giveUpMillis = 0 } = this.#options;
+    if (giveUpMillis === 0 || this.#sinceMillis === undefined) return Number.POSITIVE_INFINITY;
+    return Math.max(0, this.#sinceMillis + giveUpMillis - clock.monotonicMillis());
+  }
+
+  /**
+   * Reports a failure.
+   * @throws GaveUpError if the failures have lasted too long
+   */
+  failed(error: unknown): void {
+    const { clock, onEvent, onOutcome } = this.#options;
+    const now = clock.monotonicMillis();
+    this.#sinceMillis ??= now;
+    if (error instanceof StoreError) this.#storeError = error;
+    onOutcome?.(false);
+    const seconds = Math.round((now - this.#sinceMillis) / 1000);
+    const lasting = seconds === 0 ? '' : ` for ${seconds} s`;
+    const problem = `cannot store changes${lasting}: ${errorMessage(error)}`;
+    if (this.leftMillis === 0) throw new GaveUpError(problem, { cause: error });
+    onEvent({ kind: 'problem', problem });
+  }
+
+  /** Records that a segment or a full backup was stored. */
+  stored(): void {
+    this.#storeError = undefined;
+    this.idle();
+  }
+
+  /** Records that the cluster has nothing new. This says nothing about a store that has failed. */
+  idle(): void {
+    if (this.#storeError !== undefined) return;
+    this.#sinceMillis = undefined;
+    this.#options.onOutcome?.(true);
+  }
+
+  /** @throws StoreError if the store has failed and has not taken anything since */
+  requireStored(): void {
+    if (this.#storeError !== undefined) throw this.#storeError;
+  }
+}

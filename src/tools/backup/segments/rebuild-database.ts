@@ -1,0 +1,123 @@
+import { createHash } from 'node:crypto';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { type Database, findBucket, openDatabase } from '../../offline/database/database.js';
+import { fileChunks } from '../../offline/database/file-chunks.js';
+import { pageProgress } from '../../offline/database/file-hash.js';
+import { openKeyspace } from '../../offline/database/keyspace.js';
+import type { DecryptionKeys } from '../encryption-keys.js';
+import type { BackupStore } from '../store.js';
+import { readHistory } from './history.js';
+import { UsedLeases } from './lease-rows.js';
+import type { RecoveryPlan } from './recovery-plan.js';
+import { SegmentReader } from './segment-store.js';
+
+export interface RebuildOptions extends RecoveryPlan {
+  readonly fs: Fs;
+  readonly store: BackupStore;
+  /** Only needed if the segments are encrypted. */
+  readonly keys?: DecryptionKeys | undefined;
+  /** The unpacked snapshot of the full backup. */
+  readonly snapshot: string;
+  /** Path of the new file, which is written in the snapshot format. */
+  readonly path: string;
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Writes the database that the cluster had at a revision: the rows of the full backup up to that
+ * revision, and the rows of later changes, as etcd wrote them. The result includes rows that the
+ * cluster removed in a later compaction. Memory use depends only on the size of a segment and the
+ * number of keys with leases.
+ * @throws BackupDamage, BackupKeyError, StoreError, what readDatabase throws for a damaged snapshot,
+ *   or an ErrnoException
+ */
+export async function rebuildDatabase(options: RebuildOptions): Promise<void> {
+  const database = await openDatabase(options.fs, options.snapshot);
+  try {
+    await streamBboltFile(options.fs, options.path, new Rebuilding(database, options).buckets());
+    await appendHash(options);
+  } finally {
+    await database.close();
+  }
+}
+
+/** Appends the SHA-256 that every snapshot ends with. */
+async function appendHash({ fs, path, signal }: RebuildOptions): Promise<void> {
+  const file = await fs.open(path, { read: true, write: true });
+  try {
+    const size = await file.size();
+    const hash = createHash('sha256');
+    for await (const chunk of fileChunks(file, size)) {
+      signal?.throwIfAborted();
+      hash.update(chunk);
+    }
+    await file.write([hash.digest()], size);
+  } finally {
+    await file.close();
+  }
+}
+
+/** The buckets of the new database. */
+class Rebuilding {
+  readonly #database: Database;
+  readonly #options: RebuildOptions;
+  readonly #visit: ReturnType<typeof pageProgress>;
+  readonly #leases = new UsedLeases();
+
+  constructor(database: Database, options: RebuildOptions) {
+    this.#database = database;
+    this.#options = options;
+    this.#visit = pageProgress(database, (done, total) => {
+      options.signal?.throwIfAborted();
+      options.onProgress?.(done, total);
+    });
+  }
+
+  async *buckets(): AsyncGenerator<StreamedBucket> {
+    const names = new Set(['key', 'lease']);
+    for await (const { name } of this.#database.buckets()) names.add(name);
+    // Sorted by name, `lease` comes after `key`. The keys must be read first, because they
+    // determine which leases are in use.
+    for (const name of [...names].sort()) yield { name, rows: () => this.#rowsOf(name) };
+  }
+
+  async *#rowsOf(name: string): AsyncGenerator<readonly Row[]> {
+    const bucket = await findBucket(this.#database, name);
+    const stored = bucket?.rows({ visit: this.#visit }) ?? noRows();
+    if (name === 'key') yield* this.#keyRows(stored);
+    else if (name === 'lease') yield await this.#leases.rows(stored);
+    else yield* stored;
+  }
+
+  async *#keyRows(stored: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
+    const { store, manifest, segments, revision, keys } = this.#options;
+    const { userKeyOf } = await openKeyspace(this.#database);
+    const reader = new SegmentReader(store, manifest, keys);
+    const isWanted = ([key]: Row): boolean => mainRevisionOf(key) <= revision;
+    for await (const rows of stored) {
+      for (const row of rows) userKeyOf(row);
+      yield this.#taken(rows.filter(isWanted));
+    }
+    for await (const { records } of readHistory(reader, manifest, segments)) {
+      this.#options.signal?.throwIfAborted();
+      const rows: Row[] = [];
+      for (const record of records) {
+        if (record.kind === 'lease') this.#leases.addLease(record.row);
+        else if (record.kind === 'key' && isWanted(record.row)) rows.push(record.row);
+      }
+      yield this.#taken(rows);
+      this.#leases.prune();
+    }
+  }
+
+  #taken(rows: readonly Row[]): readonly Row[] {
+    for (const row of rows) this.#leases.addKey(row);
+    return rows;
+  }
+}
+
+async function* noRows(): AsyncGenerator<readonly Row[]> {}

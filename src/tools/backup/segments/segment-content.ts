@@ -1,0 +1,153 @@
+import { createHash } from 'node:crypto';
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { crc32c } from '../../../base/crc32c.js';
+import { isError } from '../../../base/errors.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import { BackupDamage } from '../damage.js';
+
+/** Version of the format. A reader refuses any other version. */
+const FORMAT = 1;
+const LINE_END = 0x0a;
+/** A record header holds the kind (1 byte), key length (1 byte) and value length (4 bytes). */
+const RECORD_HEADER_BYTES = 6;
+const PAGE_BYTES = 256 * 1024;
+
+/** Kinds of records. The numbers are part of the format. */
+const Kind = { time: 0, key: 1, lease: 2 } as const;
+
+/** The first line of a segment, as JSON. */
+export interface SegmentHeader {
+  readonly clusterId: string;
+  /** Name of the full backup that the segment extends. */
+  readonly backup: string;
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+  /** Hash of the rows of revision `firstRevision - 1`, as the segment's writer received them. */
+  readonly previousHash?: number | undefined;
+}
+
+/**
+ * A record that says when the changes after it were made. Times are milliseconds since the Unix
+ * epoch.
+ */
+export interface TimeRecord {
+  readonly kind: 'time';
+  /** Upper bound: the time at which the changes were received. */
+  readonly millis: number;
+  /**
+   * Lower bound. It is less than `millis` if no follower was watching when the changes were made.
+   */
+  readonly sinceMillis: number;
+}
+
+/** A record of a segment: a row of the bucket `key` or `lease`, or a time. */
+export type SegmentRecord = { readonly kind: 'key' | 'lease'; readonly row: Row } | TimeRecord;
+
+/** Adds a row of the bucket `key` to the running hash of a revision. */
+export function hashRow([key, value]: Row, hash = 0): number {
+  return crc32c(value, crc32c(key, hash));
+}
+
+/** Collects the records of a segment in memory. */
+export class SegmentBuffer {
+  #full: Buffer[] = [];
+  #page = EMPTY_BYTES;
+  #used = 0;
+  #fullBytes = 0;
+
+  get bytes(): number {
+    return this.#fullBytes + this.#used;
+  }
+
+  addRow(kind: 'key' | 'lease', [key, value]: Row): void {
+    this.#add(Kind[kind], key, value);
+  }
+
+  addTime({ millis, sinceMillis }: Omit<TimeRecord, 'kind'>): void {
+    const value = Buffer.alloc(16);
+    value.writeDoubleBE(sinceMillis, value.writeDoubleBE(millis));
+    this.#add(Kind.time, EMPTY_BYTES, value);
+  }
+
+  /**
+   * Yields the whole segment. The buffer keeps its records, so that a failed write can be retried.
+   */
+  *content(header: SegmentHeader): Generator<Buffer> {
+    const parts = [...this.#full, this.#page.subarray(0, this.#used)];
+    const hash = createHash('sha256');
+    for (const part of parts) hash.update(part);
+    const facts = { format: FORMAT, ...header, bytes: this.bytes, sha256: hash.digest('hex') };
+    yield Buffer.from(`${JSON.stringify(facts)}\n`);
+    yield* parts;
+  }
+
+  #add(kind: number, key: Buffer, value: Buffer): void {
+    const bytes = RECORD_HEADER_BYTES + key.length + value.length;
+    if (this.#used + bytes > this.#page.length) {
+      this.#full.push(this.#page.subarray(0, this.#used));
+      this.#fullBytes += this.#used;
+      this.#page = Buffer.allocUnsafeSlow(Math.max(PAGE_BYTES, bytes));
+      this.#used = 0;
+    }
+    let at = this.#page.writeUInt8(kind, this.#used);
+    at = this.#page.writeUInt8(key.length, at);
+    at = this.#page.writeUInt32BE(value.length, at);
+    at += key.copy(this.#page, at);
+    value.copy(this.#page, at);
+    this.#used += bytes;
+  }
+}
+
+/** A segment whose hash was checked. */
+export interface SegmentContent {
+  readonly header: SegmentHeader;
+  records(): Generator<SegmentRecord>;
+}
+
+/**
+ * Checks and decodes a whole segment.
+ * @throws BackupDamage
+ */
+export function decodeSegment(content: Buffer): SegmentContent {
+  const lineEnd = content.indexOf(LINE_END);
+  const facts = parseHeader(content.toString('utf8', 0, Math.max(0, lineEnd)));
+  const body = content.subarray(lineEnd + 1);
+  const sha256 = createHash('sha256').update(body).digest('hex');
+  if (facts.bytes !== body.length || facts.sha256 !== sha256) {
+    throw new BackupDamage('its content does not have the SHA-256 that it names');
+  }
+  return { header: facts, records: () => records(body) };
+}
+
+/** @throws BackupDamage */
+function parseHeader(line: string): SegmentHeader & { bytes: number; sha256: string } {
+  let fields: Record<string, unknown>;
+  try {
+    fields = { ...JSON.parse(line) };
+  } catch (error) {
+    if (!isError(error)) throw error;
+    throw new BackupDamage('its first line cannot be read', { cause: error });
+  }
+  if (fields.format !== FORMAT) {
+    throw new BackupDamage(`it has the format ${fields.format}; a later etcdkit may read it`);
+  }
+  // Damage to the fields is found when they are compared with the file's name and the rows.
+  return fields as unknown as ReturnType<typeof parseHeader>;
+}
+
+function* records(body: Buffer): Generator<SegmentRecord> {
+  for (let at = 0; at < body.length; ) {
+    const keyAt = at + RECORD_HEADER_BYTES;
+    const valueAt = keyAt + body.readUInt8(at + 1);
+    const end = valueAt + body.readUInt32BE(at + 2);
+    const kind = body.readUInt8(at);
+    if (kind === Kind.time) {
+      const millis = body.readDoubleBE(valueAt);
+      yield { kind: 'time', millis, sinceMillis: body.readDoubleBE(valueAt + 8) };
+    } else {
+      const row = [body.subarray(keyAt, valueAt), body.subarray(valueAt, end)] as const;
+      yield { kind: kind === Kind.lease ? 'lease' : 'key', row };
+    }
+    at = end;
+  }
+}

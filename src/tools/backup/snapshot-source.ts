@@ -1,0 +1,47 @@
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+
+/** A part of a snapshot. */
+export interface SnapshotPart {
+  readonly blob: Uint8Array;
+  readonly remainingBytes: number;
+}
+
+/** A member that can be backed up. */
+export interface SnapshotSource {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly serverVersion: string;
+  readonly raftTerm: number;
+  /** Yields the member's database as a bbolt file, followed by its SHA-256 (32 bytes). */
+  snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;
+}
+
+/** An arbitrary key. Only the member's response matters, not whether the key exists. */
+const PROBE_KEY = Buffer.from('health');
+
+/**
+ * Checks that a member is up to date, and returns it as a source.
+ * @param client a client that is connected only to this member
+ * @param options limits of each call
+ * @throws RpcError if the member does not answer, is a learner, or cannot reach a majority
+ */
+export async function memberSource(
+  client: Client,
+  options: () => CallOptions,
+): Promise<SnapshotSource> {
+  const { header, version, raftTerm } = await client.maintenance.status(options());
+  // A linearizable read waits until the member has applied everything that was committed before.
+  // Without this read, an isolated member would return an outdated snapshot.
+  await client.kv.range({ key: PROBE_KEY, keysOnly: true }, options()).catch((error: unknown) => {
+    if (!isEtcdError(error, 'PermissionDenied')) throw error;
+  });
+  return {
+    clusterId: header?.clusterId ?? 0n,
+    memberId: header?.memberId ?? 0n,
+    serverVersion: version,
+    raftTerm,
+    snapshot: (signal) => client.maintenance.snapshot({ signal }),
+  };
+}

@@ -1,0 +1,42 @@
+import { SnapshotChecksum } from '../offline/database/snapshot-checksum.js';
+import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
+import { compressed } from './compression.js';
+import { encrypted } from './encryption.js';
+import type { EncryptionKeys } from './encryption-keys.js';
+import type { SnapshotSource } from './snapshot-source.js';
+
+/**
+ * Streams a member's snapshot, compressed and optionally encrypted, without using a temporary file.
+ * @throws SnapshotSaveError at the end if the snapshot is incomplete
+ */
+export function packedSnapshot(
+  source: SnapshotSource,
+  keys: EncryptionKeys | undefined,
+  onProgress?: (done: number, total: number) => void,
+): AsyncIterable<Uint8Array> {
+  return packed(checked(source, onProgress), keys);
+}
+
+/** Compresses the chunks, and encrypts them if there are keys. */
+export function packed(
+  chunks: AsyncIterable<Uint8Array>,
+  keys: EncryptionKeys | undefined,
+): AsyncIterable<Uint8Array> {
+  return keys === undefined ? compressed(chunks) : encrypted(compressed(chunks), keys);
+}
+
+async function* checked(
+  source: SnapshotSource,
+  onProgress?: (done: number, total: number) => void,
+): AsyncGenerator<Uint8Array> {
+  const checksum = new SnapshotChecksum();
+  let bytes = 0;
+  for await (const { blob, remainingBytes } of source.snapshot(undefined)) {
+    checksum.update(blob);
+    bytes += blob.length;
+    onProgress?.(bytes, bytes + remainingBytes);
+    yield blob;
+  }
+  const problem = checksum.problem();
+  if (problem !== undefined) throw new SnapshotSaveError(problem);
+}

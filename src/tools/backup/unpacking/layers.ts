@@ -1,0 +1,101 @@
+import { humanizeBytes } from '../../../base/go-format.js';
+import { PACKING_HEAD_BYTES, type Packing, packingOf, packingText } from '../../../base/packing.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { peek } from '../chunks.js';
+import { decompressed } from '../compression.js';
+import { BackupDamage } from '../damage.js';
+import { decrypted } from '../encryption.js';
+import type { DecryptionKeys } from '../encryption-keys.js';
+import { unarmored } from './armor.js';
+import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
+import { UnpackRefusal } from './refusal.js';
+
+/** Maximum number of formats around a snapshot. The text form of age counts as two. */
+const MAX_LAYERS = 4;
+
+type Chunks = AsyncGenerator<Uint8Array>;
+
+export interface LayerOptions {
+  readonly fs: Fs;
+  /** Only needed if the file is encrypted. */
+  readonly keys: DecryptionKeys | undefined;
+  /** Size limit of the snapshot, and of each form in between. */
+  readonly maxBytes: number;
+  /** Start of the paths of temporary files. A zip archive is read from its end, so it needs one. */
+  readonly temporaryPrefix: string;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Yields the snapshot in a file that any tool may have made. Removes age, gzip, zip and zstd, in
+ * the order that the content shows.
+ * @throws BackupDamage, BackupKeyError, UnpackRefusal, and the errors of `file`
+ */
+export async function* withoutLayers(file: Chunks, options: LayerOptions): Chunks {
+  const opened = [file];
+  try {
+    for (let chunks = file, depth = 0; ; depth++) {
+      const { start, all } = await peek(limited(chunks, options), DATABASE_HEAD_BYTES);
+      const packing = packingOf(start.subarray(0, PACKING_HEAD_BYTES));
+      if (packing === undefined) {
+        // Refuse at once what would otherwise fill the disk up to the limit.
+        const isOther = depth > 0 && start.length >= DATABASE_HEAD_BYTES && !isDatabaseHead(start);
+        if (isOther) throw new BackupDamage('what it contains is no snapshot of etcd');
+        yield* all;
+        return;
+      }
+      if (depth === MAX_LAYERS) {
+        throw new UnpackRefusal(`it is packed more than ${MAX_LAYERS} times`, UNPACK_HINT);
+      }
+      chunks = await contentOf(all, packing, `${options.temporaryPrefix}.${depth}`, options);
+      opened.unshift(chunks);
+    }
+  } finally {
+    for (const chunks of opened) await chunks.return(undefined);
+  }
+}
+
+const UNPACK_HINT = 'unpack it, and name the snapshot; etcdkit unpacks age, gzip, zip and zstd';
+
+async function contentOf(
+  chunks: Chunks,
+  packing: Packing,
+  temporary: string,
+  { fs, keys }: LayerOptions,
+): Promise<Chunks> {
+  if (packing === 'age') return decrypted(chunks, keys);
+  if (packing === 'armored age') return unarmored(chunks);
+  if (packing === 'gzip') return decompressed(chunks);
+  if (packing === 'zstd') return (await import('./zstd.js')).unzstd(chunks);
+  if (packing === 'zip') return unzippedVia(fs, chunks, temporary);
+  throw new UnpackRefusal(packingText(packing), UNPACK_HINT);
+}
+
+async function* unzippedVia(fs: Fs, chunks: Chunks, path: string): Chunks {
+  const { unzipped } = await import('./zip.js');
+  const file = await fs.open(path, { write: true, exclusive: true });
+  try {
+    let written = 0;
+    for await (const chunk of chunks) {
+      await file.write([chunk], written);
+      written += chunk.length;
+    }
+    yield* unzipped(path);
+  } finally {
+    await file.close();
+    await fs.remove(path);
+  }
+}
+
+async function* limited(chunks: Chunks, { maxBytes, signal }: LayerOptions): Chunks {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    signal?.throwIfAborted();
+    bytes += chunk.length;
+    if (bytes > maxBytes) {
+      const message = `it is larger than the limit of ${humanizeBytes(maxBytes)} when unpacked`;
+      throw new UnpackRefusal(message, '--max-unpacked-bytes raises the limit');
+    }
+    yield chunk;
+  }
+}

@@ -1,0 +1,134 @@
+import { join } from 'node:path';
+import { errorMessage } from '../../../base/errors.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { isDirectoryLocked } from '../../../base/platform/locks/directory-lock.js';
+import { isFileLocked } from '../../../base/platform/locks/kernel-locks.js';
+import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import {
+  type Database,
+  databasePath,
+  findBucket,
+  readDatabase,
+} from '../../offline/database/database.js';
+import { verifyFile } from '../../offline/database/verify-file.js';
+import { type LogVerdict, verifyLog } from '../../offline/logs/verify-log.js';
+import { isMemberFileError } from '../../offline/members/member-file-error.js';
+import type { AlarmKind, DirectoryFacts, MemberFacts } from '../facts.js';
+import { hex } from './examined-server.js';
+import { knownMembers } from './known-members.js';
+
+type Progress = (done: number, total: number) => void;
+
+/** Reads the data directory of a stopped member. Changes nothing. */
+export async function examineDirectory(
+  fs: Fs,
+  path: string,
+  onProgress?: Progress,
+): Promise<DirectoryFacts> {
+  const member = join(path, 'member');
+  const file = await attempt(() => databasePath(fs, path));
+  const isOwn = typeof file === 'string' && file.endsWith('.lmdb');
+  const hasMember = (await fs.stat(member)) !== undefined;
+  const isInUse =
+    (hasMember && (await isDirectoryLocked(member))) ||
+    (typeof file === 'string' && (await isFileLocked(file)));
+  const base = {
+    path,
+    program: isOwn ? 'etcdkit' : 'etcd',
+    isInUse,
+    freeBytes: await fs.availableBytes?.(path),
+  } as const;
+  const nothing = {
+    memberId: '',
+    clusterId: '',
+    self: undefined,
+    members: [],
+    isRemoved: false,
+    alarms: [],
+  };
+  if (isInUse) return { ...base, ...nothing, damage: [] };
+
+  const log = await attempt(() => verifyLog(fs, path, onProgress));
+  const database = file instanceof Error ? file : await readState(fs, file, onProgress);
+  const damage = [...logDamage(log), ...(database instanceof Error ? [database.message] : [])];
+  if (log instanceof Error) return { ...base, ...nothing, damage };
+  const { memberId, clusterId } = log.identity;
+  const known = await attempt(() => knownMembers(fs, path));
+  const state = database instanceof Error ? undefined : database;
+  const self = known instanceof Error ? undefined : known.get(memberId);
+  return {
+    ...base,
+    memberId: hex(memberId),
+    clusterId: clusterId === 0n ? '' : hex(clusterId),
+    self: self && memberFacts(self),
+    members: state?.members ?? [],
+    isRemoved: state?.removed.includes(hex(memberId)) ?? false,
+    alarms: state?.alarms ?? [],
+    damage,
+  };
+}
+
+function logDamage(log: LogVerdict | Error): string[] {
+  if (log instanceof Error) return [log.message];
+  const { damage, problems } = log;
+  if (damage === undefined) return [...problems];
+  return [`the log is damaged in ${damage.file} at offset ${damage.offset}: ${damage.reason}`];
+}
+
+interface MemberState {
+  readonly members: readonly MemberFacts[];
+  /** Ids of the members that were removed from the cluster. */
+  readonly removed: readonly string[];
+  readonly alarms: readonly AlarmKind[];
+}
+
+/** Checks the whole database, and reads what it says about the cluster. */
+async function readState(
+  fs: Fs,
+  file: string,
+  onProgress: Progress | undefined,
+): Promise<MemberState | Error> {
+  return attempt(async () => {
+    const verdict = await verifyFile(fs, file, onProgress);
+    if (!verdict.isSound) {
+      const { offset, reason } = verdict.damage;
+      const place = offset === undefined ? '' : ` at offset ${offset}`;
+      return new Error(`the database ${file} is damaged${place}: ${reason}`);
+    }
+    return readDatabase(fs, file, async (database) => ({
+      members: (await rows(database, 'members')).map(([, value]) =>
+        memberFacts(decodeMember(value.toString())),
+      ),
+      removed: (await rows(database, 'members_removed')).map(([key]) => key.toString('latin1')),
+      alarms: (await rows(database, 'alarm')).flatMap(([key]) => alarmKind(key)),
+    }));
+  });
+}
+
+async function rows(database: Database, name: string): Promise<(readonly [Buffer, Buffer])[]> {
+  const all: (readonly [Buffer, Buffer])[] = [];
+  for await (const batch of (await findBucket(database, name))?.rows() ?? []) all.push(...batch);
+  return all;
+}
+
+/** Decodes the kind of an alarm from a row key, which is where alarms are stored. */
+function alarmKind(key: Buffer): AlarmKind[] {
+  const { alarm } = AlarmMember.decode(key);
+  if (alarm === AlarmType.NOSPACE) return ['NOSPACE'];
+  return alarm === AlarmType.CORRUPT ? ['CORRUPT'] : [];
+}
+
+function memberFacts({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberFacts {
+  return { id: hex(id), name, peerUrls, clientUrls, isLearner };
+}
+
+/** Returns the result of `work`. An error about the member's files is returned, not thrown. */
+async function attempt<T>(work: () => Promise<T>): Promise<T | Error> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!isMemberFileError(error)) throw error;
+    return new Error(errorMessage(error), { cause: error });
+  }
+}

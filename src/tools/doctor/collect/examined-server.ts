@@ -1,0 +1,238 @@
+import { errorMessage } from '../../../base/errors.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import { SILENCE } from '../../../client/diagnosis.js';
+import { addressOf } from '../../../client/endpoint.js';
+import { diagnosesOf, errorText } from '../../../client/errors.js';
+import type { Environment } from '../../../client/proxy.js';
+import { serverCertificates } from '../../../client/server-certificates.js';
+import { MetricsTimeoutError, readMetricsPage } from '../../../client/server-metrics.js';
+import type { ClientTlsOptions } from '../../../client/transport/connection-options.js';
+import { isUnanswered } from '../../../client/unanswered.js';
+import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
+import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
+import { leaderlessStatus } from './status-from-metrics.js';
+
+/** How to reach the servers of a cluster. */
+export interface ClusterAccess {
+  /** Returns a client for one server. The code that runs the doctor must close the client. */
+  readonly connect: (endpoint: string) => Promise<Client>;
+  /** Returns the options of a call that starts now. */
+  readonly callOptions: () => CallOptions;
+  /** How long to wait for a connection, or for a page of metrics. */
+  readonly connectMillis: number;
+  readonly tls: ClientTlsOptions | undefined;
+  readonly environment: Environment;
+}
+
+/** Interval at which to check whether a connection attempt has failed. */
+const LOOK_MILLIS = 250;
+/** Resolution of the HTTP Date header: one second. */
+const DATE_MILLIS = 1000;
+
+interface TimedSamples {
+  readonly atMillis: number;
+  readonly samples: Samples;
+}
+
+/** A server that the doctor queries repeatedly. */
+export class ExaminedServer {
+  readonly endpoint: string;
+  readonly isNamed: boolean;
+  readonly #access: ClusterAccess;
+  /** Id of the member that advertises this endpoint; undefined if the user gave the endpoint. */
+  readonly #expectedId: string | undefined;
+  /** Undefined if the server does not answer, refuses the login, or is not the expected member. */
+  client: Client | undefined;
+  status: ServerStatus | undefined;
+  #failure: ServerFailure | undefined;
+  #certificate: ServerFacts['certificate'];
+  #clock: ClockOffset | undefined;
+  readonly #samples: TimedSamples[] = [];
+  /** Why the metrics could not be read; undefined if every read succeeded. */
+  metricsProblem: string | undefined;
+  /** Whether the metrics did not arrive. False if the server just has none at this address. */
+  hasLostMetrics = false;
+
+  private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
+    this.endpoint = endpoint;
+    this.isNamed = expectedId === undefined;
+    this.#access = access;
+    this.#expectedId = expectedId;
+  }
+
+  /**
+   * Connects to a server, and asks for its status, metrics and certificate.
+   * @param expectedId id of the member that advertises this endpoint; undefined if the user gave
+   *   the endpoint
+   */
+  static async ask(
+    endpoint: string,
+    access: ClusterAccess,
+    expectedId?: string,
+  ): Promise<ExaminedServer> {
+    const server = new ExaminedServer(endpoint, access, expectedId);
+    await Promise.all([server.#ask(), server.#readCertificate()]);
+    const layer = server.#failure?.layer ?? 'call';
+    if (layer === 'call' || layer === 'deadline') await server.sample();
+    const known = server.status ?? leaderlessStatus(server.newestSamples);
+    if (known?.memberId === (expectedId ?? known?.memberId)) server.status = known;
+    return server;
+  }
+
+  async #ask(): Promise<void> {
+    const { connect, callOptions, connectMillis } = this.#access;
+    try {
+      const client = await connect(this.endpoint);
+      await untilReady(client, connectMillis);
+      const status = statusOf(await client.maintenance.status(callOptions()));
+      if (status.memberId !== (this.#expectedId ?? status.memberId)) {
+        throw new Error('another server answers');
+      }
+      this.status = status;
+      this.client = client;
+    } catch (error) {
+      this.#failure = failureOf(error);
+    }
+  }
+
+  async #readCertificate(): Promise<void> {
+    const { tls, connectMillis } = this.#access;
+    const speaksTls = tls !== undefined && !this.endpoint.startsWith('http://');
+    if (!speaksTls && !this.endpoint.startsWith('https://')) return;
+    // Ignore a failure here. If the server does not answer, the client's connection reports why.
+    const found = await serverCertificates(this.endpoint, tls ?? {}, connectMillis).catch(
+      () => undefined,
+    );
+    const [own] = found?.chain ?? [];
+    if (own !== undefined) this.#certificate = certificateFacts(own, nodeClock.wallMillis());
+  }
+
+  get newestSamples(): Samples {
+    return this.#samples.at(-1)?.samples ?? {};
+  }
+
+  /** Discards all samples of the metrics except the newest. */
+  restartWindow(): void {
+    this.#samples.splice(0, this.#samples.length - 1);
+  }
+
+  /** Reads the metrics, and compares the clocks. */
+  async sample(): Promise<void> {
+    const { tls, environment, connectMillis } = this.#access;
+    const source = { endpoint: this.endpoint, path: '/metrics', tls, environment };
+    const askedMillis = nodeClock.wallMillis();
+    try {
+      const { body, date } = await readMetricsPage(source, connectMillis);
+      const samples = parseMetrics(body);
+      const { memberId } = this.status ?? {};
+      if (memberId !== undefined && memberId !== (memberIdOf(samples) ?? memberId)) {
+        this.metricsProblem = 'they are those of another member, as behind a load balancer';
+        return;
+      }
+      this.#samples.push({ atMillis: nodeClock.monotonicMillis(), samples });
+      this.#compareClocks(Date.parse(date ?? ''), askedMillis);
+    } catch (error) {
+      this.metricsProblem = errorMessage(error);
+      const isLate = error instanceof MetricsTimeoutError;
+      this.hasLostMetrics ||= isLate || isUnanswered(error) || this.#samples.length > 0;
+    }
+  }
+
+  /**
+   * Updates the bounds of the server's clock offset. Each response narrows them. If the new bounds
+   * contradict the old ones, a clock was set in the meantime, and the old bounds are dropped.
+   */
+  #compareClocks(dateMillis: number, askedMillis: number): void {
+    if (Number.isNaN(dateMillis)) return;
+    const min = dateMillis - nodeClock.wallMillis();
+    const max = dateMillis + DATE_MILLIS - askedMillis;
+    const known = this.#clock ?? { min, max };
+    const narrowed = { min: Math.max(min, known.min), max: Math.min(max, known.max) };
+    this.#clock = narrowed.min <= narrowed.max ? narrowed : { min, max };
+  }
+
+  /** Whether the endpoint is one of these URLs. */
+  isAt(urls: readonly string[]): boolean {
+    const address = addressOf(this.endpoint);
+    return urls.some((url) => addressOf(url) === address);
+  }
+
+  facts(memberId: string | undefined, clients: ServerFacts['clients']): ServerFacts {
+    const first = this.#samples[0];
+    const last = this.#samples.at(-1);
+    return {
+      endpoint: this.endpoint,
+      isNamed: this.isNamed,
+      memberId: this.status?.memberId ?? this.#expectedId ?? memberId,
+      failure: this.#failure,
+      status: this.status,
+      metrics:
+        first === undefined || last === undefined
+          ? undefined
+          : {
+              seconds: (last.atMillis - first.atMillis) / 1000,
+              first: first.samples,
+              last: last.samples,
+            },
+      clock: this.#clock,
+      certificate: this.#certificate,
+      clients,
+    };
+  }
+}
+
+/** Waits for a connection. Throws as soon as a connection attempt fails, or after `millis`. */
+async function untilReady(client: Client, millis: number): Promise<void> {
+  const end = client.deadlineIn(millis);
+  for (;;) {
+    const deadlineMillis = Math.min(end, client.deadlineIn(LOOK_MILLIS));
+    try {
+      return await client.ready({ deadlineMillis });
+    } catch (error) {
+      const hasFailed = diagnosesOf(error).some(
+        ({ layer, problem }) => layer !== 'deadline' && problem !== SILENCE,
+      );
+      if (hasFailed || deadlineMillis === end) throw error;
+    }
+  }
+}
+
+function failureOf(error: unknown): ServerFailure {
+  // Check the cause too, because a login error wraps the error of the call.
+  const causes = [error, error instanceof Error ? error.cause : undefined];
+  const [diagnosis] = causes.flatMap(diagnosesOf);
+  if (diagnosis === undefined) return { layer: 'call', problem: errorText(error), hint: undefined };
+  const { layer, problem, hint } = diagnosis;
+  return { layer, problem, hint };
+}
+
+/** Matches an alarm as members report it: `memberID:10276657743932975437 alarm:NOSPACE`. */
+const ALARM = /^memberID:(\d+) +alarm:(NOSPACE|CORRUPT)/;
+
+function statusOf(response: StatusResponse): ServerStatus {
+  const { header, leader } = response;
+  return {
+    memberId: hex(header?.memberId ?? 0n),
+    clusterId: hex(header?.clusterId ?? 0n),
+    leaderId: leader === 0n ? '' : hex(leader),
+    version: response.version,
+    revision: header?.revision ?? 0,
+    committedIndex: response.raftIndex,
+    appliedIndex: response.raftAppliedIndex,
+    databaseBytes: response.dbSize,
+    usedBytes: response.dbSizeInUse,
+    quotaBytes: response.dbSizeQuota,
+    alarms: response.errors.flatMap((text) => {
+      const [, member = '', kind = ''] = ALARM.exec(text) ?? [];
+      return kind === '' ? [] : [{ memberId: hex(BigInt(member)), kind: kind as AlarmKind }];
+    }),
+  };
+}
+
+export function hex(id: bigint): string {
+  return id.toString(16);
+}

@@ -1,0 +1,75 @@
+import { silentLogger } from '../../../base/logger.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { decodeLoggedRequest, StoreWriteError } from '../../../member/apply/store-request.js';
+import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import { ClusterMemberAttrSetRequest } from '../../../protocol/proto/gen/membershippb/membership.js';
+import { decodeConfChange } from '../../../raft/confchange/codec.js';
+import { ConfChangeType, isConfChangeV2 } from '../../../raft/confchange/conf-change.js';
+import { EntryType } from '../../../raft/types.js';
+import { decodeV2Store } from '../../../storage/snap/v2-store-json.js';
+import { readRecords } from '../../../storage/wal/record-reader.js';
+import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
+import { listSegments } from '../../../storage/wal/segments.js';
+import {
+  newestSnapshot,
+  snapDirectoryOf,
+  walDirectoryOf,
+} from '../../offline/logs/log-directory.js';
+
+/**
+ * Reads the log of a stopped member and maps each member id in it to that member's last state. This
+ * includes removed members, whose details are no longer in the database.
+ * @throws WalError, SnapError, ErrnoException
+ */
+export async function knownMembers(
+  fs: Fs,
+  dataDirectory: string,
+): Promise<ReadonlyMap<bigint, Member>> {
+  const known = new Map<bigint, Member>();
+  const snap = snapDirectoryOf(dataDirectory);
+  const snapshot = (await fs.stat(snap)) && (await newestSnapshot(fs, snap));
+  if (snapshot !== undefined && snapshot.data.length > 0) {
+    for (const member of decodeV2Store(snapshot.data).members) known.set(member.id, member);
+  }
+  const wal = walDirectoryOf(dataDirectory);
+  await readRecords(fs, wal, await listSegments(fs, wal, silentLogger), (record) => {
+    if (record.type !== RecordType.Entry) return;
+    const entry = decodeLogEntry(record.data);
+    if (entry.type === EntryType.Normal) learnAttributes(known, entry.data);
+    else learnChange(known, decodeConfChange(entry));
+  });
+  return known;
+}
+
+function learnChange(
+  known: Map<bigint, Member>,
+  change: ReturnType<typeof decodeConfChange>,
+): void {
+  if (isConfChangeV2(change) || change.type === ConfChangeType.RemoveNode) return;
+  const { isPromote: _, ...member } = decodeMember(change.context.toString());
+  const { name, clientUrls } = known.get(member.id) ?? member;
+  known.set(member.id, { ...member, name, clientUrls });
+}
+
+/** Records the name and client URLs that a member publishes at startup, if the entry has them. */
+function learnAttributes(known: Map<bigint, Member>, data: Buffer): void {
+  // Few entries contain attributes, so search the raw bytes before decoding.
+  if (!data.includes('clientURLs') && !data.includes('://')) return;
+  const request = requestIn(data);
+  if (request?.kind !== 'clusterMemberAttrSet') return;
+  const { memberID, memberAttributes } = ClusterMemberAttrSetRequest.decode(request.request);
+  const member = known.get(memberID);
+  if (member === undefined || memberAttributes === undefined) return;
+  const { name, clientUrls } = memberAttributes;
+  known.set(memberID, { ...member, name, clientUrls });
+}
+
+function requestIn(data: Buffer): ReturnType<typeof decodeLoggedRequest> {
+  try {
+    return decodeLoggedRequest(data);
+  } catch (error) {
+    if (error instanceof DecodeError || error instanceof StoreWriteError) return undefined;
+    throw error;
+  }
+}

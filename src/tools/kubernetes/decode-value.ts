@@ -1,0 +1,129 @@
+import { readJson } from '../../base/json-value.js';
+import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-value.js';
+import { typeOfKind } from './schema.js';
+import { withoutContents } from './secrets.js';
+import { typedMessage } from './typed-message.js';
+import { untypedMessage } from './untyped-message.js';
+import { Damage, readFields, type WireFields } from './wire-fields.js';
+
+/** The first bytes of a value that is stored as protobuf. */
+const PROTOBUF_MAGIC = Buffer.from('k8s\0');
+const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
+/** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
+const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
+/** Maximum length of the prefix of an encrypted value. */
+const MAX_ENCRYPTION_PREFIX = 1_024;
+const OPENING_BRACE = 0x7b;
+/** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
+const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
+
+export interface DecodeOptions {
+  /** Include the contents of Secrets. By default only their sizes are shown. */
+  readonly showSecrets?: boolean | undefined;
+}
+
+/** A value that Kubernetes stored. */
+export interface DecodedValue {
+  /** The format in which the value is stored. */
+  readonly storage: 'protobuf' | 'json' | 'encrypted';
+  /** Empty if the value is encrypted, or damaged before this field. */
+  readonly apiVersion: string;
+  /** Empty in the same cases as `apiVersion`. */
+  readonly kind: string;
+  /**
+   * The decoded object in its JSON form. If a type is unknown, its field numbers serve as names.
+   * For an encrypted value, the object contains the provider, its version and the name of the
+   * encryption key.
+   */
+  readonly object: PlainObject;
+  /** What is wrong with a damaged value, and where: `truncated field at byte 120`. */
+  readonly damage?: string | undefined;
+}
+
+/**
+ * Decodes a value that a Kubernetes API server stored: a built-in type, a custom resource or an
+ * encrypted value. Damaged values are decoded as far as possible. Returns undefined for all other
+ * values.
+ * @param key the value's key, used to recognize a Secret whose kind cannot be read
+ */
+export function decodeValue(
+  key: Uint8Array,
+  value: Buffer,
+  options: DecodeOptions = {},
+): DecodedValue | undefined {
+  const hasSecretKey = SECRET_KEY.test(Buffer.from(key).toString('latin1'));
+  const decoded = decode(value, hasSecretKey);
+  if (decoded === undefined || options.showSecrets === true) return decoded;
+  const { kind, storage, object } = decoded;
+  const isSecret = storage !== 'encrypted' && (kind === 'Secret' || hasSecretKey);
+  return isSecret ? { ...decoded, object: withoutContents(object) } : decoded;
+}
+
+function decode(value: Buffer, hasSecretKey: boolean): DecodedValue | undefined {
+  if (startsWith(value, PROTOBUF_MAGIC)) return decodeEnvelope(value);
+  if (startsWith(value, ENCRYPTION_MAGIC)) return decodeEncrypted(value);
+  return value[0] === OPENING_BRACE ? decodeJson(value, hasSecretKey) : undefined;
+}
+
+function startsWith(value: Buffer, magic: Buffer): boolean {
+  return value.subarray(0, magic.length).equals(magic);
+}
+
+/** Decodes `runtime.Unknown`, the message that wraps every object that is stored as protobuf. */
+function decodeEnvelope(value: Buffer): DecodedValue {
+  const damage = new Damage(value);
+  const envelope = readFields(value.subarray(PROTOBUF_MAGIC.length), damage);
+  const meta = readFields(bytesOf(envelope, 1), damage);
+  const apiVersion = bytesOf(meta, 1).toString();
+  const kind = bytesOf(meta, 2).toString();
+  const raw = bytesOf(envelope, 2);
+  if (bytesOf(envelope, 4).toString() === 'application/json') {
+    const json = decodeJson(raw);
+    if (json !== undefined) return json;
+  }
+  const type = typeOfKind(apiVersion, kind);
+  const content =
+    type === undefined ? untypedMessage(raw, damage) : typedMessage(type, raw, damage);
+  const object = plainObject([
+    ['kind', kind],
+    ['apiVersion', apiVersion],
+    ...Object.entries(content),
+  ]);
+  return { storage: 'protobuf', apiVersion, kind, object, damage: damage.text };
+}
+
+function bytesOf(fields: WireFields, number: number): Buffer {
+  const value = fields.get(number)?.at(-1);
+  return Buffer.isBuffer(value) ? value : Buffer.alloc(0);
+}
+
+/**
+ * Decodes JSON as a Kubernetes object if it has `apiVersion` and `kind`. A damaged Secret is
+ * accepted without these fields, so that its contents stay hidden.
+ */
+function decodeJson(value: Buffer, hasSecretKey = false): DecodedValue | undefined {
+  const text = value.toString();
+  const { value: object, fault } = readJson(text) ?? {};
+  if (!isPlainObject(object)) return undefined;
+  const { apiVersion = '', kind = '' } = object;
+  if (typeof apiVersion !== 'string' || typeof kind !== 'string') return undefined;
+  const isNamed = apiVersion !== '' && kind !== '';
+  if (!isNamed && !(hasSecretKey && fault !== undefined)) return undefined;
+  const damage =
+    fault === undefined
+      ? undefined
+      : `${fault.reason} at byte ${Buffer.byteLength(text.slice(0, fault.end))}`;
+  return { storage: 'json', apiVersion, kind, object, damage };
+}
+
+function decodeEncrypted(value: Buffer): DecodedValue {
+  const prefix = value.toString('latin1', 0, MAX_ENCRYPTION_PREFIX);
+  const [, provider = '', version = '', key = ''] = ENCRYPTED.exec(prefix) ?? [];
+  const encrypted = plainObject([
+    ['provider', provider],
+    ['version', version],
+    ['key', key],
+  ]);
+  const object = plainObject([['encrypted', encrypted]]);
+  return { storage: 'encrypted', apiVersion: '', kind: '', object };
+}

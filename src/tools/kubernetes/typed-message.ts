@@ -1,0 +1,133 @@
+import { type PlainObject, type PlainValue, plainObject } from '../../base/plain-value.js';
+import { type Field, fieldsOf } from './schema.js';
+import { specialValue } from './special-types.js';
+import { safeNumber, untypedValues } from './untyped-message.js';
+import { type Damage, readFields, type WireFields, type WireValue } from './wire-fields.js';
+
+const EMPTY = Buffer.alloc(0);
+
+/** Maximum nesting depth of messages. A few types contain themselves. */
+const MAX_DEPTH = 200;
+
+/** The JSON form of an empty map value, keyed by the first character of the value's shape. */
+const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
+
+/**
+ * Converts a message to the JSON form that Kubernetes uses for its type. Unknown fields are
+ * appended, with their field numbers as names.
+ */
+export function typedMessage(type: string, message: Buffer, damage: Damage): PlainObject {
+  return plainObject(members(type, message, damage, MAX_DEPTH));
+}
+
+function members(
+  type: string,
+  message: Buffer,
+  damage: Damage,
+  depth: number,
+): [string, PlainValue][] {
+  const found = readFields(message, damage);
+  const fields = fieldsOf(type);
+  const result: [string, PlainValue][] = [];
+  let known = 0;
+  for (const field of fields) {
+    if (found.has(field.number)) known++;
+    if (field.name === '') {
+      const inner = lastBytes(found.get(field.number) ?? []) ?? EMPTY;
+      result.push(...members(field.shape, inner, damage, depth - 1));
+      continue;
+    }
+    const value = fieldValue(field.shape, found.get(field.number) ?? [], damage, depth);
+    if (!isOmitted(field, value)) result.push([field.name, value]);
+  }
+  return known === found.size ? result : [...result, ...unknownMembers(found, fields)];
+}
+
+function unknownMembers(found: WireFields, fields: readonly Field[]): [string, PlainValue][] {
+  const known = new Set(fields.map(({ number }) => number));
+  return [...found]
+    .filter(([number]) => !known.has(number))
+    .map(([number, values]) => [String(number), untypedValues(values)]);
+}
+
+/** Follows the rules of Go's JSON package for `omitempty` and `omitzero`. */
+function isOmitted({ omitsEmpty, omitsZero, shape }: Field, value: PlainValue): boolean {
+  if (omitsZero && value === null) return true;
+  if (!omitsEmpty) return false;
+  if (shape.startsWith('*')) return value === null;
+  // A message is never empty, even if nothing in it is set.
+  if (shape.includes('.') && !/^[[{<]/.test(shape)) return false;
+  return value === null || value === '' || value === 0 || value === false;
+}
+
+/** Returns the value of a field. An absent field has the zero value of its type. */
+function fieldValue(
+  shape: string,
+  values: readonly WireValue[],
+  damage: Damage,
+  depth: number,
+): PlainValue {
+  const inner = shape.slice(1);
+  switch (shape[0]) {
+    case '*':
+      return values.length === 0 ? null : fieldValue(inner, values, damage, depth);
+    case '[':
+      if (values.length === 0) return null;
+      return values.map((value) => fieldValue(inner, [value], damage, depth));
+    case '<': {
+      const items = readFields(lastBytes(values) ?? EMPTY, damage).get(1) ?? [];
+      return items.length === 0
+        ? null
+        : items.map((item) => fieldValue(inner, [item], damage, depth));
+    }
+    case '{':
+      return values.length === 0 ? null : mapValue(inner, values, damage, depth);
+  }
+  return shape.includes('.')
+    ? messageValue(shape, lastBytes(values) ?? EMPTY, damage, depth)
+    : scalarValue(shape, values.at(-1));
+}
+
+function messageValue(type: string, message: Buffer, damage: Damage, depth: number): PlainValue {
+  const special = specialValue(type, message, damage);
+  if (special !== undefined) return special;
+  if (depth === 0) return message.toString('base64');
+  return plainObject(members(type, message, damage, depth - 1));
+}
+
+function mapValue(
+  shape: string,
+  entries: readonly WireValue[],
+  damage: Damage,
+  depth: number,
+): PlainValue {
+  const pairs = entries.map((entry): [string, PlainValue] => {
+    const fields = readFields(Buffer.isBuffer(entry) ? entry : EMPTY, damage);
+    const name = lastBytes(fields.get(1) ?? [])?.toString() ?? '';
+    const value = fieldValue(shape, fields.get(2) ?? [], damage, depth);
+    return [name, value ?? EMPTY_VALUES[shape.charAt(0)] ?? null];
+  });
+  return plainObject(pairs.sort(([left], [right]) => (left < right ? -1 : 1)));
+}
+
+function scalarValue(shape: string, value: WireValue | undefined): PlainValue {
+  const bytes = Buffer.isBuffer(value) ? value : undefined;
+  const integer = typeof value === 'bigint' ? value : 0n;
+  switch (shape) {
+    case 's':
+      return bytes?.toString() ?? '';
+    case 'b':
+      return integer !== 0n;
+    case 'd':
+      return bytes?.length === 8 ? bytes.readDoubleLE() : 0;
+    case 'y':
+      return bytes?.toString('base64') ?? null;
+    default:
+      return safeNumber(BigInt.asIntN(64, integer));
+  }
+}
+
+function lastBytes(values: readonly WireValue[]): Buffer | undefined {
+  const last = values.at(-1);
+  return Buffer.isBuffer(last) ? last : undefined;
+}

@@ -1,0 +1,388 @@
+import { basename, join } from 'node:path';
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { errnoError } from '../../../base/platform/errno.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import { LmdbFile } from '../../../storage/backend/lmdb-file.js';
+import {
+  LMDB_PAGE_BYTES,
+  LmdbFileError,
+  type LmdbTree,
+  looksLikeLmdb,
+} from '../../../storage/backend/lmdb-page.js';
+import { type LmdbPin, pinLmdbFile } from '../../../storage/backend/lmdb-pin.js';
+import { committedRows, WRITTEN_AHEAD_KEY } from '../../../storage/backend/written-ahead.js';
+import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
+import { type BboltBucket, BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import type { PageUse } from '../../../storage/bbolt/page-use.js';
+import { provesHash } from './hash-thread.js';
+import { DatabaseRowError } from './row-error.js';
+import { SnapshotChecksumError, verifyTrailingHash } from './snapshot-checksum.js';
+
+export type { Row };
+
+/** The errors for a damaged database file. Both have `file`, `offset` and `reason`. */
+export type DatabaseDamage = BboltError | LmdbFileError;
+
+export function isDatabaseDamage(error: unknown): error is DatabaseDamage {
+  return error instanceof BboltError || error instanceof LmdbFileError;
+}
+
+/** There is no database at a path. */
+export class DatabaseNotFoundError extends Error {
+  override readonly name = 'DatabaseNotFoundError';
+}
+
+/** A server wrote to the file while it was read, so the result may mix old and new data. */
+export class DatabaseChangedError extends Error {
+  override readonly name = 'DatabaseChangedError';
+
+  constructor(path: string, cause?: unknown) {
+    const message = `${path}: a server wrote to the database while it was read; try again, or read a snapshot of it`;
+    super(message, cause === undefined ? {} : { cause });
+  }
+}
+
+/**
+ * Called for each run of consecutive pages. Only LMDB, which stores large values in their own
+ * pages, sets `kind`.
+ */
+export type PageVisit = (firstPage: number, count: number, kind?: 'page' | 'value') => void;
+
+export interface DatabaseWalkOptions {
+  /** Called with the pages that are read, before their content is checked. */
+  readonly visit?: PageVisit | undefined;
+  /** Whether to iterate from the highest key to the lowest. Default: false. */
+  readonly reverse?: boolean | undefined;
+  /**
+   * Whether the caller is done with a batch of rows when it requests the next batch. The memory of
+   * the rows is then reused, which makes scans of large databases much faster. Default: false.
+   */
+  readonly reuses?: boolean | undefined;
+}
+
+export interface DatabaseBucket {
+  readonly name: string;
+  /**
+   * Yields all rows sorted by key, in batches. The caller may keep the rows unless `reuses` is set.
+   */
+  rows(options?: DatabaseWalkOptions): AsyncIterable<readonly Row[]>;
+  get(key: Uint8Array): Promise<Buffer | undefined>;
+}
+
+/**
+ * A database file of etcd (bbolt) or etcdkit (LMDB), open for reading. The file is never written,
+ * and locks of a running server are ignored. If an LMDB file has a `-lock` file, a reader is
+ * registered in that lock file. The methods throw {@link DatabaseDamage} if the file is damaged.
+ */
+export interface Database {
+  readonly kind: 'bbolt' | 'lmdb';
+  /** Path of the file. */
+  readonly path: string;
+  readonly pageBytes: number;
+  readonly pageCount: number;
+  /** Total size of all pages. */
+  readonly bytes: number;
+  /** Yields the buckets, sorted by name. */
+  buckets(options?: Pick<DatabaseWalkOptions, 'visit'>): AsyncIterable<DatabaseBucket>;
+  /**
+   * Marks the pages that hold the list of free pages. For bbolt, also marks the free pages and
+   * checks that every page is either used or free. Call this after all buckets have been read.
+   * @throws DatabaseDamage
+   */
+  checkFreePages(use: PageUse): Promise<void>;
+  /** Returns whether a server may have overwritten pages since the file was opened. */
+  isChanged(): Promise<boolean>;
+  close(): Promise<void>;
+}
+
+/**
+ * Paths at which a directory may contain a member's database. etcdkit's file (`db.lmdb`) comes
+ * before etcd's, because it is usually the newer one if both exist.
+ */
+const PLACES = ['member/snap/db.lmdb', 'member/snap/db', 'db.lmdb', 'db'];
+/** Number of bytes that identify the type of a file. */
+const HEAD_BYTES = 32;
+
+/**
+ * Returns the database file that a path refers to. The path may name the file itself, a data
+ * directory or a snap directory. If the path names a file `db` that does not exist, returns the
+ * `db.lmdb` beside it, which etcdkit uses instead.
+ * @throws DatabaseNotFoundError, or an ErrnoException ENOENT if the path does not exist
+ */
+export async function databasePath(fs: Fs, path: string): Promise<string> {
+  const stat = await fs.stat(path);
+  if (stat === undefined) {
+    const own = `${path}.lmdb`;
+    if (basename(path) === 'db' && (await fs.stat(own)) !== undefined) return own;
+    throw errnoError('ENOENT', 'stat', path);
+  }
+  if (!stat.isDirectory) return path;
+  for (const place of PLACES) {
+    const candidate = join(path, place);
+    const found = await fs.stat(candidate);
+    if (found !== undefined && !found.isDirectory) return candidate;
+  }
+  throw new DatabaseNotFoundError(
+    `${path}: no database in this directory (looked for ${PLACES.join(', ')})`,
+  );
+}
+
+/**
+ * Opens a database file, a snapshot, or the database of a data directory.
+ * @throws DatabaseDamage, DatabaseNotFoundError, ErrnoException
+ */
+export async function openDatabase(fs: Fs, path: string): Promise<Database> {
+  const file = await databasePath(fs, path);
+  return (await isLmdbFile(fs, file)) ? LmdbDatabase.open(fs, file) : BboltDatabase.open(fs, file);
+}
+
+/**
+ * Runs `work` with a database. Afterwards checks that no server wrote to the file meanwhile, and
+ * that the hash at the end of a snapshot is correct.
+ * @throws DatabaseChangedError, SnapshotChecksumError, and any error from {@link openDatabase} or
+ *   `work`
+ */
+export async function readDatabase<T>(
+  fs: Fs,
+  path: string,
+  work: (database: Database) => Promise<T>,
+): Promise<T> {
+  const database = await openDatabase(fs, path);
+  const ended = new AbortController();
+  const isHashed = database.kind === 'bbolt';
+  const proof =
+    isHashed && fs === nodeFs ? provesHash(database.path, database.bytes, ended.signal) : undefined;
+  try {
+    const result = await work(database);
+    if (await database.isChanged()) throw new DatabaseChangedError(database.path);
+    // Check the hash last, because an error in the tree is more useful: it locates the damage.
+    if (isHashed && !(await proof)) await verifyTrailingHash(fs, database.path);
+    return result;
+  } catch (error) {
+    if (error instanceof SnapshotChecksumError) {
+      throw new SnapshotChecksumError(error.reason, database.path);
+    }
+    const isSuspect = isDatabaseDamage(error) || error instanceof DatabaseRowError;
+    if (!isSuspect) throw error;
+    if (await isStillReadableAndChanged(database)) {
+      throw new DatabaseChangedError(database.path, error);
+    }
+    throw error instanceof DatabaseRowError ? await withPlace(database, error) : error;
+  } finally {
+    ended.abort();
+    await database.close();
+  }
+}
+
+/** Returns undefined if the database has no bucket of that name. */
+export async function findBucket(
+  database: Database,
+  name: string,
+): Promise<DatabaseBucket | undefined> {
+  for await (const bucket of database.buckets()) if (bucket.name === name) return bucket;
+  return undefined;
+}
+
+/** Reads the first bytes of a file to check whether it is an LMDB file. */
+export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
+  const file = await fs.open(path, { read: true });
+  try {
+    return looksLikeLmdb(await file.read(0, HEAD_BYTES));
+  } finally {
+    await file.close();
+  }
+}
+
+async function isStillReadableAndChanged(database: Database): Promise<boolean> {
+  try {
+    return await database.isChanged();
+  } catch (error) {
+    if (isDatabaseDamage(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Adds the location of a faulty row to its error. The decoder does not know the location, so this
+ * function searches the database for the row.
+ */
+async function withPlace(database: Database, error: DatabaseRowError): Promise<DatabaseRowError> {
+  if (error.place !== undefined) return error;
+  const { path, pageBytes } = database;
+  let page = 0;
+  const visit: PageVisit = (first, _count, kind) => {
+    if (kind !== 'value') page = first;
+  };
+  for await (const bucket of database.buckets({ visit })) {
+    if (bucket.name !== error.bucket) continue;
+    for await (const rows of bucket.rows({ visit })) {
+      if (!rows.some(([key]) => key.equals(error.key))) continue;
+      const place = { page, offset: page * pageBytes };
+      return new DatabaseRowError(path, error.bucket, error.key, error.reason, place);
+    }
+  }
+  return error;
+}
+
+class BboltDatabase implements Database {
+  readonly kind = 'bbolt';
+  readonly #file: BboltFile;
+
+  private constructor(file: BboltFile) {
+    this.#file = file;
+  }
+
+  static async open(fs: Fs, path: string): Promise<BboltDatabase> {
+    return new BboltDatabase(await BboltFile.open(fs, path));
+  }
+
+  get path(): string {
+    return this.#file.path;
+  }
+
+  get pageBytes(): number {
+    return this.#file.pageBytes;
+  }
+
+  get pageCount(): number {
+    return this.#file.pageCount;
+  }
+
+  get bytes(): number {
+    return this.#file.bytes;
+  }
+
+  async *buckets({ visit }: DatabaseWalkOptions = {}): AsyncGenerator<DatabaseBucket> {
+    for await (const bucket of this.#file.buckets(pageVisitor(visit))) yield this.#bucket(bucket);
+  }
+
+  checkFreePages(use: PageUse): Promise<void> {
+    return use.checkFreelist(this.#file);
+  }
+
+  isChanged(): Promise<boolean> {
+    return this.#file.isChanged();
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+
+  #bucket(bucket: BboltBucket): DatabaseBucket {
+    const file = this.#file;
+    return {
+      name: bucket.name.toString('latin1'),
+      async *rows({ visit, ...options } = {}) {
+        for await (const elements of file.walk(bucket, { visit: pageVisitor(visit), ...options })) {
+          yield elements.map(({ key, value }): Row => [key, value]);
+        }
+      },
+      get: (key) => file.get(bucket, key),
+    };
+  }
+}
+
+function pageVisitor(visit: PageVisit | undefined): Parameters<BboltFile['buckets']>[0] {
+  return visit && (({ header }) => visit(header.id, header.overflow + 1));
+}
+
+class LmdbDatabase implements Database {
+  readonly kind = 'lmdb';
+  readonly pageBytes = LMDB_PAGE_BYTES;
+  readonly #file: LmdbFile;
+  readonly #pin: LmdbPin | undefined;
+
+  private constructor(file: LmdbFile, pin: LmdbPin | undefined) {
+    this.#file = file;
+    this.#pin = pin;
+  }
+
+  static async open(fs: Fs, path: string): Promise<LmdbDatabase> {
+    // The pin holds an LMDB read transaction. The transaction must begin before the file is read,
+    // so that the pages being read stay unchanged.
+    const pin = await pinLmdbFile(fs, path);
+    try {
+      return new LmdbDatabase(await LmdbFile.open(fs, path), pin);
+    } catch (error) {
+      await pin?.release();
+      throw error;
+    }
+  }
+
+  get path(): string {
+    return this.#file.path;
+  }
+
+  get pageCount(): number {
+    return this.#file.pageCount;
+  }
+
+  get bytes(): number {
+    return this.#file.bytes;
+  }
+
+  async *buckets({ visit }: DatabaseWalkOptions = {}): AsyncGenerator<DatabaseBucket> {
+    const file = this.#file;
+    for await (const { name, tree } of file.tables({ visit })) {
+      const bucket = name.toString('latin1');
+      yield {
+        name: bucket,
+        rows: (options = {}) => this.#rows(bucket, tree, options),
+        get: (key) => {
+          this.#pin?.touch();
+          return file.get(tree, key);
+        },
+      };
+    }
+  }
+
+  async *#rows(
+    bucket: string,
+    tree: LmdbTree,
+    options: DatabaseWalkOptions,
+  ): AsyncGenerator<readonly Row[]> {
+    const isAffected = bucket === 'key' || bucket === 'meta';
+    const aheadFrom = isAffected ? await this.#aheadFrom() : undefined;
+    for await (const rows of this.#file.rows(tree, options)) {
+      this.#pin?.touch();
+      yield committedRows(bucket, rows, aheadFrom);
+    }
+  }
+
+  /**
+   * Returns the first key of an unfinished commit, or undefined if there is none. Rows from that
+   * key on must be ignored (see `written-ahead.ts`).
+   */
+  async #aheadFrom(): Promise<Buffer | undefined> {
+    for await (const { name, tree } of this.#file.tables()) {
+      if (name.toString('latin1') === 'meta') return this.#file.get(tree, WRITTEN_AHEAD_KEY);
+    }
+    return undefined;
+  }
+
+  async checkFreePages(use: PageUse): Promise<void> {
+    const visit = (first: number, count: number) => use.visit(pageGroup(this, first, count));
+    for await (const _rows of this.#file.rows(this.#file.meta.freePages, { visit }));
+  }
+
+  async isChanged(): Promise<boolean> {
+    return this.#pin?.isHeld !== true && (await this.#file.isChanged());
+  }
+
+  async close(): Promise<void> {
+    await this.#file.close();
+    await this.#pin?.release();
+  }
+}
+
+/** Converts pages to the form that {@link PageUse} accepts. */
+export function pageGroup(
+  { path, pageBytes }: Pick<Database, 'path' | 'pageBytes'>,
+  first: number,
+  count: number,
+): Parameters<PageUse['visit']>[0] {
+  const header = { id: first, overflow: count - 1, flags: 0, count: 0 };
+  return { header, site: { file: path, offset: first * pageBytes }, bytes: EMPTY_BYTES };
+}

@@ -1,0 +1,134 @@
+import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { BUCKETS, type Row } from '../../../storage/backend/backend.js';
+import {
+  decodeLmdbLeaf,
+  flagsOf,
+  LMDB_PAGE_BYTES,
+  LmdbFileError,
+  LmdbPageKind,
+  looksLikeLmdb,
+  META_PAGES,
+  type OverflowValue,
+  overflowPagesOf,
+  PAGE_HEADER_BYTES,
+} from '../../../storage/backend/lmdb-page.js';
+import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
+import { decodeLeaf } from '../../../storage/bbolt/leaf.js';
+import { decodeMetaPage } from '../../../storage/bbolt/meta.js';
+import { decodePageHeader, PAGE_BYTES, PageKind } from '../../../storage/bbolt/page.js';
+import { FileWindows } from '../../../storage/file-windows.js';
+import { databasePath } from './database.js';
+import { isRevisionKey } from './keyspace.js';
+
+const WINDOW_BYTES = 256 * 1024;
+/** Maximum size in bytes of a run of pages that is read at once. */
+const MAX_GROUP_BYTES = 1024 * 1024 * 1024;
+
+const BUCKET_NAMES: ReadonlySet<string> = new Set([...BUCKETS, 'test']);
+
+/**
+ * Returns whether a key is the name of a bucket. A leaf with such a key belongs to the list of
+ * buckets.
+ */
+export function isBucketName(key: Buffer): boolean {
+  return BUCKET_NAMES.has(key.toString('latin1'));
+}
+
+/** A leaf, or a page that cannot be read. */
+export type ScannedPage =
+  | { readonly page: number; readonly rows: readonly Row[] }
+  | { readonly page: number; readonly problem: string };
+
+/**
+ * Reads a database file page by page and yields every leaf, including leaves that are no longer
+ * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
+ * overwritten. In an LMDB file, only the rows of the bucket `key` are found.
+ * @throws BboltError if the first page of a bbolt file is damaged
+ * @throws ErrnoException, and any error from `databasePath`
+ */
+export async function* scanLeaves(fs: Fs, path: string): AsyncGenerator<ScannedPage> {
+  const file = await fs.open(await databasePath(fs, path), { read: true });
+  try {
+    const head = await file.read(0, PAGE_BYTES);
+    yield* looksLikeLmdb(head) ? scanLmdb(file) : scanBbolt(file, head);
+  } finally {
+    await file.close();
+  }
+}
+
+async function* scanBbolt(file: FileHandle, head: Buffer): AsyncGenerator<ScannedPage> {
+  const meta = decodeMetaPage(head, 0);
+  if (typeof meta === 'string') throw new BboltError({ file: file.path, offset: 0 }, meta);
+  const { pageBytes, highWaterMark } = meta;
+  const windows = new FileWindows(file, Math.max(WINDOW_BYTES, pageBytes));
+  let next = 2;
+  while (next < highWaterMark) {
+    const page = next++;
+    const offset = page * pageBytes;
+    const first = await windows.read(offset, pageBytes);
+    if (first.length < pageBytes) return yield { page, problem: 'the file ends before this page' };
+    const { id, flags, overflow } = decodePageHeader(first, 0);
+    if (flags !== PageKind.leaf && flags !== PageKind.branch) continue;
+    const bytes = (overflow + 1) * pageBytes;
+    if (id !== page || page + overflow >= highWaterMark || bytes > MAX_GROUP_BYTES) {
+      yield {
+        page,
+        problem: `its header says that it is page ${id} with ${overflow} overflow pages`,
+      };
+      continue;
+    }
+    next += overflow;
+    if (flags === PageKind.branch) continue;
+    const whole = overflow === 0 ? first : await file.read(offset, bytes);
+    try {
+      const elements = decodeLeaf(whole, { file: file.path, offset });
+      yield { page, rows: elements.map(({ key, value }): Row => [key, value]) };
+    } catch (error) {
+      if (!(error instanceof BboltError)) throw error;
+      yield { page, problem: error.reason };
+      // A damaged overflow count may cover unrelated pages, so do not skip those pages.
+      next = page + 1;
+    }
+  }
+}
+
+async function* scanLmdb(file: FileHandle): AsyncGenerator<ScannedPage> {
+  const pageCount = Math.floor((await file.size()) / LMDB_PAGE_BYTES);
+  const windows = new FileWindows(file, WINDOW_BYTES);
+  let next = META_PAGES;
+  while (next < pageCount) {
+    const page = next++;
+    const bytes = await windows.read(page * LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
+    const flags = flagsOf(bytes);
+    if ((flags & LmdbPageKind.overflow) !== 0) next += Math.max(0, overflowPagesOf(bytes) - 1);
+    if (flags !== LmdbPageKind.leaf) continue;
+    try {
+      yield { page, rows: await leafRows(file, page, bytes, pageCount) };
+    } catch (error) {
+      if (!(error instanceof LmdbFileError)) throw error;
+      yield { page, problem: error.reason };
+    }
+  }
+}
+
+/**
+ * Returns the rows whose keys are revisions, that is, the rows of the bucket `key`. Omits rows
+ * whose value is outside the file.
+ */
+async function leafRows(
+  file: FileHandle,
+  number: number,
+  bytes: Buffer,
+  pageCount: number,
+): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const { key, value, kind } of decodeLmdbLeaf({ file: file.path, number, bytes })) {
+    if (!isRevisionKey(key)) continue;
+    if (kind === 'value') rows.push([key, value as Buffer]);
+    if (kind !== 'overflow') continue;
+    const { first, pages, bytes: length } = value as OverflowValue;
+    if (first + pages > pageCount || length > MAX_GROUP_BYTES) continue;
+    rows.push([key, await file.read(first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES, length)]);
+  }
+  return rows;
+}

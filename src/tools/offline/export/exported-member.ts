@@ -1,0 +1,141 @@
+import type { Logger } from '../../../base/logger.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import { EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import {
+  decodeInternalRaftRequest,
+  type InternalRequestKind,
+} from '../../../protocol/proto/hot/internal-request.js';
+import type { BackendSnapshot } from '../../../storage/backend/backend.js';
+import type { ConfState } from '../../../storage/conf-state.js';
+import type { V2Member, V2Membership } from '../../../storage/snap/v2-store-json.js';
+import { readWal, validSnapshots, WAL_BEGINNING } from '../../../storage/wal/reader.js';
+import type { HardState } from '../../../storage/wal/record-types.js';
+import { ExportError } from './export-error.js';
+
+/** The content of an exported member's log, which begins with a snapshot of the database. */
+export interface ExportedMember {
+  /** Content of the metadata records, which identify the member and its cluster. */
+  readonly metadata: Buffer;
+  /** Index of the last entry that the database contains. */
+  readonly index: number;
+  readonly term: number;
+  readonly confState: ConfState;
+  readonly membership: V2Membership;
+  readonly hardState: HardState;
+  /** The log entries after `index`. */
+  readonly entries: readonly EntryFields[];
+}
+
+export interface MemberSource {
+  readonly fs: Fs;
+  readonly logger: Logger;
+  readonly walDirectory: string;
+  /** Snapshot of the member's database. */
+  readonly snapshot: BackendSnapshot;
+  /** The cluster version for the `.snap` file. */
+  readonly storeVersion: string | undefined;
+  /** Parses a row of the bucket `members`. */
+  readonly decodeMember: (text: string) => V2Member;
+}
+
+/**
+ * Reads the log and the database of the member to export. The log is not repaired, because nothing
+ * after a torn record was ever acknowledged.
+ * @throws ExportError, WalError
+ */
+export async function readExportedMember(source: MemberSource): Promise<ExportedMember> {
+  const { fs, logger, walDirectory, snapshot } = source;
+  const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
+  const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
+  // The log can be as large as the database, so load only the data of the entries after `index`.
+  // The database already contains the earlier entries.
+  const log = await readWal(fs, walDirectory, start, { logger, dataAfter: index });
+  const members = membersOf(source);
+  if (index === 0 || log.hardState === undefined) {
+    throw new ExportError(`nothing was applied to the database yet; ${CATCH_UP}`);
+  }
+  if (index < start.index || (index > log.tail.lastIndex && members.length < 2)) {
+    throw new ExportError(
+      `the database (index ${index}) does not fit the log (index ${start.index} to ${log.tail.lastIndex})`,
+    );
+  }
+  const applied = log.entries[index - start.index - 1];
+  const term =
+    applied?.term ??
+    (index === start.index ? start.term : readNumber(snapshot.get('meta', Buffer.from('term'))));
+  const entries = log.entries.slice(Math.max(0, index - start.index));
+  for (const entry of entries) requirePortable(entry);
+  const { commit } = log.hardState;
+  return {
+    metadata: log.metadata,
+    index,
+    term,
+    confState: confStateOf(members),
+    membership: { members, removed: removedIds(snapshot), clusterVersion: source.storeVersion },
+    hardState: { ...log.hardState, commit: Math.max(commit, index) },
+    entries,
+  };
+}
+
+const CATCH_UP = 'start the server once, stop it, and export again';
+
+/** Requests that some releases from 3.4 to 3.7 cannot read. */
+const NOT_PORTABLE: ReadonlySet<InternalRequestKind> = new Set([
+  'v2',
+  'authStatus',
+  'clusterVersionSet',
+  'clusterMemberAttrSet',
+  'downgradeInfoSet',
+  'downgradeVersionTest',
+]);
+
+/**
+ * Checks that all supported releases can read an entry.
+ * @throws ExportError
+ */
+function requirePortable({ index, type, data }: EntryFields): void {
+  if (type !== EntryType.EntryNormal || data.length === 0) return;
+  let kind: InternalRequestKind | undefined;
+  try {
+    kind = decodeInternalRaftRequest(data).kind;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    kind = 'v2';
+  }
+  if (kind !== undefined && !NOT_PORTABLE.has(kind)) return;
+  throw new ExportError(
+    `the log entry ${index} (${kind ?? 'unknown'}) is not in the database yet, and not every etcd can read it; ${CATCH_UP}`,
+  );
+}
+
+function membersOf({ snapshot, decodeMember }: MemberSource): V2Member[] {
+  const rows = [...snapshot.range('members', LOWEST_KEY)];
+  return rows
+    .map(([, value]) => decodeMember(value.toString()))
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+function removedIds(snapshot: BackendSnapshot): bigint[] {
+  const rows = [...snapshot.range('members_removed', LOWEST_KEY)];
+  return rows.map(([key]) => BigInt(`0x${key.toString('latin1')}`));
+}
+
+const LOWEST_KEY = Buffer.alloc(1);
+
+function confStateOf(members: readonly V2Member[]): ConfState {
+  const idsOf = (areLearners: boolean) =>
+    members.filter(({ isLearner }) => isLearner === areLearners).map(({ id }) => id);
+  return {
+    voters: idsOf(false),
+    learners: idsOf(true),
+    votersOutgoing: [],
+    learnersNext: [],
+    autoLeave: false,
+  };
+}
+
+function readNumber(bytes: Buffer | undefined): number {
+  return bytes === undefined ? 0 : Number(bytes.readBigUInt64BE(0));
+}

@@ -1,0 +1,75 @@
+import type { BackendSnapshot } from '../../../storage/backend/backend.js';
+import { decodeDowngrade } from '../../../storage/downgrade-row.js';
+
+/** The releases of etcd that an export can be made for, oldest first. */
+export const EXPORT_TARGETS = ['3.4', '3.5', '3.6', '3.7'] as const;
+
+/** The oldest etcd that must be able to use the export. */
+export type ExportTarget = (typeof EXPORT_TARGETS)[number];
+
+/** What an export keeps of the rows that depend on a release. */
+export interface ExportedVersions {
+  readonly target: ExportTarget;
+  /** The rows that would keep the target from starting, as `bucket/key`. */
+  readonly leftOut: ReadonlySet<string>;
+  /** The cluster version for the `.snap` file, which is where etcd 3.4 and 3.5 read it. */
+  readonly storeVersion: string | undefined;
+  /** The cluster version, if it is left out although the cluster has other members. */
+  readonly droppedClusterVersion: string | undefined;
+  /** The target of a running downgrade that is left out. */
+  readonly droppedDowngrade: string | undefined;
+}
+
+/**
+ * Decides which rows the target can read. It keeps all of those, because a leader announces the
+ * cluster version and a downgrade only when they change. A member that returns to its cluster
+ * without them would never get them again.
+ * @param wanted undefined: the release that the cluster needs
+ */
+export function exportedVersions(
+  snapshot: BackendSnapshot,
+  wanted: ExportTarget | undefined,
+): ExportedVersions {
+  const read = (bucket: 'meta' | 'cluster', key: string): string | undefined =>
+    snapshot.get(bucket, Buffer.from(key))?.toString('latin1');
+  const cluster = read('cluster', 'clusterVersion');
+  const storage = read('meta', 'storageVersion');
+  const downgrade = decodeDowngrade(read('cluster', 'downgrade') ?? '{}');
+  const hasPeers = [...snapshot.range('members', Buffer.alloc(1), undefined, 2)].length > 1;
+  const target = wanted ?? defaultTarget(downgrade ?? (hasPeers ? cluster : undefined));
+  const isTooNew = (version: string | undefined): boolean => minorOf(version) > minorOf(target);
+
+  const leftOut = new Set<string>();
+  if (isTooNew(cluster)) leftOut.add('cluster/clusterVersion');
+  if (isTooNew(downgrade)) leftOut.add('cluster/downgrade');
+  if (isTooNew(storage) || isTooNew('3.6')) leftOut.add('meta/storageVersion');
+  // Some patch releases of 3.4 conclude from these rows that a later release wrote the data.
+  if (isTooNew('3.5')) leftOut.add('meta/term').add('meta/confState');
+
+  // The releases that write a storage version read the cluster version from the database. Without a
+  // copy in the `.snap` file, a cluster whose members all move together can also start on an older
+  // release.
+  const isInDatabaseOnly =
+    minorOf(cluster) > minorOf('3.5') && storage !== undefined && !isTooNew(storage);
+  return {
+    target,
+    leftOut,
+    storeVersion: isTooNew(cluster) || isInDatabaseOnly ? undefined : cluster,
+    droppedClusterVersion: hasPeers && isTooNew(cluster) ? cluster : undefined,
+    droppedDowngrade: isTooNew(downgrade) ? downgrade : undefined,
+  };
+}
+
+/**
+ * Returns the target for a member that must run at least `needed`. A single member needs no version,
+ * because it decides the cluster version again when it starts.
+ */
+function defaultTarget(needed: string | undefined): ExportTarget {
+  const minor = Math.max(minorOf(needed), minorOf('3.5'));
+  return EXPORT_TARGETS.findLast((target) => minorOf(target) <= minor) ?? '3.5';
+}
+
+/** Returns the second number of a version such as `3.6.0`, or 0 if there is none. */
+function minorOf(version: string | undefined): number {
+  return Number(version?.split('.')[1]) || 0;
+}

@@ -1,0 +1,194 @@
+import { join } from 'node:path';
+import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
+import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { type KeyRow, readRecord, recordLengthAt } from './key-row.js';
+import type { PackedRows } from './packed-rows.js';
+
+const WRITE_BYTES = 256 * 1024;
+const READ_BYTES = 64 * 1024;
+/** Distance in bytes between marks. A mark keeps a row's key and file position in memory. */
+const MARK_BYTES = 64 * 1024;
+
+/**
+ * Merges sorted runs, skipping the keys below `from`. Rows with the same key are yielded in the
+ * order of their runs.
+ */
+async function* merged(runs: readonly Run[], from: KeyText): AsyncGenerator<KeyRow> {
+  const order = new Map(runs.map((run, index) => [run, index]));
+  const isBefore = (left: Run, right: Run): boolean => {
+    const [a, b] = [left.head?.key ?? '', right.head?.key ?? ''];
+    return a === b ? (order.get(left) ?? 0) < (order.get(right) ?? 0) : a < b;
+  };
+  const start = async (run: Run): Promise<void> => {
+    do {
+      const reading = run.advance();
+      if (reading !== undefined) await reading;
+    } while (run.head !== undefined && run.head.key < from);
+  };
+  // Read the first rows of all runs at the same time.
+  await Promise.all(runs.map(start));
+  const queue: Run[] = [];
+  for (const run of runs) {
+    if (run.head !== undefined) queue.splice(placeOf(queue, run, isBefore), 0, run);
+  }
+  for (let run = queue.shift(); run?.head !== undefined; run = queue.shift()) {
+    const { key } = run.head;
+    while (run.head?.key === key) {
+      yield run.head;
+      const reading = run.advance();
+      if (reading !== undefined) await reading;
+    }
+    if (run.head !== undefined) queue.splice(placeOf(queue, run, isBefore), 0, run);
+  }
+}
+
+/** Returns the index at which `run` belongs in a sorted queue. */
+function placeOf(
+  queue: readonly Run[],
+  run: Run,
+  isBefore: (left: Run, right: Run) => boolean,
+): number {
+  let low = 0;
+  let high = queue.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(queue[middle] as Run, run)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The key of a row and its position in the file. */
+interface Mark {
+  readonly key: KeyText;
+  readonly position: number;
+}
+
+/** A part of the file with sorted rows. */
+interface Section {
+  readonly marks: readonly Mark[];
+  readonly end: number;
+}
+
+/** Reads the rows of a section one at a time. */
+class Run {
+  readonly #file: FileHandle;
+  readonly #end: number;
+  #position: number;
+  #buffer: Buffer = EMPTY_BYTES;
+  /** Position of the next record in the buffer. */
+  #next = 0;
+  /** The current row; undefined before the first row and after the last row. */
+  head: KeyRow | undefined;
+
+  /** @param position where the first row begins */
+  constructor(file: FileHandle, position: number, end: number) {
+    this.#file = file;
+    this.#position = position;
+    this.#end = end;
+  }
+
+  /** Moves to the next row. Returns a promise if the row must be read from the file first. */
+  advance(): Promise<void> | undefined {
+    return this.#decodeNext() ? undefined : this.#readNext();
+  }
+
+  async #readNext(): Promise<void> {
+    while (this.#position < this.#end) {
+      const length = Math.min(READ_BYTES, this.#end - this.#position);
+      const more = await this.#file.read(this.#position, length);
+      if (more.length === 0) break;
+      this.#position += more.length;
+      this.#buffer = Buffer.concat([this.#buffer.subarray(this.#next), more]);
+      this.#next = 0;
+      if (this.#decodeNext()) return;
+    }
+    this.head = undefined;
+  }
+
+  #decodeNext(): boolean {
+    const bytes = recordLengthAt(this.#buffer, this.#next);
+    if (bytes === undefined) return false;
+    this.head = readRecord(this.#buffer, this.#next, bytes);
+    this.#next += bytes;
+    return true;
+  }
+}
+
+/** Sorts any number of rows in limited memory by using a temporary file. */
+export class KeyRowSorter {
+  readonly #fs: Fs;
+  readonly #path: string;
+  #file: FileHandle | undefined;
+  readonly #sections: Section[] = [];
+
+  /** @param directory directory for the temporary file; nothing else may use it */
+  constructor(fs: Fs, directory: string) {
+    this.#fs = fs;
+    this.#path = join(directory, 'runs');
+  }
+
+  /**
+   * Writes rows to the file. {@link from} yields them once this call has resolved.
+   * @param rows must be newer than any rows with the same key from earlier calls
+   */
+  async add(rows: PackedRows): Promise<void> {
+    const options = { read: true, write: true, create: true, truncate: true };
+    this.#file ??= await this.#fs.open(this.#path, options);
+    const marks: Mark[] = [];
+    let written = this.#sections.at(-1)?.end ?? 0;
+    let nextMark = written;
+    const buffer = Buffer.allocUnsafe(Math.max(WRITE_BYTES, rows.longestRecord));
+    let waiting = 0;
+    for (const row of rows.order()) {
+      const bytes = rows.lengthOf(row);
+      if (waiting + bytes > buffer.length) {
+        await this.#file.write([buffer.subarray(0, waiting)], written);
+        written += waiting;
+        waiting = 0;
+      }
+      const position = written + waiting;
+      if (position >= nextMark) {
+        marks.push({ key: rows.keyOf(row), position });
+        nextMark = position + MARK_BYTES;
+      }
+      rows.copyTo(buffer, waiting, row);
+      waiting += bytes;
+    }
+    await this.#file.write([buffer.subarray(0, waiting)], written);
+    this.#sections.push({ marks, end: written + waiting });
+  }
+
+  /** Yields the rows in key order, starting at `key`. */
+  async *from(key: KeyText): AsyncGenerator<KeyRow> {
+    const file = this.#file;
+    if (file === undefined) return;
+    const runs = this.#sections.flatMap(({ marks, end }) => {
+      // Start one mark earlier, because rows with this key may precede the first mark that has this
+      // key.
+      const mark = marks[Math.max(0, firstFrom(marks, key) - 1)];
+      return mark === undefined ? [] : [new Run(file, mark.position, end)];
+    });
+    yield* merged(runs, key);
+  }
+
+  /** Removes the file. */
+  async close(): Promise<void> {
+    if (this.#file === undefined) return;
+    await this.#file.close();
+    await this.#fs.remove(this.#path);
+    this.#file = undefined;
+  }
+}
+
+/** Returns the index of the first item whose key is at least `key`. */
+function firstFrom(items: readonly { readonly key: KeyText }[], key: KeyText): number {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((items[middle]?.key ?? '') < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,41 @@
+import { bytesOf, type DecodedMessage } from '../../../protocol/proto/text/message-schema.js';
+
+const PUTS = new Set(['put', 'request_put']);
+const DELETES = new Set(['delete_range', 'request_delete_range']);
+const FIRST_BYTE = Buffer.of(0);
+
+/** The keys that one operation writes. */
+export interface WrittenKeys {
+  readonly isDelete: boolean;
+  readonly key: Buffer;
+  /** Exclusive end of the written range; undefined if the range has no upper bound. */
+  readonly end: Buffer | undefined;
+  /** The new value; empty for a deletion. */
+  readonly value: Buffer;
+  /** Whether a put keeps the key's current value. */
+  readonly keepsValue: boolean;
+}
+
+/**
+ * Yields the writes of a request. For a transaction these are the writes of both branches, although
+ * only one branch is executed.
+ */
+export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
+  for (const [name, values] of request.values) {
+    for (const value of values) {
+      if (typeof value !== 'object' || Buffer.isBuffer(value)) continue;
+      if (PUTS.has(name) || DELETES.has(name)) yield writeOf(value, DELETES.has(name));
+      else yield* writtenKeys(value);
+    }
+  }
+}
+
+function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {
+  const key = bytesOf(message, 'key');
+  const rangeEnd = isDelete ? bytesOf(message, 'range_end') : Buffer.alloc(0);
+  const value = isDelete ? Buffer.alloc(0) : bytesOf(message, 'value');
+  const keepsValue = message.values.get('ignore_value')?.[0] === true;
+  const shared = { isDelete, key, value, keepsValue };
+  if (rangeEnd.length === 0) return { ...shared, end: Buffer.concat([key, FIRST_BYTE]) };
+  return { ...shared, end: rangeEnd.equals(FIRST_BYTE) ? undefined : rangeEnd };
+}

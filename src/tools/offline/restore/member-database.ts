@@ -1,0 +1,100 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
+import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
+import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import {
+  type Database,
+  DatabaseChangedError,
+  findBucket,
+  isDatabaseDamage,
+  readDatabase,
+} from '../database/database.js';
+import { pageProgress } from '../database/file-hash.js';
+import { openKeyspace, type UserKeyOf } from '../database/keyspace.js';
+import { DatabaseRowError } from '../database/row-error.js';
+import { databaseMetaRows } from './restore-source.js';
+import { RestoreError } from './restore-target.js';
+import type { RowChanges } from './restored-rows.js';
+
+export interface MemberDatabaseOptions {
+  /** The LMDB file of a member, or a copy of it. */
+  readonly from: string;
+  readonly to: string;
+  readonly format: 'etcdkit' | 'etcd';
+  /** Returns the changes, given the rows of `meta` and the latest revision. */
+  readonly plan: (meta: readonly Row[], latestRevision: number) => RowChanges;
+  readonly onProgress: (read: number, total: number) => void;
+}
+
+/**
+ * Creates the database of a restored member from the database of an etcdkit member. A server may
+ * write to the source file meanwhile, because all rows are read from the same committed state.
+ * @throws RestoreError if the file is damaged, or is a copy made while its server wrote to it
+ * @throws ErrnoException
+ */
+export async function restoreMemberDatabase(fs: Fs, options: MemberDatabaseOptions): Promise<void> {
+  const { from, to, format, plan } = options;
+  try {
+    await readDatabase(fs, from, async (database) => {
+      const { userKeyOf, currentRevision } = await openKeyspace(database);
+      const changes = plan(await databaseMetaRows(database), currentRevision);
+      const source = new ChangedDatabase(database, changes, userKeyOf, options.onProgress);
+      if (format === 'etcd') await streamBboltFile(fs, to, source.buckets());
+      else await createLmdbDatabase(fs, to, source.batches());
+    });
+  } catch (error) {
+    const isOfFile =
+      isDatabaseDamage(error) ||
+      error instanceof DatabaseRowError ||
+      error instanceof DatabaseChangedError;
+    if (!isOfFile) throw error;
+    const hint =
+      'a copy is usable only if no server wrote to the file while it was copied: stop the server first, or use `snapshot save`';
+    throw new RestoreError(error.message, error, hint);
+  }
+}
+
+/** The rows of a database with the changes of a restore applied. */
+class ChangedDatabase {
+  readonly #database: Database;
+  readonly #changes: RowChanges;
+  readonly #userKeyOf: UserKeyOf;
+  readonly #visit: ReturnType<typeof pageProgress>;
+
+  constructor(
+    database: Database,
+    changes: RowChanges,
+    userKeyOf: UserKeyOf,
+    onProgress: MemberDatabaseOptions['onProgress'],
+  ) {
+    this.#database = database;
+    this.#changes = changes;
+    this.#userKeyOf = userKeyOf;
+    this.#visit = pageProgress(database, onProgress);
+  }
+
+  async *buckets(): AsyncGenerator<StreamedBucket> {
+    for (const name of BUCKETS) yield { name, rows: () => this.#rows(name) };
+  }
+
+  async *batches(): AsyncGenerator<RowBatch> {
+    for (const bucket of BUCKETS) {
+      for await (const rows of this.#rows(bucket)) yield { bucket, rows };
+    }
+  }
+
+  async *#rows(name: Bucket): AsyncGenerator<readonly Row[]> {
+    const { replaced, lastKeyRow } = this.#changes;
+    const instead = replaced.get(name);
+    if (instead !== undefined) {
+      yield instead;
+      return;
+    }
+    const bucket = await findBucket(this.#database, name);
+    for await (const rows of bucket?.rows({ visit: this.#visit }) ?? []) {
+      if (name === 'key') for (const row of rows) this.#userKeyOf(row);
+      yield rows;
+    }
+    if (name === 'key' && lastKeyRow !== undefined) yield [lastKeyRow];
+  }
+}

@@ -1,0 +1,71 @@
+import { basename, dirname, join } from 'node:path';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import {
+  type Database,
+  databasePath,
+  findBucket,
+  isLmdbFile,
+  openDatabase,
+} from '../database/database.js';
+import { RestoreError } from './restore-target.js';
+
+/** The file to restore from. */
+export interface RestoreSource {
+  readonly path: string;
+  /** Whether the file is the LMDB database of an etcdkit member. If not, it is a bbolt file. */
+  readonly isLmdb: boolean;
+}
+
+const OWN_DATABASE = 'db.lmdb';
+const CONSISTENT_INDEX = Buffer.from('consistent_index');
+
+/**
+ * Finds the file that a path refers to. The path may name a snapshot, a member's database, or a
+ * directory that contains a database.
+ * @throws RestoreError if the file is the old etcd database of a member that etcdkit has taken over
+ * @throws DatabaseNotFoundError, DatabaseDamage, ErrnoException
+ */
+export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource> {
+  const found = await databasePath(fs, path);
+  const isLmdb = await isLmdbFile(fs, found);
+  if (!isLmdb && basename(found) === 'db') await requireCurrent(fs, found);
+  return { path: found, isLmdb };
+}
+
+/**
+ * Checks that an etcd database is not outdated. If an etcdkit database is beside it, the etcdkit
+ * database is usually newer, unless etcd has run in the directory afterwards.
+ */
+async function requireCurrent(fs: Fs, path: string): Promise<void> {
+  const own = join(dirname(path), OWN_DATABASE);
+  if ((await fs.stat(own)) === undefined) return;
+  if ((await appliedIndex(fs, own)) <= (await appliedIndex(fs, path))) return;
+  throw new RestoreError(
+    `${path} is out of date: etcdkit has taken this member over, and keeps its data in ${own}`,
+    undefined,
+    `restore from ${own}`,
+  );
+}
+
+/** Returns the applied index of a database. */
+async function appliedIndex(fs: Fs, path: string): Promise<bigint> {
+  const database = await openDatabase(fs, path);
+  try {
+    const value = await (await findBucket(database, 'meta'))?.get(CONSISTENT_INDEX);
+    return value?.length === 8 ? value.readBigUInt64BE() : 0n;
+  } finally {
+    await database.close();
+  }
+}
+
+/**
+ * Returns the rows of the bucket `meta`.
+ * @throws DatabaseDamage
+ */
+export async function databaseMetaRows(database: Database): Promise<Row[]> {
+  const rows: Row[] = [];
+  const bucket = await findBucket(database, 'meta');
+  if (bucket !== undefined) for await (const batch of bucket.rows()) rows.push(...batch);
+  return rows;
+}

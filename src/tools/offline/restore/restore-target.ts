@@ -1,0 +1,183 @@
+import { dirname, isAbsolute, join, relative } from 'node:path';
+import { quoteGo } from '../../../base/go-format.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+
+/** A restore was refused or failed. `message` is etcd's text, if etcd has this error. */
+export class RestoreError extends Error {
+  override readonly name = 'RestoreError';
+  /** Advice for the user, unless the message already contains it. */
+  readonly hint: string | undefined;
+
+  constructor(message: string, cause?: unknown, hint?: string) {
+    super(message, cause === undefined ? {} : { cause });
+    this.hint = hint;
+  }
+}
+
+const STAGE_SUFFIX = '.restore.tmp';
+/** A new ext4 volume has this directory. */
+const LOST_AND_FOUND = 'lost+found';
+const DIRECTORY_MODE = 0o700;
+
+/** Locks a directory for one process; see acquireDirectoryLock. */
+export type TakeDirectory = (path: string) => Promise<{ release(): Promise<void> }>;
+
+/**
+ * The temporary directory in which a member is created. It is normally beside the data directory.
+ * If the data directory exists and is empty, the temporary directory is inside it, because a
+ * mounted volume cannot be replaced by renaming. A separate WAL directory is created beside its
+ * final location.
+ */
+export class RestoreTarget {
+  /** Temporary paths of the snap directory and the WAL directory. Their parents exist. */
+  readonly snapDirectory: string;
+  readonly walDirectory: string;
+  readonly #fs: Fs;
+  readonly #stages: StagePlan['stages'];
+  /** The renames that complete the restore, in this order. */
+  readonly #moves: readonly Move[];
+  readonly #lock: { release(): Promise<void> } | undefined;
+
+  private constructor(fs: Fs, plan: StagePlan, lock: { release(): Promise<void> } | undefined) {
+    this.#fs = fs;
+    this.#stages = plan.stages;
+    this.#moves = plan.moves;
+    this.#lock = lock;
+    this.snapDirectory = plan.snapDirectory;
+    this.walDirectory = plan.walDirectory;
+  }
+
+  /**
+   * Checks that the data directory is absent or empty, then that the WAL directory does not exist.
+   * The order of the checks and the messages are the same as in etcd.
+   * @throws RestoreError
+   */
+  static async check(fs: Fs, dataDirectory: string, walDirectory: string): Promise<void> {
+    if (!(await isFree(fs, dataDirectory))) {
+      throw new RestoreError(`data-dir ${quoteGo(dataDirectory)} not empty or could not be read`);
+    }
+    if ((await fs.stat(walDirectory)) !== undefined) {
+      throw new RestoreError(`wal-dir ${quoteGo(walDirectory)} exists`);
+    }
+  }
+
+  /**
+   * Creates the temporary directories, and removes those left behind by an earlier run that was
+   * killed.
+   * @throws RestoreError
+   */
+  static async prepare(
+    fs: Fs,
+    dataDirectory: string,
+    walDirectory: string,
+    takeDirectory?: TakeDirectory,
+  ): Promise<RestoreTarget> {
+    const plan = await planStage(fs, dataDirectory, walDirectory);
+    const [stage] = plan.stages;
+    await makeDirectory(fs, stage);
+    const lock = await takeDirectory?.(stage);
+    try {
+      for (const { from } of plan.moves) await fs.removeTree(from);
+      await makeDirectory(fs, plan.snapDirectory);
+      await makeDirectory(fs, dirname(plan.walDirectory));
+    } catch (error) {
+      await lock?.release();
+      for (const each of plan.stages) await fs.removeTree(each);
+      throw error;
+    }
+    return new RestoreTarget(fs, plan, lock);
+  }
+
+  /**
+   * Renames the directories to their final names. The log is renamed first, because a server would
+   * treat a data directory without a log as a new member.
+   * @throws RestoreError
+   */
+  async finish(): Promise<void> {
+    const done: Move[] = [];
+    try {
+      for (const move of this.#moves) {
+        await makeDirectory(this.#fs, dirname(move.to));
+        await this.#fs.rename(move.from, move.to);
+        done.push(move);
+        await this.#fs.syncDirectory(dirname(move.to));
+      }
+    } catch (error) {
+      for (const { to } of done) await this.#fs.removeTree(to);
+      const [failed] = this.#moves.slice(done.length);
+      throw new RestoreError(fileErrorText('rename', failed?.from ?? '', error), error);
+    }
+    await this.discard();
+  }
+
+  /** Removes all temporary directories. */
+  async discard(): Promise<void> {
+    await this.#lock?.release();
+    for (const stage of this.#stages) await this.#fs.removeTree(stage);
+  }
+}
+
+interface Move {
+  readonly from: string;
+  readonly to: string;
+}
+
+interface StagePlan {
+  /** Temporary directories, which are removed at the end. The first one is locked. */
+  readonly stages: readonly [string, ...string[]];
+  readonly snapDirectory: string;
+  readonly walDirectory: string;
+  readonly moves: readonly Move[];
+}
+
+async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> {
+  const exists = (await fs.stat(data)) !== undefined;
+  const stage = exists ? join(data, STAGE_SUFFIX) : `${trimSlashes(data)}${STAGE_SUFFIX}`;
+  const root = exists ? join(data, 'member') : data;
+  const made = join(stage, 'made');
+  const member = exists ? made : join(made, 'member');
+  const snapDirectory = join(member, 'snap');
+  const below = relative(root, wal);
+  if (below !== '' && !below.startsWith('..') && !isAbsolute(below)) {
+    const moves = [{ from: made, to: root }];
+    return { stages: [stage], snapDirectory, walDirectory: join(made, below), moves };
+  }
+  const walStage = `${trimSlashes(wal)}${STAGE_SUFFIX}`;
+  const walDirectory = join(walStage, 'made');
+  const moves = [
+    { from: walDirectory, to: wal },
+    { from: made, to: root },
+  ];
+  return { stages: [stage, walStage], snapDirectory, walDirectory, moves };
+}
+
+/** Returns whether a directory is absent or empty, ignoring leftovers from an earlier run. */
+async function isFree(fs: Fs, directory: string): Promise<boolean> {
+  const stat = await fs.stat(directory);
+  if (stat === undefined) return true;
+  if (!stat.isDirectory) return false;
+  const names = await fs.readDirectory(directory).catch(() => undefined);
+  return names?.every((name) => name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX)) ?? false;
+}
+
+/**
+ * Creates a directory and its missing parents, and syncs them. On failure, removes the directories
+ * that it created.
+ */
+async function makeDirectory(fs: Fs, path: string): Promise<void> {
+  const made: string[] = [];
+  try {
+    for (let at = path; (await fs.stat(at)) === undefined; at = dirname(at)) made.push(at);
+    await fs.makeDirectory(path, { recursive: true, mode: DIRECTORY_MODE });
+    for (const directory of made.toReversed()) await fs.syncDirectory(dirname(directory));
+  } catch (error) {
+    const top = made.at(-1);
+    if (top !== undefined) await fs.removeTree(top);
+    throw new RestoreError(fileErrorText('mkdir', path, error), error);
+  }
+}
+
+function trimSlashes(path: string): string {
+  return path.replace(/(?<=.)\/+$/, '');
+}

@@ -1,0 +1,151 @@
+import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
+import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/database-rows.js';
+import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { userKeyOf } from '../keys/key-rows.js';
+
+/** An initial member of the restored cluster. */
+export interface RestoredMember {
+  readonly id: bigint;
+  readonly peerUrls: readonly string[];
+  /** The member as JSON, used as the value of its row and as the context of its log entry. */
+  readonly context: Buffer;
+}
+
+/** The restored member and its cluster. */
+export interface RestoredCluster {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** Sorted by id. */
+  readonly peers: readonly RestoredMember[];
+}
+
+/** Term of all log entries of a restored member. */
+export const RESTORED_TERM = 1;
+
+/** The changes that a restore makes to the rows of a snapshot. */
+export interface RowChanges {
+  /** New contents of whole buckets, sorted by key. */
+  readonly replaced: ReadonlyMap<Bucket, readonly Row[]>;
+  /** A row to append to the bucket `key`, if revisions are bumped. */
+  readonly lastKeyRow: Row | undefined;
+}
+
+/**
+ * Returns the highest revision in the bucket `key`, or 0 if the bucket is empty.
+ * @throws BboltError
+ */
+export async function latestRevision(file: BboltFile): Promise<number> {
+  const bucket = await file.bucket('key');
+  if (bucket === undefined) return 0;
+  for await (const [last] of file.walk(bucket, { reverse: true })) {
+    if (last === undefined) break;
+    userKeyOf(last, file.path);
+    return mainRevisionOf(last.key);
+  }
+  return 0;
+}
+
+/**
+ * Returns the rows of the bucket `meta`.
+ * @throws BboltError
+ */
+export async function metaRows(file: BboltFile): Promise<Row[]> {
+  const rows: Row[] = [];
+  const bucket = await file.bucket('meta');
+  if (bucket === undefined) return rows;
+  for await (const elements of file.rows(bucket)) {
+    for (const { key, value } of elements) rows.push([key, value]);
+  }
+  return rows;
+}
+
+/**
+ * Determines which rows a restore changes.
+ * @param meta rows of the bucket `meta`
+ * @param bumped revision up to which everything is marked as compacted; undefined if revisions are
+ *   not bumped
+ */
+export function planChanges(
+  meta: readonly Row[],
+  { peers }: RestoredCluster,
+  bumped: number | undefined,
+): RowChanges {
+  const members = peers.map(({ id, context }): Row => [Buffer.from(id.toString(16)), context]);
+  const revision = bumped === undefined ? undefined : encodeRevisionKey(bumped, 0);
+  const replaced = new Map<Bucket, readonly Row[]>([
+    ['members', sorted(members)],
+    ['members_removed', []],
+    ['meta', restoredMeta(meta, peers, revision)],
+  ]);
+  // The row belongs to no key and has an empty value. It only raises the latest revision.
+  const lastKeyRow: Row | undefined =
+    revision === undefined ? undefined : [revision, Buffer.alloc(0)];
+  return { replaced, lastKeyRow };
+}
+
+/**
+ * Resets the applied index and term to those of the new, short log. Otherwise a server would treat
+ * new entries as already applied.
+ */
+function restoredMeta(
+  meta: readonly Row[],
+  peers: readonly RestoredMember[],
+  compacted: Buffer | undefined,
+): Row[] {
+  const rows = new Map<string, Buffer>(
+    meta.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),
+  );
+  rows.set('consistent_index', u64(peers.length));
+  rows.set('term', u64(RESTORED_TERM));
+  // Replace the members in this row. etcd keeps the old members, although they do not exist in the
+  // new cluster.
+  if (rows.has('confState')) rows.set('confState', confStateJson(peers));
+  if (compacted !== undefined) rows.set('scheduledCompactRev', compacted);
+  return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));
+}
+
+function confStateJson(peers: readonly RestoredMember[]): Buffer {
+  const voters = peers.map(({ id }) => String(id)).join(',');
+  return Buffer.from(`{"voters":[${voters}],"auto_leave":false}`);
+}
+
+function u64(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}
+
+function sorted(rows: Row[]): Row[] {
+  return rows.sort(([a], [b]) => a.compare(b));
+}
+
+/**
+ * Yields the rows of a snapshot with the changes applied. Every row of the bucket `key` is checked.
+ * @throws BboltError
+ */
+export async function* restoredRows(
+  file: BboltFile,
+  { replaced, lastKeyRow }: RowChanges,
+  options: DatabaseRowsOptions = {},
+): AsyncGenerator<RowBatch> {
+  const inspect: DatabaseRowsOptions['inspect'] = (bucket, element) => {
+    if (bucket === 'key') userKeyOf(element, file.path);
+  };
+  for await (const batch of databaseRows(file, { ...options, inspect })) {
+    if (!replaced.has(batch.bucket)) yield batch;
+  }
+  if (lastKeyRow !== undefined) yield { bucket: 'key', rows: [lastKeyRow] };
+  for (const [bucket, rows] of replaced) yield { bucket, rows };
+}
+
+/** Adds the buckets that the file lacks, so that all buckets known to etcd exist. */
+export async function withAllBuckets(
+  file: BboltFile,
+  replaced: RowChanges['replaced'],
+): Promise<Map<string, readonly Row[]>> {
+  const all = new Map<string, readonly Row[]>(BUCKETS.map((name) => [name, []]));
+  for await (const { name } of file.buckets()) all.delete(name.toString('latin1'));
+  for (const [name, rows] of replaced) all.set(name, rows);
+  return all;
+}

@@ -1,0 +1,330 @@
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import type { Logger } from '../../../base/logger.js';
+import { isErrno, isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import type { Clock } from '../../../base/platform/time/clock.js';
+import { BackendOpenError, type Row } from '../../../storage/backend/backend.js';
+import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
+import { checkLmdbFile } from '../../../storage/backend/lmdb-file-check.js';
+import { LmdbFileError } from '../../../storage/backend/lmdb-page.js';
+import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
+import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import { PageUse } from '../../../storage/bbolt/page-use.js';
+import { WalError } from '../../../storage/wal/wal-error.js';
+import { DatabaseNotFoundError } from '../database/database.js';
+import { fileChunks } from '../database/file-chunks.js';
+import {
+  HASH_BYTES,
+  hasTrailingHash,
+  mismatchText,
+  SnapshotChecksumError,
+  verifyTrailingHash,
+} from '../database/snapshot-checksum.js';
+import { userKeyOf } from '../keys/key-rows.js';
+import { restoreMemberDatabase } from './member-database.js';
+import { type RestoreSource, restoreSource } from './restore-source.js';
+import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-target.js';
+import { writeRestoredLog } from './restored-log.js';
+import {
+  latestRevision,
+  metaRows,
+  planChanges,
+  type RestoredCluster,
+  type RowChanges,
+  restoredRows,
+  withAllBuckets,
+} from './restored-rows.js';
+
+export { BboltError } from '../../../storage/bbolt/bbolt-error.js';
+export type { RestoredCluster };
+export { RestoreError, SnapshotChecksumError };
+
+/**
+ * The format of the restored database. The `etcd` format works with both etcd and etcdkit; etcdkit
+ * imports the database at its first start. The `etcdkit` format works only with etcdkit and needs
+ * no import.
+ */
+export type RestoreFormat = 'etcdkit' | 'etcd';
+
+/** Names of the database file in the snap directory. */
+const DATABASE_NAMES = { etcdkit: 'db.lmdb', etcd: 'db' } as const;
+
+export interface SnapshotRestoreOptions {
+  readonly fs: Fs;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /**
+   * A file written by `snapshot save`, the database of a member (`db` or `db.lmdb`), or a directory
+   * that contains such a database.
+   */
+  readonly path: string;
+  readonly dataDirectory: string;
+  readonly walDirectory: string;
+  readonly cluster: RestoredCluster;
+  readonly format: RestoreFormat;
+  /** Whether to ignore a missing or wrong hash at the end of the file. */
+  readonly skipsHashCheck: boolean;
+  /**
+   * Number to add to the latest revision. All revisions up to the result are marked as compacted. 0
+   * changes nothing.
+   */
+  readonly bumpRevision: bigint;
+  /** This value is only logged; it has no effect. */
+  readonly initialMemoryMapBytes: bigint;
+  /** Locks the directory, so that two restores cannot write to the same place. */
+  readonly takeDirectory?: TakeDirectory;
+  /** Called periodically with the bytes processed so far and the total. */
+  readonly onProgress?: (done: number, total: number) => void;
+  /**
+   * Aborts the restore. The restore then removes what it created and rejects with the signal's
+   * reason.
+   */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Restores a snapshot into a data directory for one member of a new cluster (etcd:
+ * etcdutl/snapshot/v3_snapshot.go). The directory is written under a temporary name, checked, and
+ * then renamed, so that it is either complete or absent. etcd, in contrast, leaves its files behind
+ * when it finds a wrong hash.
+ * @throws RestoreError, SnapshotChecksumError with etcd's messages
+ * @throws BboltError if the snapshot is damaged
+ * @throws ErrnoException if the snapshot cannot be read or the directory cannot be written
+ */
+export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<void> {
+  const { fs, logger, dataDirectory, walDirectory } = options;
+  await RestoreTarget.check(fs, dataDirectory, walDirectory);
+  const fields = {
+    path: options.path,
+    'wal-dir': walDirectory,
+    'data-dir': dataDirectory,
+    'snap-dir': join(dataDirectory, 'member', 'snap'),
+    'initial-memory-map-size': Number(options.initialMemoryMapBytes),
+  };
+  logger.info('restoring snapshot', fields);
+  const { path, isLmdb } = await sourceOf(options);
+  const source = await fs.open(path, { read: true });
+  try {
+    await restoreFrom(source, isLmdb, { ...options, path });
+  } finally {
+    await source.close();
+  }
+  logger.info('restored snapshot', fields);
+}
+
+async function sourceOf({ fs, path }: SnapshotRestoreOptions): Promise<RestoreSource> {
+  try {
+    return await restoreSource(fs, path);
+  } catch (error) {
+    const isKnown = error instanceof DatabaseNotFoundError || error instanceof LmdbFileError;
+    if (isKnown) throw new RestoreError(error.message, error);
+    // A missing file is reported when it is opened, as in etcd.
+    if (isErrno(error, 'ENOENT')) return { path, isLmdb: false };
+    throw error;
+  }
+}
+
+async function restoreFrom(
+  source: FileHandle,
+  isLmdb: boolean,
+  options: SnapshotRestoreOptions,
+): Promise<void> {
+  const { fs, clock, dataDirectory, walDirectory, takeDirectory, format, cluster } = options;
+  const size = await source.size();
+  if (!hasTrailingHash(size) && !options.skipsHashCheck) {
+    const message = 'snapshot missing hash but --skip-hash-check=false';
+    const hint = "a copy of a member's db has no hash: restore it with --skip-hash-check";
+    throw new RestoreError(message, undefined, hint);
+  }
+  const target = await RestoreTarget.prepare(fs, dataDirectory, walDirectory, takeDirectory);
+  const path = join(target.snapDirectory, DATABASE_NAMES[format]);
+  try {
+    if (isLmdb) await restoreOwn(path, options);
+    else await (format === 'etcd' ? restoreBbolt : restoreLmdb)(source, path, options);
+    logMembers(options);
+    const { snapDirectory, walDirectory: madeWal } = target;
+    await writeRestoredLog({ fs, clock, walDirectory: madeWal, snapDirectory }, cluster);
+    options.signal?.throwIfAborted();
+    await target.finish();
+  } catch (error) {
+    await target.discard();
+    throw restoreError(error, path);
+  }
+}
+
+/**
+ * Wraps a file system error in a RestoreError with Go's message. Wraps any other error from the new
+ * log or database in a RestoreError with the original message. Returns all other errors unchanged.
+ * @param path the path to name if the error has none
+ */
+function restoreError(error: unknown, path: string): unknown {
+  if (error instanceof WalError || error instanceof BackendOpenError) {
+    const { cause } = error;
+    return isSystemError(cause)
+      ? restoreError(cause, path)
+      : new RestoreError(error.message, error);
+  }
+  if (!isSystemError(error)) return error;
+  const text = fileErrorText(error.syscall ?? 'write', error.path ?? path, error);
+  return new RestoreError(text, error);
+}
+
+function logMembers({ logger, cluster }: SnapshotRestoreOptions): void {
+  for (const { id, peerUrls } of cluster.peers) {
+    logger.info('added member', {
+      'cluster-id': cluster.clusterId.toString(16),
+      'local-member-id': '0',
+      'added-peer-id': id.toString(16),
+      'added-peer-peer-urls': peerUrls,
+      'added-peer-is-learner': false,
+    });
+  }
+}
+
+/** Restores from a member's LMDB file. Supports both output formats. */
+async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promise<void> {
+  const { fs, format, signal } = options;
+  await restoreMemberDatabase(fs, {
+    from: options.path,
+    to: path,
+    format,
+    plan: (meta, latest) => plan(meta, latest, options),
+    onProgress: (read, total) => report(options, Math.min(read, total), total),
+  });
+  if (format === 'etcd') await checkBbolt(fs, path, signal);
+  else await checkLmdbFile(fs, path, { leaves: true });
+}
+
+/** Copies the pages unchanged, appends the few modified pages, then checks all pages. */
+async function restoreBbolt(
+  source: FileHandle,
+  path: string,
+  options: SnapshotRestoreOptions,
+): Promise<void> {
+  const { fs } = options;
+  await copyPages(source, path, options);
+  const copy = await BboltFile.open(fs, path);
+  let amendment: Parameters<typeof amendBboltFile>[2];
+  try {
+    const { replaced, lastKeyRow } = await planOf(copy, options);
+    amendment = {
+      replaced: await withAllBuckets(copy, replaced),
+      ...(lastKeyRow === undefined ? {} : { appended: { bucket: 'key', row: lastKeyRow } }),
+    };
+  } finally {
+    await copy.close();
+  }
+  await amendBboltFile(fs, path, amendment);
+  await checkBbolt(fs, path, options.signal);
+}
+
+/**
+ * Reports progress.
+ * @throws the reason of the signal if it is aborted
+ */
+function report({ onProgress, signal }: SnapshotRestoreOptions, done: number, total: number): void {
+  signal?.throwIfAborted();
+  onProgress?.(done, total);
+}
+
+/** Copies everything before the hash, then checks the hash unless `skipsHashCheck` is set. */
+async function copyPages(
+  source: FileHandle,
+  path: string,
+  options: SnapshotRestoreOptions,
+): Promise<void> {
+  const { fs, skipsHashCheck } = options;
+  const size = await source.size();
+  const end = hasTrailingHash(size) ? size - HASH_BYTES : size;
+  const hash = skipsHashCheck ? undefined : createHash('sha256');
+  const file = await fs.open(path, { write: true, exclusive: true });
+  try {
+    let written = 0;
+    for await (const chunk of fileChunks(source, end)) {
+      const writing = file.write([chunk], written);
+      hash?.update(chunk);
+      await writing;
+      written += chunk.length;
+      report(options, written, size);
+    }
+  } finally {
+    await file.close();
+  }
+  if (hash === undefined) return;
+  const computed = hash.digest();
+  const stored = await source.read(end, HASH_BYTES);
+  if (!computed.equals(stored)) throw new SnapshotChecksumError(mismatchText(stored, computed));
+}
+
+/**
+ * Checks the pages of all buckets, and the rows of the bucket `key`.
+ * @throws BboltError
+ */
+async function checkBbolt(fs: Fs, path: string, signal?: AbortSignal): Promise<void> {
+  const file = await BboltFile.open(fs, path);
+  try {
+    const use = new PageUse(file.pageCount);
+    for await (const bucket of file.buckets(use.visit)) {
+      const isKeys = bucket.name.toString('latin1') === 'key';
+      for await (const rows of file.rows(bucket, use.visit)) {
+        signal?.throwIfAborted();
+        if (isKeys) for (const row of rows) userKeyOf(row, path);
+      }
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+/** Writes the rows to an LMDB file. Checks the hash first, so that no work is wasted. */
+async function restoreLmdb(
+  source: FileHandle,
+  path: string,
+  options: SnapshotRestoreOptions,
+): Promise<void> {
+  const { fs, skipsHashCheck, logger } = options;
+  const size = await source.size();
+  const total = skipsHashCheck ? size : 2 * size;
+  if (!skipsHashCheck) {
+    await verifyTrailingHash(fs, options.path, (read) => report(options, read, total));
+  }
+  const file = await BboltFile.open(fs, options.path);
+  try {
+    const changes = await planOf(file, options);
+    const rows = restoredRows(file, changes, {
+      onProgress: ({ bytes }) => report(options, total - size + bytes, total),
+      onUnknownBucket: (name) =>
+        logger.warn('skipped a bucket that no version of etcd uses', { name }),
+    });
+    await createLmdbDatabase(fs, path, rows);
+  } finally {
+    await file.close();
+  }
+  await checkLmdbFile(fs, path, { leaves: true });
+}
+
+async function planOf(file: BboltFile, options: SnapshotRestoreOptions): Promise<RowChanges> {
+  const latest = options.bumpRevision === 0n ? 0 : await latestRevision(file);
+  return plan(await metaRows(file), latest, options);
+}
+
+/** @param latest the latest revision; only used if revisions are bumped */
+function plan(meta: readonly Row[], latest: number, options: SnapshotRestoreOptions): RowChanges {
+  const { logger, bumpRevision, cluster } = options;
+  logger.info('Trimming membership information from the backend...');
+  if (bumpRevision === 0n) return planChanges(meta, cluster, undefined);
+  const bumped = BigInt(latest) + bumpRevision;
+  if (bumped > BigInt(Number.MAX_SAFE_INTEGER)) {
+    throw new RestoreError(`--bump-revision ${bumpRevision} is too large`);
+  }
+  logger.info('bumping latest revision', {
+    'latest-revision': latest,
+    'bump-amount': Number(bumpRevision),
+    'new-latest-revision': Number(bumped),
+  });
+  const changes = planChanges(meta, cluster, Number(bumped));
+  logger.info('marking revision compacted', { revision: Number(bumped) });
+  return changes;
+}

@@ -1,0 +1,82 @@
+import { keyText } from '../../base/bytes.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import {
+  type ChangesRequest,
+  type KeySource,
+  keyAt,
+  type SourceChange,
+  type SourceRevisions,
+} from './source.js';
+
+/** Size limit of the cache, in bytes. The cache supplies the previous value of a changed key. */
+const MAX_KEPT_BYTES = 32 * 1024 * 1024;
+/** Estimated memory overhead of a cached value, in bytes. */
+const KEPT_BYTES = 300;
+
+/** A change, and the state of the key before it. */
+export interface KeyChange extends SourceChange {
+  /** Undefined if the key did not exist, or if compaction has removed its earlier value. */
+  readonly previous: KeyValue | undefined;
+}
+
+/**
+ * Yields the uncompacted changes of a range in revision order. Each change includes the value that
+ * it replaced. Memory use is bounded regardless of the number of keys.
+ * @param revisions the source's revisions, which tell how far back values can be read
+ */
+export async function* keyHistory(
+  source: KeySource,
+  request: ChangesRequest,
+  { compacted }: SourceRevisions,
+): AsyncGenerator<KeyChange[]> {
+  const last = new LastValues();
+  for await (const changes of source.changes(request)) {
+    const found: KeyChange[] = [];
+    for (const change of changes) {
+      const { isDelete, keyValue } = change;
+      const { key, modRevision, version } = keyValue;
+      let previous = last.of(key);
+      const existed = isDelete || version > 1;
+      if (!existed) previous = undefined;
+      else if (previous === undefined && modRevision > Math.max(1, compacted)) {
+        previous = await keyAt(source, key, modRevision - 1);
+      }
+      found.push({ ...change, previous });
+      if (isDelete) last.delete(key);
+      else last.set(keyValue);
+    }
+    yield found;
+  }
+}
+
+/** The current values of the keys that were changed most recently. */
+class LastValues {
+  readonly #values = new Map<string, KeyValue>();
+  #bytes = 0;
+
+  of(key: Buffer): KeyValue | undefined {
+    return this.#values.get(keyText(key));
+  }
+
+  set(keyValue: KeyValue): void {
+    this.delete(keyValue.key);
+    this.#values.set(keyText(keyValue.key), keyValue);
+    this.#bytes += sizeOf(keyValue);
+    for (const oldest of this.#values.values()) {
+      if (this.#bytes <= MAX_KEPT_BYTES) return;
+      this.delete(oldest.key);
+    }
+  }
+
+  delete(key: Buffer): void {
+    const text = keyText(key);
+    const kept = this.#values.get(text);
+    if (kept === undefined) return;
+    this.#values.delete(text);
+    this.#bytes -= sizeOf(kept);
+  }
+}
+
+function sizeOf({ key, value }: KeyValue): number {
+  return KEPT_BYTES + 2 * key.length + value.length;
+}

@@ -1,0 +1,131 @@
+import { join } from 'node:path';
+import type { Logger } from '../../base/logger.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { LmdbBackend } from '../../storage/backend/lmdb.js';
+import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
+import { openKeyspace } from '../offline/database/keyspace.js';
+import { hasTrailingHash } from '../offline/database/snapshot-checksum.js';
+import {
+  type RestoredCluster,
+  restoreSnapshot,
+  SnapshotChecksumError,
+} from '../offline/restore/snapshot-restore.js';
+import { ReadableDatabase } from './readable-database.js';
+import type { SourceDamage } from './source.js';
+
+const AUTH_ENABLED = Buffer.from('authEnabled');
+/** Number of rows that are deleted in one turn of the event loop. */
+const CHUNK_ROWS = 2_000;
+
+export interface CopyDataOptions {
+  /** A snapshot, a database file or a data directory. */
+  readonly source: string;
+  /** The last revision to copy. If undefined, all revisions are copied. */
+  readonly atRevision: number | undefined;
+  /** Whether the copy can be read without a login. */
+  readonly withoutAuth: boolean;
+  /** The cluster of the copy. */
+  readonly cluster: RestoredCluster;
+  /** An empty directory, in which the data directory is created. */
+  readonly directory: string;
+  readonly logger: Logger;
+  readonly onProgress: (done: number, total: number) => void;
+}
+
+export interface CopiedData {
+  readonly dataDirectory: string;
+  /** The current revision of the copy. */
+  readonly revision: number;
+  /** The parts of the source that could not be read. */
+  readonly damage: readonly SourceDamage[];
+}
+
+/** Thrown if the source does not have the revision {@link CopyDataOptions.atRevision}. */
+export class RevisionMissingError extends Error {
+  override readonly name = 'RevisionMissingError';
+}
+
+/**
+ * Creates a data directory with the keys, leases and users of a source. The source may be damaged
+ * or in use by a server, and it is not changed.
+ * @throws RevisionMissingError if the revision does not exist; the errors of `restoreSnapshot`
+ */
+export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
+  const { source, directory, atRevision } = options;
+  const dataDirectory = join(directory, 'data');
+  const temporary = join(directory, 'source');
+  await nodeFs.makeDirectory(temporary, { mode: 0o700 });
+  const database = await ReadableDatabase.open(nodeFs, source, temporary);
+  try {
+    const revision = await database.read(async (found) => {
+      const { currentRevision, compactRevision } = await openKeyspace(found);
+      const wanted = atRevision ?? currentRevision;
+      requireRevision(wanted, compactRevision, currentRevision);
+      await nodeFs.removeTree(dataDirectory);
+      await restore(found.path, dataDirectory, options);
+      return wanted;
+    });
+    await amend(join(dataDirectory, 'member', 'snap'), options);
+    return { dataDirectory, revision, damage: database.damage };
+  } finally {
+    await database.close();
+    await nodeFs.removeTree(temporary);
+  }
+}
+
+function requireRevision(wanted: number, oldest: number, newest: number): void {
+  if (wanted >= oldest && wanted <= newest) return;
+  const range = `those left are ${Math.max(1, oldest)} to ${newest}`;
+  throw new RevisionMissingError(`it has no revision ${wanted}: ${range}`);
+}
+
+async function restore(
+  path: string,
+  dataDirectory: string,
+  { logger, cluster, onProgress }: CopyDataOptions,
+): Promise<void> {
+  const size = (await nodeFs.stat(path))?.size ?? 0;
+  const request = {
+    fs: nodeFs,
+    clock: nodeClock,
+    logger,
+    path,
+    dataDirectory,
+    walDirectory: join(dataDirectory, 'member', 'wal'),
+    cluster,
+    format: 'etcdkit',
+    bumpRevision: 0n,
+    initialMemoryMapBytes: 0n,
+    onProgress,
+  } as const;
+  try {
+    await restoreSnapshot({ ...request, skipsHashCheck: !hasTrailingHash(size) });
+  } catch (error) {
+    if (!(error instanceof SnapshotChecksumError)) throw error;
+    logger.warn('the snapshot does not match its hash: some of its data may be wrong', { path });
+    await restoreSnapshot({ ...request, skipsHashCheck: true });
+  }
+}
+
+/** Deletes the revisions after `atRevision`, and disables authentication if requested. */
+async function amend(
+  directory: string,
+  { atRevision, withoutAuth }: CopyDataOptions,
+): Promise<void> {
+  if (atRevision === undefined && !withoutAuth) return;
+  const backend = await LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
+  try {
+    if (withoutAuth) backend.put('auth', AUTH_ENABLED, Buffer.of(0));
+    if (atRevision === undefined) return;
+    const start = encodeMainRevision(atRevision + 1);
+    for (;;) {
+      const rows = [...backend.range('key', start, undefined, CHUNK_ROWS)];
+      for (const [key] of rows) backend.delete('key', key);
+      if (rows.length < CHUNK_ROWS) return;
+      await backend.commit();
+    }
+  } finally {
+    await backend.close();
+  }
+}

@@ -1,0 +1,260 @@
+import { join } from 'node:path';
+import type { KeyText } from '../../base/bytes.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import {
+  type Database,
+  DatabaseChangedError,
+  isDatabaseDamage,
+  openDatabase,
+  type Row,
+} from '../offline/database/database.js';
+import { fileChunks } from '../offline/database/file-chunks.js';
+import { pageProgress } from '../offline/database/file-hash.js';
+import { provesHash } from '../offline/database/hash-thread.js';
+import { openKeyspace } from '../offline/database/keyspace.js';
+import { DatabaseRowError } from '../offline/database/row-error.js';
+import {
+  SnapshotChecksumError,
+  verifyTrailingHash,
+} from '../offline/database/snapshot-checksum.js';
+import { salvageDatabase } from './salvage.js';
+import type { SourceDamage } from './source.js';
+
+/** Maximum number of attempts to copy a database without a concurrent commit. */
+const MAX_COPIES = 5;
+/** Limits of a batch of rows. */
+const BATCH_ROWS = 1000;
+const BATCH_BYTES = 4 * 1024 * 1024;
+
+/**
+ * A database that stays readable. If a server writes to the file, reading continues in a temporary
+ * copy. If the file is damaged, reading continues in a temporary database with the rows that can
+ * still be read. The file itself is not changed.
+ */
+export class ReadableDatabase {
+  readonly #fs: Fs;
+  /** Directory for temporary files. */
+  readonly #temporary: string;
+  readonly damage: SourceDamage[] = [];
+  #database: Database;
+  /** Databases that were replaced. Other reads may still use them. */
+  readonly #replaced: Database[] = [];
+  #replacing: Promise<void> | undefined;
+
+  private constructor(fs: Fs, temporary: string, database: Database) {
+    this.#fs = fs;
+    this.#temporary = temporary;
+    this.#database = database;
+  }
+
+  /** @throws the errors of `openDatabase`, unless some rows can still be read */
+  static async open(fs: Fs, path: string, temporary: string): Promise<ReadableDatabase> {
+    try {
+      return new ReadableDatabase(fs, temporary, await openDatabase(fs, path));
+    } catch (error) {
+      if (!isDatabaseDamage(error)) throw error;
+      const salvaged = await ReadableDatabase.#openSalvaged(fs, error.file, temporary);
+      if (salvaged === undefined) throw error;
+      return salvaged;
+    }
+  }
+
+  /** Returns undefined if the file has no rows, for example because it is not a database. */
+  static async #openSalvaged(
+    fs: Fs,
+    file: string,
+    temporary: string,
+  ): Promise<ReadableDatabase | undefined> {
+    const directory = join(temporary, 'salvaged');
+    await fs.makeDirectory(directory, { mode: 0o700 });
+    const damage: SourceDamage[] = [];
+    try {
+      const path = await salvageDatabase(fs, file, directory, (each) => damage.push(each));
+      const salvaged = new ReadableDatabase(fs, temporary, await openDatabase(fs, path));
+      salvaged.damage.push(...damage);
+      if ((await salvaged.read(openKeyspace)).currentRevision > 1) return salvaged;
+      await salvaged.close();
+    } catch (error) {
+      if (!isDatabaseDamage(error)) throw error;
+    }
+    return undefined;
+  }
+
+  /**
+   * Verifies the hash at the end of a snapshot. This also detects corrupt bytes within values. Adds
+   * an entry to {@link damage} if the hash does not match.
+   */
+  async checkHash(signal: AbortSignal): Promise<void> {
+    const { kind, path: file, bytes } = this.#database;
+    if (kind !== 'bbolt' || this.damage.length > 0) return;
+    try {
+      if (this.#fs === nodeFs && (await provesHash(file, bytes, signal))) return;
+      await verifyTrailingHash(this.#fs, file, () => signal.throwIfAborted());
+    } catch (error) {
+      if (signal.aborted) return;
+      const isWrong = error instanceof SnapshotChecksumError || isDatabaseDamage(error);
+      if (!isWrong) throw error;
+      const reason = 'its content does not match its hash, so values may be wrong';
+      this.damage.push({ file, offset: undefined, reason });
+    }
+  }
+
+  /** Changes when the database is replaced. Earlier reads may not match the new database. */
+  get generation(): number {
+    return this.#replaced.length;
+  }
+
+  get path(): string {
+    return this.#database.path;
+  }
+
+  /**
+   * Runs `work`. If the database is changed meanwhile or turns out to be damaged, replaces it and
+   * runs `work` again.
+   */
+  async read<T>(work: (database: Database) => Promise<T>): Promise<T> {
+    for (;;) {
+      const database = this.#database;
+      let failure: unknown;
+      try {
+        const result = await work(database);
+        if (!(await database.isChanged())) return result;
+      } catch (error) {
+        failure = error;
+      }
+      await this.#replace(database, failure);
+    }
+  }
+
+  /**
+   * Yields what `pick` returns for the rows of the bucket `key`, in revision order. If the database
+   * is replaced meanwhile, continues with the new one.
+   * @param pick returns undefined for rows to leave out; it must not keep the row itself
+   */
+  async *rows<T>(
+    pick: (key: KeyText, row: Row) => T | undefined,
+    onProgress?: ((read: number, total: number) => void) | undefined,
+  ): AsyncGenerator<T[]> {
+    let after: Buffer | undefined;
+    for (;;) {
+      const database = this.#database;
+      let failure: unknown;
+      try {
+        const { bucket, userKeyOf } = await openKeyspace(database);
+        let picked: T[] = [];
+        let bytes = 0;
+        let isChanged = false;
+        const visit = pageProgress(database, onProgress);
+        for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
+          for (const row of rows) {
+            if (after !== undefined && row[0].compare(after) <= 0) continue;
+            const item = pick(userKeyOf(row).toString('latin1'), row);
+            if (item === undefined) continue;
+            picked.push(item);
+            bytes += row[1].length;
+          }
+          if (picked.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;
+          // Yield nothing that may come from overwritten pages.
+          isChanged = await database.isChanged();
+          if (isChanged) break;
+          const last = rows.at(-1);
+          if (last !== undefined) after = Buffer.from(last[0]);
+          yield picked;
+          picked = [];
+          bytes = 0;
+        }
+        if (!isChanged && !(await database.isChanged())) {
+          if (picked.length > 0) yield picked;
+          return;
+        }
+      } catch (error) {
+        failure = error;
+      }
+      await this.#replace(database, failure);
+    }
+  }
+
+  /**
+   * Replaces the database after a failure.
+   * @param failure undefined if a commit changed the database
+   * @throws `failure` if a replacement would not help
+   */
+  async #replace(database: Database, failure: unknown): Promise<void> {
+    // Another reader has replaced the database meanwhile.
+    if (this.#database !== database) return;
+    // Reads that fail at the same time share one replacement.
+    this.#replacing ??= this.#openReplacement(database, failure).finally(() => {
+      this.#replacing = undefined;
+    });
+    await this.#replacing;
+  }
+
+  async #openReplacement(database: Database, failure: unknown): Promise<void> {
+    const isDamage = isDatabaseDamage(failure) || failure instanceof DatabaseRowError;
+    if (failure !== undefined && !isDamage) throw failure;
+    // Two replacements are enough: nobody writes to a replacement, and the second replacement
+    // contains only readable rows.
+    if (this.#replaced.length > 1) throw failure ?? new DatabaseChangedError(database.path);
+    const directory = join(this.#temporary, `database-${this.#replaced.length}`);
+    await this.#fs.makeDirectory(directory, { mode: 0o700 });
+    const isChanged = failure === undefined || (await isChangedNow(database));
+    const path = isChanged
+      ? await copySettled(this.#fs, database, directory)
+      : await salvageDatabase(this.#fs, database.path, directory, (damage) =>
+          this.damage.push(damage),
+        );
+    const replacement = await openDatabase(this.#fs, path);
+    this.#replaced.push(database);
+    this.#database = replacement;
+  }
+
+  async close(): Promise<void> {
+    for (const database of [...this.#replaced, this.#database]) await database.close();
+  }
+}
+
+async function isChangedNow(database: Database): Promise<boolean> {
+  try {
+    return await database.isChanged();
+  } catch (error) {
+    if (isDatabaseDamage(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Copies a database that a server is writing to.
+ * @throws DatabaseChangedError if there was a commit during each copy
+ */
+async function copySettled(fs: Fs, { path }: Database, directory: string): Promise<string> {
+  const copy = join(directory, 'db');
+  for (let attempt = 0; attempt < MAX_COPIES; attempt++) {
+    const source = await openDatabase(fs, path);
+    try {
+      await copyFile(fs, path, copy, source.bytes);
+      if (!(await source.isChanged())) return copy;
+    } finally {
+      await source.close();
+    }
+  }
+  throw new DatabaseChangedError(path);
+}
+
+async function copyFile(fs: Fs, from: string, to: string, bytes: number): Promise<void> {
+  const source = await fs.open(from, { read: true });
+  try {
+    const target = await fs.open(to, { write: true, create: true, truncate: true });
+    try {
+      let written = 0;
+      for await (const chunk of fileChunks(source, bytes)) {
+        await target.write([chunk], written);
+        written += chunk.length;
+      }
+    } finally {
+      await target.close();
+    }
+  } finally {
+    await source.close();
+  }
+}

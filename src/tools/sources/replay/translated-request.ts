@@ -1,0 +1,189 @@
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import {
+  Compare,
+  Compare_CompareResult as CompareResult,
+  Compare_CompareTarget as CompareTarget,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RequestOp,
+  type TxnRequest,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { boundsOf, type RangeBounds } from '../range-bounds.js';
+import { asksIfMissing, KnownKeys } from './known-keys.js';
+
+/** A write request from a log. */
+export type LoggedRequest =
+  | { readonly kind: 'put'; readonly request: PutRequest }
+  | { readonly kind: 'deleteRange'; readonly request: DeleteRangeRequest }
+  | { readonly kind: 'txn'; readonly request: TxnRequest };
+
+/** A write as it is sent to another cluster. */
+export type TranslatedRequest = LoggedRequest & {
+  /** Whether the log shows that a comparison of the transaction did not hold. */
+  readonly isOutdated: boolean;
+};
+
+/**
+ * Translates the writes of a log for another cluster, where keys have different revisions and
+ * leases have different ids. Most transactions compare the revision of a key with the revision that
+ * the client has read. Such a comparison is assumed to be true, unless the log shows that the key
+ * was changed after that read.
+ */
+export class RequestTranslator {
+  readonly #keys = new KnownKeys();
+
+  /** @param leaseOf returns the id of a logged lease in the other cluster */
+  translate(logged: LoggedRequest, leaseOf: (id: bigint) => bigint): TranslatedRequest {
+    switch (logged.kind) {
+      case 'put': {
+        const { request } = logged;
+        // With `ignoreLease` the key keeps a lease that the request does not name.
+        if (request.ignoreLease) this.#keys.forget(request.key);
+        else this.#keys.put(request.key, request.lease);
+        const lease = leaseOf(request.lease);
+        return { kind: 'put', request: { ...request, lease }, isOutdated: false };
+      }
+      case 'deleteRange':
+        this.#keys.delete(logged.request.key, logged.request.rangeEnd);
+        return { ...logged, isOutdated: false };
+      case 'txn':
+        return { kind: 'txn', ...this.#transaction(logged.request, leaseOf) };
+    }
+  }
+
+  /** Notes that a lease of the log was revoked, which deletes its keys. */
+  revoke(lease: bigint): void {
+    this.#keys.revoke(lease);
+  }
+
+  #transaction(
+    txn: TxnRequest,
+    leaseOf: (id: bigint) => bigint,
+  ): { readonly request: TxnRequest; readonly isOutdated: boolean } {
+    const refuted = txn.compare.find((compare) => this.#keys.resultOf(compare) === false);
+    // Only an equality comparison names a revision that the client has read. Other comparisons may
+    // name a future revision.
+    for (const { result, targetUnion } of txn.compare) {
+      if (result !== CompareResult.EQUAL || targetUnion?.$case !== 'modRevision') continue;
+      this.#keys.sawRevision(targetUnion.value);
+    }
+    // Comparisons that the log cannot decide are sent to the other cluster, unless they contain a
+    // revision, a version or a lease.
+    const open = txn.compare.filter(
+      (compare) => this.#keys.resultOf(compare) === undefined && !isOfLoggedCluster(compare),
+    );
+    const compare = refuted === undefined ? open : [neverTrue(refuted.key)];
+    const taken = refuted === undefined ? txn.success : txn.failure;
+    for (const { request } of taken) this.#note(request, refuted === undefined ? open : []);
+    const translated = (operations: readonly RequestOp[]): RequestOp[] =>
+      operations.map((operation) => this.#operation(operation, leaseOf));
+    const request = {
+      compare,
+      success: translated(txn.success),
+      failure: translated(txn.failure),
+    };
+    // Nested transactions may or may not take effect. The same is true of the failure branch if
+    // some comparisons are undecided. So forget the keys that these operations may change.
+    const isNested = ({ request: operation }: RequestOp) => operation?.$case === 'requestTxn';
+    this.#forget([...txn.success, ...txn.failure].filter(isNested));
+    if (refuted === undefined && open.length > 0) this.#forget(txn.failure);
+    return { request, isOutdated: refuted !== undefined };
+  }
+
+  /** Forgets the keys that operations may change. */
+  #forget(operations: readonly RequestOp[]): void {
+    for (const { request } of operations) {
+      if (request?.$case === 'requestPut') this.#keys.forget(request.value.key);
+      if (request?.$case === 'requestTxn') {
+        this.#forget([...request.value.success, ...request.value.failure]);
+      }
+      if (request?.$case !== 'requestDeleteRange') continue;
+      const { key, rangeEnd } = request.value;
+      if (rangeEnd.length === 0) this.#keys.forget(key);
+      else this.#keys.delete(key, rangeEnd);
+    }
+  }
+
+  /** @param open comparisons whose result is not known */
+  #note(request: RequestOp['request'], open: readonly Compare[]): void {
+    if (request?.$case !== 'requestPut' && request?.$case !== 'requestDeleteRange') return;
+    const { key } = request.value;
+    if (request.$case === 'requestDeleteRange') {
+      const { rangeEnd } = request.value;
+      // After the deletion of a range, nothing is known about any key.
+      if (open.length === 0 || rangeEnd.length > 0) this.#keys.delete(key, rangeEnd);
+      else this.#keys.forget(key);
+    } else if (request.value.ignoreLease) {
+      this.#keys.forget(key);
+    } else if (open.length === 0) {
+      this.#keys.put(key, request.value.lease);
+    } else if (open.every((compare) => asksIfMissing(compare) && compare.key.equals(key))) {
+      this.#keys.exists(key, request.value.lease);
+    } else {
+      this.#keys.forget(key);
+    }
+  }
+
+  #operation({ request }: RequestOp, leaseOf: (id: bigint) => bigint): RequestOp {
+    switch (request?.$case) {
+      case 'requestPut': {
+        const { value } = request;
+        return { request: { ...request, value: { ...value, lease: leaseOf(value.lease) } } };
+      }
+      case 'requestRange':
+        return { request: { ...request, value: { ...request.value, revision: 0 } } };
+      case 'requestTxn':
+        return {
+          request: { ...request, value: this.#transaction(request.value, leaseOf).request },
+        };
+      default:
+        return { request };
+    }
+  }
+}
+
+/** Returns a comparison that never holds, because no version is below 0. */
+function neverTrue(key: Buffer): Compare {
+  return Compare.create({
+    key,
+    target: CompareTarget.VERSION,
+    result: CompareResult.LESS,
+    targetUnion: { $case: 'version', value: 0 },
+  });
+}
+
+/** Whether a comparison contains a revision, a version or a lease, which differ between clusters. */
+function isOfLoggedCluster({ targetUnion }: Compare): boolean {
+  if (targetUnion === undefined || targetUnion.$case === 'value') return false;
+  return BigInt(targetUnion.value) !== 0n;
+}
+
+/** Returns the leases that a request attaches to keys. */
+export function leasesOf({ kind, request }: LoggedRequest): bigint[] {
+  if (kind === 'put') return request.lease === 0n ? [] : [request.lease];
+  if (kind === 'deleteRange') return [];
+  return [...request.success, ...request.failure].flatMap(({ request: operation }) => {
+    if (operation?.$case === 'requestPut')
+      return leasesOf({ kind: 'put', request: operation.value });
+    return operation?.$case === 'requestTxn'
+      ? leasesOf({ kind: 'txn', request: operation.value })
+      : [];
+  });
+}
+
+/** Returns the keys that a request depends on or may change. */
+export function touchedKeys({ kind, request }: LoggedRequest): RangeBounds[] {
+  if (kind === 'put') return [boundsOf({ key: request.key, rangeEnd: EMPTY_BYTES })];
+  return kind === 'deleteRange' ? [boundsOf(request)] : transactionKeys(request);
+}
+
+function transactionKeys({ compare, success, failure }: TxnRequest): RangeBounds[] {
+  const operations = [...success, ...failure].flatMap(({ request }) => {
+    if (request === undefined) return [];
+    if (request.$case === 'requestTxn') return transactionKeys(request.value);
+    const { key } = request.value;
+    const rangeEnd = 'rangeEnd' in request.value ? request.value.rangeEnd : EMPTY_BYTES;
+    return [boundsOf({ key, rangeEnd })];
+  });
+  return [...compare.map(boundsOf), ...operations];
+}

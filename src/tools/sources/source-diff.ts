@@ -1,0 +1,116 @@
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import {
+  type DiffOptions,
+  differences,
+  type KeyDifference,
+} from '../offline/keys/database-diff.js';
+import type { LiveEntry } from '../offline/keys/live-entries.js';
+import { summaryOf } from './entry-summary.js';
+import { type KeySource, keyPages, type SourceRange } from './source.js';
+
+/** Maximum number of keys and bytes in a batch of differences whose values are fetched together. */
+const BATCH_KEYS = 1_000;
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** Number of differences fetched together if the sizes of their values are not known. */
+const BATCH_UNKNOWN = 16;
+
+/** The keys of a source at one revision. */
+export interface SourceState {
+  readonly source: KeySource;
+  readonly revision: number;
+}
+
+/** A key that differs between two states: added, removed or changed. */
+export interface ContentDifference {
+  readonly kind: KeyDifference['kind'];
+  readonly key: Buffer;
+  /** Undefined if the key was added. */
+  readonly before: KeyValue | undefined;
+  /** Undefined if the key was removed. */
+  readonly after: KeyValue | undefined;
+}
+
+/**
+ * Yields the keys whose value or lease differs between two states, together with both values. The
+ * keys come in batches, in key order. Two revisions of a cluster are compared without reading the
+ * values of keys that did not change.
+ */
+export async function* sourceDifferences(
+  before: SourceState,
+  after: SourceState,
+  range: SourceRange,
+  options: DiffOptions = {},
+): AsyncGenerator<ContentDifference[]> {
+  const isOneCluster = before.source === after.source && before.source.kind === 'cluster';
+  const entriesOf = ({ source, revision }: SourceState): AsyncIterable<LiveEntry> =>
+    isOneCluster ? entriesByRevision(source, range, revision) : source.summaries(range, revision);
+  const batchKeys = isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS;
+  let waiting: KeyDifference[] = [];
+  let bytes = 0;
+  const fetch = async (): Promise<ContentDifference[]> => {
+    const found = await withContents(waiting, before, after);
+    waiting = [];
+    bytes = 0;
+    return found.filter((difference) => !isSame(difference, options));
+  };
+  for await (const difference of differences(entriesOf(before), entriesOf(after), options)) {
+    waiting.push(difference);
+    if ('before' in difference) bytes += difference.before.valueBytes;
+    if ('after' in difference) bytes += difference.after.valueBytes;
+    if (waiting.length === batchKeys || bytes >= BATCH_BYTES) yield await fetch();
+  }
+  yield await fetch();
+}
+
+/**
+ * Yields entries that have the key's mod_revision in place of a hash of its value. An unchanged key
+ * has the same mod_revision in both states.
+ */
+async function* entriesByRevision(
+  source: KeySource,
+  range: SourceRange,
+  revision: number,
+): AsyncGenerator<LiveEntry> {
+  for await (const { keyValues } of keyPages(source, { range, revision, keysOnly: true })) {
+    for (const keyValue of keyValues) yield summaryOf(keyValue, String(keyValue.modRevision));
+  }
+}
+
+async function withContents(
+  found: readonly KeyDifference[],
+  before: SourceState,
+  after: SourceState,
+): Promise<ContentDifference[]> {
+  const old = await contentsOf(
+    before,
+    found.flatMap((each) => ('before' in each ? [each.before] : [])),
+  );
+  const current = await contentsOf(
+    after,
+    found.flatMap((each) => ('after' in each ? [each.after] : [])),
+  );
+  return found.map(({ kind, key }) => ({
+    kind,
+    key: keyBytes(key),
+    before: old.get(key),
+    after: current.get(key),
+  }));
+}
+
+async function contentsOf(
+  { source, revision }: SourceState,
+  entries: readonly LiveEntry[],
+): Promise<Map<KeyText, KeyValue>> {
+  const keyValues = await source.fetch(entries, revision);
+  return new Map(keyValues.map((keyValue) => [keyText(keyValue.key), keyValue]));
+}
+
+/** Returns whether a key was changed and then got its old content back. */
+function isSame(
+  { before, after }: ContentDifference,
+  { comparesRevisions = false }: DiffOptions,
+): boolean {
+  if (comparesRevisions || before === undefined || after === undefined) return false;
+  return before.lease === after.lease && before.value.equals(after.value);
+}

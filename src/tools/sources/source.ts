@@ -1,0 +1,182 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { FROM_KEY_END } from '../../base/key-range.js';
+import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { LiveEntry } from '../offline/keys/live-entries.js';
+
+/**
+ * A key and the end of the range that starts there, as in etcd's requests: an empty `rangeEnd`
+ * selects only `key`, and a zero byte selects all keys from `key` on.
+ */
+export interface SourceRange {
+  readonly key: Buffer;
+  readonly rangeEnd: Buffer;
+}
+
+/** All keys. */
+export const ALL_KEYS: SourceRange = { key: FROM_KEY_END, rangeEnd: FROM_KEY_END };
+
+export { prefixRange } from '../../base/key-range.js';
+
+/** Returns the rest of a range after `key`. */
+export function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
+  return { key: Buffer.concat([key, FROM_KEY_END]), rangeEnd };
+}
+
+/** The revisions that can be read. */
+export interface SourceRevisions {
+  /** Revision of the last change. */
+  readonly current: number;
+  /**
+   * Revision of the last compaction, or 0 if there was none. The keys can be read as they were at
+   * this revision and at all later ones; changes up to it are gone.
+   */
+  readonly compacted: number;
+}
+
+export interface PageRequest {
+  readonly range: SourceRange;
+  /** Default: the current revision. */
+  readonly revision?: number | undefined;
+  /** Maximum number of keys, at least 1. */
+  readonly limit: number;
+  /** Whether to leave the values empty, which is much faster. Default: false. */
+  readonly keysOnly?: boolean | undefined;
+}
+
+/** One page of a range's keys, as they were at one revision. */
+export interface KeyPage {
+  readonly revision: number;
+  /** Sorted by key. */
+  readonly keyValues: readonly KeyValue[];
+  /** The part of the range that was not read; undefined after the last key. */
+  readonly rest: SourceRange | undefined;
+}
+
+/** Returns the fields of etcd's request for a page. */
+export function rangeRequestOf({
+  range,
+  revision = 0,
+  limit,
+  keysOnly = false,
+}: PageRequest): Partial<RangeRequest> {
+  return { ...range, revision, limit, keysOnly };
+}
+
+/** Returns the page in etcd's response to {@link rangeRequestOf}. */
+export function pageOfResponse(
+  { range, revision }: PageRequest,
+  { header, kvs, more }: RangeResponse,
+): KeyPage {
+  const last = kvs.at(-1);
+  return {
+    revision: revision ?? header?.revision ?? 0,
+    keyValues: kvs,
+    rest: more && last !== undefined ? rangeAfter(range, last.key) : undefined,
+  };
+}
+
+export interface ChangesRequest {
+  readonly range: SourceRange;
+  /**
+   * The first revision, which must be above the compacted revision. Default: the oldest revision
+   * that is not compacted.
+   */
+  readonly from?: number | undefined;
+  /** The last revision. Default: the current revision. */
+  readonly to?: number | undefined;
+}
+
+/** A put or a deletion. */
+export interface SourceChange {
+  readonly isDelete: boolean;
+  /** For a deletion only `key` and `modRevision` are set. */
+  readonly keyValue: KeyValue;
+}
+
+/** A part of a source that could not be read. */
+export interface SourceDamage {
+  readonly file: string;
+  readonly offset: number | undefined;
+  readonly reason: string;
+}
+
+export type SourceKind = 'cluster' | 'database';
+
+/**
+ * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a
+ * data directory) or a write-ahead log. Nothing is read before it is needed, and memory does not
+ * grow with the number of keys. A source never changes what it reads.
+ *
+ * With every kind of source, a read of an unavailable revision rejects with EtcdError Compacted or
+ * FutureRev. Databases throw the errors of `readDatabase`.
+ */
+export interface KeySource {
+  readonly kind: SourceKind;
+  /** The name that the user typed. Used in messages. */
+  readonly name: string;
+  revisions(): Promise<SourceRevisions>;
+  page(request: PageRequest): Promise<KeyPage>;
+  /**
+   * Returns the keys of a page that are known so far, without values. Useful when {@link page} must
+   * first read the whole source. Only sources that are not sorted by key have this method.
+   */
+  pageSoFar?(request: PageRequest): Promise<KeyPage>;
+  /** Counts the keys of a range. */
+  count(range: SourceRange, revision?: number | undefined): Promise<number>;
+  /** Yields the keys of a range at a revision, in order, with hashes instead of values. */
+  summaries(range: SourceRange, revision?: number | undefined): AsyncIterable<LiveEntry>;
+  /** Fetches the values for entries that {@link summaries} yielded at `revision`. */
+  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]>;
+  /** Yields the changes of a range in batches, in revision order. */
+  changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
+  /** The unreadable parts that have been found so far. */
+  readonly damage: readonly SourceDamage[];
+  /**
+   * Waits for the background check of the source to finish. That check may add entries to
+   * {@link damage}.
+   */
+  checked?(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Returns a key as it was at a revision (default: the current one), or undefined. */
+export async function keyAt(
+  source: Pick<KeySource, 'page'>,
+  key: Buffer,
+  revision?: number,
+): Promise<KeyValue | undefined> {
+  const range = { key, rangeEnd: EMPTY_BYTES };
+  return (await source.page({ range, revision, limit: 1 })).keyValues[0];
+}
+
+const FIRST_PAGE_KEYS = 100;
+const MAX_PAGE_KEYS = 10_000;
+const PAGE_BYTES = 4 * 1024 * 1024;
+/** Estimated size in bytes of a key without its value. */
+const KEY_BYTES = 100;
+
+export interface KeysRequest extends Omit<PageRequest, 'limit'> {
+  /** Number of keys in the first page. Later pages hold about 4 MB each. */
+  readonly firstPage?: number | undefined;
+}
+
+/** Yields all keys of a range at one revision, page by page. */
+export async function* keyPages(
+  source: Pick<KeySource, 'page'>,
+  { firstPage = FIRST_PAGE_KEYS, ...request }: KeysRequest,
+): AsyncGenerator<KeyPage> {
+  let limit = firstPage;
+  let { revision } = request;
+  for (let range: SourceRange | undefined = request.range; range !== undefined; ) {
+    const page: KeyPage = await source.page({ ...request, range, revision, limit });
+    yield page;
+    ({ revision, rest: range } = page);
+    const { keyValues } = page;
+    if (keyValues.length === 0) continue;
+    let bytes = 0;
+    for (const { key, value } of keyValues) bytes += KEY_BYTES + key.length + value.length;
+    const fitting = Math.floor((PAGE_BYTES * keyValues.length) / bytes);
+    limit = Math.max(1, Math.min(MAX_PAGE_KEYS, 4 * limit, fitting));
+  }
+}

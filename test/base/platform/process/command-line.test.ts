@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { withoutPasswords } from '../../../../src/base/platform/process/command-line.js';
+
+it('the command line in /debug/vars hides passwords, whichever flag syntax is used', () => {
+  const argv = ['etcd', '--discovery-password=a b', '-discovery-password', 'c', '--name', 'n'];
+  expect(withoutPasswords(argv)).toEqual([
+    'etcd',
+    '--discovery-password=***',
+    '-discovery-password',
+    '***',
+    '--name',
+    'n',
+  ]);
+});

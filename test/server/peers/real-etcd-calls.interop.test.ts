@@ -1,0 +1,84 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
+import { HttpPeerCalls } from '../../../src/server/peers/http-peer-calls.js';
+import { plainRequestOptions } from '../../support/peer-source.js';
+import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { isRealSince, realMinor, realVersion } from '../../support/real-programs.js';
+
+const TIMEOUT_MILLIS = 5000;
+
+const calls = new HttpPeerCalls({ clock: nodeClock, requestOptions: plainRequestOptions });
+afterAll(() => calls.close());
+
+describe.skipIf(!hasRealEtcd)('requests to a real etcd', () => {
+  let etcd: RealEtcd;
+  let url: string;
+  beforeAll(async () => {
+    // Without this flag, 3.4 closes the connection instead of refusing a hash request.
+    etcd = await startRealEtcd({ flags: ['--logger=zap'] });
+    url = `http://127.0.0.1:${etcd.ports.peer}`;
+  });
+  afterAll(() => etcd?.stop());
+
+  it('return its members and version', async () => {
+    const { clusterId, members } = await calls.members([url], TIMEOUT_MILLIS);
+    const status = JSON.parse(etcd.ctl(['member', 'list', '-w', 'json']).toString());
+    expect(clusterId.toString().slice(0, 15)).toBe(String(status.header.cluster_id).slice(0, 15));
+    expect(etcd.ctl(['member', 'list']).toString()).toContain(members[0]?.id.toString(16));
+    expect(members).toMatchObject([
+      { name: 'real', peerUrls: [url], clientUrls: [`http://${etcd.endpoint}`], isLearner: false },
+    ]);
+    expect(await calls.version([url], TIMEOUT_MILLIS)).toEqual({
+      server: realVersion,
+      cluster: `3.${realMinor}.0`,
+      storage: isRealSince(6) ? `3.${realMinor}.0` : '',
+    });
+    expect(await calls.downgradeEnabled([url], TIMEOUT_MILLIS)).toBe(false);
+  });
+
+  it('return its hashes and refusals', async () => {
+    for (const value of ['1', '2', '3']) etcd.ctl(['put', 'hashed', value]);
+    const all = await calls.hashKeyValues([url], 0, TIMEOUT_MILLIS);
+    expect(all.revision).toBeGreaterThan(3);
+    expect(all.hash).toBeGreaterThan(0);
+    expect(all.hashRevision).toBe(isRealSince(6) ? all.revision : undefined);
+    const [told] = JSON.parse(etcd.ctl(['endpoint', 'hashkv', '-w', 'json']).toString());
+    expect(all.hash).toBe(told.HashKV.hash);
+    etcd.ctl(['compaction', String(all.revision)]);
+    await expect(calls.hashKeyValues([url], 2, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('Compacted'),
+    );
+    await expect(calls.hashKeyValues([url], 100_000, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('FutureRev'),
+    );
+  });
+
+  it('renew its leases', async () => {
+    const id = BigInt(
+      `0x${/lease (\w+) granted/.exec(etcd.ctl(['lease', 'grant', '600']).toString())?.[1]}`,
+    );
+    etcd.ctl(['put', 'leased', 'x', `--lease=${id.toString(16)}`]);
+    expect(await calls.renewLease([url], id, TIMEOUT_MILLIS)).toBe(600);
+    const lease = await calls.leaseTimeToLive([url], id, true, TIMEOUT_MILLIS);
+    expect(lease).toMatchObject({ id, grantedTtlSeconds: 600, keys: [Buffer.from('leased')] });
+    expect(lease.ttlSeconds).toBeGreaterThan(590);
+    await expect(calls.renewLease([url], 1n, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('LeaseNotFound'),
+    );
+    await expect(calls.leaseTimeToLive([url], 1n, false, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('LeaseNotFound'),
+    );
+  });
+
+  it('report why it does not promote a member', async () => {
+    const { members } = await calls.members([url], TIMEOUT_MILLIS);
+    const id = members[0]?.id ?? 0n;
+    await expect(calls.promote([url], id, undefined, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('MemberNotLearner'),
+    );
+    await expect(calls.promote([url], 1n, undefined, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('MemberNotFound'),
+    );
+  });
+});

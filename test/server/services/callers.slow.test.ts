@@ -1,0 +1,133 @@
+import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import { AuthStore } from '../../../src/member/auth/auth-store.js';
+import { Authorizer } from '../../../src/member/auth/authorizer.js';
+import { SimpleTokens } from '../../../src/member/auth/simple-tokens.js';
+import type { CallContext } from '../../../src/protocol/grpc/transport.js';
+import { AuthUserAddRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { Callers, MAX_TOKEN_WAITS } from '../../../src/server/services/callers.js';
+import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+
+const ANONYMOUS = { username: '', authRevision: 0 };
+const INVALID = 'etcdserver: invalid auth token';
+
+function setUp({ trustsCertificates = false } = {}) {
+  const clock = new ManualClock();
+  const tokens = new SimpleTokens({ clock, random: seededRandom(1), ttlMillis: 60_000 });
+  const auth = new AuthStore({
+    backend: new MemoryBackend(),
+    tokens,
+    hashPlainPassword: (_name, password) => password,
+  });
+  auth.restore();
+  for (const name of ['root', 'limited']) auth.addUser(AuthUserAddRequest.create({ name }));
+  auth.grantRole('root', 'root');
+  auth.enable();
+  const applied = { index: 10 };
+  const callers = new Callers({
+    auth,
+    authorizer: new Authorizer(auth, { get: () => undefined, list: () => [] }),
+    tokens,
+    clock,
+    appliedIndex: () => applied.index,
+    timeoutMillis: 7000,
+    trustsCertificates,
+  });
+  /** Advances the clock and runs the work that has become due. */
+  const pass = async (millis: number) => {
+    for (let passed = 0; passed < millis; passed += 20) {
+      clock.advance(20);
+      await Promise.resolve();
+      await Promise.resolve();
+    }
+  };
+  return { auth, tokens, applied, callers, pass };
+}
+
+function context(
+  metadata: Readonly<Record<string, string>>,
+  commonName?: string,
+  signal = new AbortController().signal,
+): CallContext {
+  const entries = new Map(Object.entries(metadata));
+  return {
+    method: '/etcdserverpb.KV/Range',
+    metadata: { get: (name) => entries.get(name) },
+    peer: '127.0.0.1:1',
+    commonName,
+    deadlineMillis: undefined,
+    signal,
+  };
+}
+
+describe('Callers', () => {
+  it('accept a known token at once', () => {
+    const { callers, tokens } = setUp();
+    const token = tokens.assign('root', 4, 'abc', 9);
+    expect(callers.of(context({ token }))).toEqual({ username: 'root', authRevision: 4 });
+    expect(callers.of(context({}))).toEqual(ANONYMOUS);
+    expect(() => callers.of(context({ token: 'abc.8' }))).toThrow(INVALID);
+    expect(() => callers.of(context({ token: 'abc' }))).toThrow(INVALID);
+  });
+
+  it('check nothing while authentication is off', () => {
+    const { callers, auth } = setUp();
+    expect(callers.enabled).toBe(true);
+    auth.disable();
+    expect(callers.enabled).toBe(false);
+    expect(callers.of(context({ token: 'nonsense' }))).toEqual(ANONYMOUS);
+  });
+
+  it('wait until the log-in that created a token is applied', async () => {
+    const { callers, tokens, applied, pass } = setUp();
+    const found = callers.of(context({ token: 'abc.12' }));
+    expect(found).toBeInstanceOf(Promise);
+    await pass(100);
+    tokens.assign('root', 4, 'abc', 12);
+    applied.index = 13;
+    await pass(100);
+    expect(await found).toEqual({ username: 'root', authRevision: 4 });
+  });
+
+  it('limit the waiting time and the number of waiting calls, and stop waiting when a call is cancelled', async () => {
+    const { callers, pass } = setUp();
+    const bogus = { token: 'abc.99999999999999999999' };
+    const late = expect(callers.of(context(bogus))).rejects.toThrow(INVALID);
+    await pass(7100);
+    await late;
+    const abort = new AbortController();
+    const gone = expect(callers.of(context(bogus, undefined, abort.signal))).rejects.toThrow(
+      INVALID,
+    );
+    abort.abort();
+    await pass(40);
+    await gone;
+    const waits = Array.from({ length: MAX_TOKEN_WAITS }, () => callers.of(context(bogus)));
+    const all = Promise.allSettled(waits);
+    await expect(callers.of(context(bogus))).rejects.toThrow(INVALID);
+    await pass(7100);
+    await all;
+  });
+
+  it('use the name in a certificate if that is configured and there is no token', () => {
+    const { callers, tokens } = setUp({ trustsCertificates: true });
+    const token = tokens.assign('limited', 4, 'abc', 9);
+    expect(callers.of(context({}, 'root'))).toEqual({ username: 'root', authRevision: 4 });
+    expect(callers.of(context({ token }, 'root'))).toMatchObject({ username: 'limited' });
+    expect(() => callers.of(context({ token: 'bad.1' }, 'root'))).toThrow(INVALID);
+    // The gateway’s own certificate does not identify the client.
+    const gateway = { 'grpcgateway-accept': 'application/json' };
+    expect(callers.of(context(gateway, 'root'))).toEqual(ANONYMOUS);
+    expect(setUp().callers.of(context({}, 'root'))).toEqual(ANONYMOUS);
+  });
+
+  it('can require a known user or an administrator', async () => {
+    const { callers, tokens } = setUp();
+    const token = tokens.assign('limited', 4, 'abc', 9);
+    await expect(callers.known(context({}))).rejects.toThrow('user name is empty');
+    expect(await callers.known(context({ token }))).toMatchObject({ username: 'limited' });
+    await expect(callers.admin(context({ token }))).rejects.toThrow('permission denied');
+    await expect(callers.admin(context({}))).rejects.toThrow('user name is empty');
+  });
+});

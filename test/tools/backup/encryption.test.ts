@@ -1,0 +1,133 @@
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { BackupDamage } from '../../../src/tools/backup/damage.js';
+import { decrypted, encrypted } from '../../../src/tools/backup/encryption.js';
+import {
+  type DecryptionKeys,
+  decryptionKeys,
+  encryptionKeys,
+} from '../../../src/tools/backup/encryption-keys.js';
+import { putFile } from '../../storage/wal/support.js';
+
+const CONTENT = Buffer.alloc(300_000, 'some data ');
+const NO_SETTINGS = {
+  recipients: [],
+  recipientsFile: '',
+  passphraseFile: '',
+  passphrase: undefined,
+};
+
+let identity: string;
+let recipient: string;
+let sealed: Buffer;
+
+beforeAll(async () => {
+  identity = await generateIdentity();
+  recipient = await identityToRecipient(identity);
+  sealed = await collected(encrypted(inPieces(CONTENT), { recipients: [recipient] }));
+});
+
+async function* inPieces(content: Buffer, bytes = 10_000): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < content.length; at += bytes) yield content.subarray(at, at + bytes);
+}
+
+async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const all: Uint8Array[] = [];
+  for await (const chunk of chunks) all.push(chunk);
+  return Buffer.concat(all);
+}
+
+function opened(content: Buffer, keys: Partial<DecryptionKeys>): Promise<Buffer> {
+  return collected(
+    decrypted(inPieces(content), { identities: [], passphrase: undefined, ...keys }),
+  );
+}
+
+describe('encryption for recipients', () => {
+  it('can be decrypted by each recipient and by nobody else', async () => {
+    const other = await generateIdentity();
+    const recipients = [recipient, await identityToRecipient(other)];
+    const file = await collected(encrypted(inPieces(CONTENT), { recipients }));
+    for (const identities of [[identity], [other], [await generateIdentity(), other]]) {
+      expect((await opened(file, { identities })).equals(CONTENT)).toBe(true);
+    }
+    const stranger = opened(file, { identities: [await generateIdentity()], passphrase: 'x' });
+    await expect(stranger).rejects.toThrow('it is encrypted for another age recipient');
+    await expect(opened(file, { passphrase: 'x' })).rejects.toThrow('no identity was given');
+  });
+
+  it('detects truncation and changed bytes', async () => {
+    for (const at of [0, 30, 150, 230, 300, 70_000, sealed.length - 1]) {
+      const changed = Buffer.from(sealed);
+      changed[at] = (changed[at] ?? 0) ^ 1;
+      await expect(opened(changed, { identities: [identity] }), `${at}`).rejects.toThrow();
+      const cut = sealed.subarray(0, at);
+      await expect(opened(cut, { identities: [identity] })).rejects.toThrow(BackupDamage);
+    }
+  });
+
+  it('passes on an error of the source', async () => {
+    const failure = new Error('the disk failed');
+    async function* failing(): AsyncGenerator<Uint8Array> {
+      yield sealed.subarray(0, 100_000);
+      throw failure;
+    }
+    const keys = { identities: [identity], passphrase: undefined };
+    await expect(collected(decrypted(failing(), keys))).rejects.toBe(failure);
+    const recipients = [recipient];
+    await expect(collected(encrypted(failing(), { recipients }))).rejects.toBe(failure);
+  });
+});
+
+describe('encryption with a passphrase', () => {
+  it('can be decrypted only with that passphrase', async () => {
+    const file = await collected(
+      encrypted(inPieces(CONTENT), { passphrase: 'right', workFactor: 10 }),
+    );
+    expect((await opened(file, { passphrase: 'right' })).equals(CONTENT)).toBe(true);
+    await expect(opened(file, { passphrase: 'wrong' })).rejects.toThrow('the passphrase is wrong');
+    await expect(opened(file, { identities: [identity] })).rejects.toThrow(
+      'it is encrypted with a passphrase, and none was given',
+    );
+  });
+});
+
+describe('key files', () => {
+  it('are read in the format that age writes', async () => {
+    const fs = new MemoryFs({ tracked: false });
+    const text = `# created: today\n# public key: ${recipient}\n${identity}\n`;
+    await putFile(fs, '/identity', Buffer.from(text));
+    await putFile(fs, '/recipients', Buffer.from(`# me\n\n${recipient}\r\n`));
+    await putFile(fs, '/passphrase', Buffer.from(' with spaces \n'));
+    const settings = { identityFile: '/identity', passphraseFile: '/passphrase' };
+    expect(await decryptionKeys(fs, { ...settings, passphrase: 'unused' })).toEqual({
+      identities: [identity],
+      passphrase: ' with spaces ',
+    });
+    const recipientsFile = '/recipients';
+    expect(
+      await encryptionKeys(fs, { ...NO_SETTINGS, recipients: [recipient], recipientsFile }),
+    ).toEqual({ recipients: [recipient, recipient] });
+    expect(await encryptionKeys(fs, NO_SETTINGS)).toBeUndefined();
+  });
+
+  it('are refused with an error that reveals no secret', async () => {
+    const fs = new MemoryFs({ tracked: false });
+    await putFile(fs, '/empty', Buffer.from('\n'));
+    await putFile(fs, '/recipient', Buffer.from(recipient));
+    const refused = [
+      encryptionKeys(fs, { ...NO_SETTINGS, recipients: [identity] }),
+      encryptionKeys(fs, { ...NO_SETTINGS, recipients: [recipient.slice(0, -1)] }),
+      encryptionKeys(fs, { ...NO_SETTINGS, recipients: [recipient], passphraseFile: '/empty' }),
+      encryptionKeys(fs, { ...NO_SETTINGS, recipientsFile: '/empty' }),
+      encryptionKeys(fs, { ...NO_SETTINGS, passphraseFile: '/empty' }),
+      decryptionKeys(fs, { identityFile: '/recipient', passphraseFile: '', passphrase: '' }),
+    ];
+    const messages = (await Promise.allSettled(refused)).map((result) =>
+      result.status === 'rejected' ? String(result.reason) : 'accepted',
+    );
+    expect(messages.join('\n')).not.toContain(identity);
+    for (const message of messages) expect(message).toMatch(/^BackupKeyError: /);
+  });
+});

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { readManifest } from '../../../src/tools/backup/catalog.js';
+import { BackupDamage, DrillFailure } from '../../../src/tools/backup/damage.js';
+import { DirectoryStore } from '../../../src/tools/backup/directory-store.js';
+import { problemOf } from '../../../src/tools/backup/manifest.js';
+import { runBackup } from '../../../src/tools/backup/run-backup.js';
+import { recordVerification } from '../../../src/tools/backup/verify-backup.js';
+import { snapshotImage, sourceOf } from './support.js';
+
+it('keeps the problem that a drill found until a later drill passes', async () => {
+  const fs = new MemoryFs({ tracked: false });
+  const store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
+  await store.prepare();
+  const temporaryPath = store.temporaryPath('snapshot');
+  const source = sourceOf(snapshotImage(10));
+  const { name } = await runBackup({ fs, clock: nodeClock, source, store, temporaryPath });
+  const problemAfter = async (damage: BackupDamage | undefined, isDrilled: boolean) => {
+    await recordVerification(store, nodeClock, name, { damage, isDrilled });
+    return problemOf(await readManifest(store, name));
+  };
+  expect(await problemAfter(new DrillFailure('no lease'), true)).toBe('no lease');
+  expect(await problemAfter(undefined, false)).toBe('no lease');
+  expect(await problemAfter(new BackupDamage('cut'), false)).toBe('cut');
+  expect(await problemAfter(undefined, false)).toBe('no lease');
+  expect(await problemAfter(undefined, true)).toBeUndefined();
+});

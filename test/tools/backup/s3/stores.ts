@@ -1,0 +1,46 @@
+import { tmpdir } from 'node:os';
+import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
+import type { Clock } from '../../../../src/base/platform/time/clock.js';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import {
+  type OpenS3StoreOptions,
+  openS3Store,
+} from '../../../../src/tools/backup/s3/open-s3-store.js';
+import type { BackupStore } from '../../../../src/tools/backup/store.js';
+import { S3_KEYS } from '../../../support/s3-server.js';
+
+/** Opens a bucket with the keys of the test server and without AWS files. */
+export function open(location: string, options: Partial<OpenS3StoreOptions> = {}) {
+  return openS3Store(location, {
+    environment: S3_KEYS,
+    homeDirectory: '/nonexistent',
+    temporaryDirectory: tmpdir(),
+    readText: async () => undefined,
+    clock: nodeClock,
+    random: nodeRandom,
+    uploadRetryMillis: 5000,
+    ...options,
+  });
+}
+
+/** Returns a clock that gains three seconds whenever it is read, so that retries soon end. */
+export function hurriedClock(): Clock {
+  let now = 0;
+  return { ...nodeClock, monotonicMillis: () => (now += 3000) };
+}
+
+export async function put(
+  store: BackupStore,
+  name: string,
+  ...chunks: Uint8Array[]
+): Promise<void> {
+  const file = await store.create(name);
+  for (const chunk of chunks) await file.write(chunk);
+  await file.publish();
+}
+
+export async function contentOf(store: BackupStore, name: string): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of store.read(name)) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,97 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
+import { Client } from '../../../../src/client/client.js';
+import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import { BackupKeyError } from '../../../../src/tools/backup/encryption-keys.js';
+import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
+import { SEED } from '../../offline/damage/budget.js';
+import { Model } from './model.js';
+import { FollowedCluster } from './support.js';
+
+const ROUNDS = 5;
+const STEPS = 50;
+/** Writes between two runs of a follower. */
+const MISSED_STEPS = 5;
+
+let etcd: TestEtcd;
+let client: Client;
+
+beforeAll(async () => {
+  etcd = await startEtcd();
+  client = new Client({ endpoints: [etcd.endpoint] });
+});
+
+afterAll(async () => {
+  client.close();
+  await etcd.stop();
+});
+
+it('restores the keys that a model predicts, at 10 points in time and 10 random revisions', async () => {
+  const random = seededRandom(SEED);
+  const model = new Model(client, random);
+  const cluster = new FollowedCluster(client);
+  const lost = new Set<number>();
+  const times: { timeMillis: number; revision: number }[] = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    await cluster.start();
+    for (let step = 0; step < STEPS; step++) {
+      await model.step();
+      if (step % (STEPS / 2) !== 1) continue;
+      await cluster.stored(model.revision);
+      await sleep(2);
+      times.push({ timeMillis: Date.now(), revision: model.revision });
+      await sleep(2);
+    }
+    // A follower that lags would stop before it has covered the last time and the last revisions.
+    const stored = model.revision;
+    await cluster.stored(stored);
+    await cluster.stop();
+    for (let step = 0; step < MISSED_STEPS; step++) await model.step();
+    // In every second round, the next follower finds that changes are missing.
+    const compacted = round % 2 === 1 ? model.revision - 2 : 0;
+    if (compacted > 0) await client.kv.compact({ revision: compacted, physical: true });
+    for (let revision = stored + 1; revision < compacted; revision++) lost.add(revision);
+  }
+  const last = times.at(-1)?.revision ?? 0;
+  const known = Array.from({ length: last - 1 }, (_, at) => at + 2).filter((at) => !lost.has(at));
+  const revisions = times.map(() => ({ revision: known[random.integer(known.length)] ?? 0 }));
+  const backups = (await cluster.store.list()).filter(({ name }) => name.endsWith('.json'));
+  expect(backups).toHaveLength(3);
+  const targets = [...times.map(({ timeMillis }) => ({ timeMillis })), ...revisions];
+  for (const [index, target] of targets.entries()) {
+    const plan = await cluster.plan(target);
+    const { revision } = { ...times[index], ...revisions[index - times.length] };
+    expect(plan.revision).toBe(revision);
+    const path = await cluster.rebuild(plan);
+    const { hash, compactRevision } = await fileHashKv(cluster.fs, path, 0);
+    expect({ revision, hash }).toEqual({
+      revision,
+      hash: model.hash(plan.revision, compactRevision),
+    });
+  }
+});
+
+it('encrypts all segments with the passphrase of the full backup', async () => {
+  const passphrase = 'correct horse';
+  const cluster = new FollowedCluster(client, {
+    encryption: { passphrase, workFactor: 4 },
+    decryption: { identities: [], passphrase },
+  });
+  const value = Buffer.from('secret value');
+  for (let run = 0; run < 2; run++) {
+    await cluster.start();
+    const { header } = await client.kv.put({ key: Buffer.from('secret'), value });
+    await cluster.stored(header?.revision ?? 0);
+    await cluster.stop();
+  }
+  const files = await cluster.store.list();
+  expect(files.filter(({ name }) => name.endsWith('.key.age'))).toHaveLength(1);
+  expect(files.filter(({ name }) => !name.endsWith('.age'))).toHaveLength(1);
+  const plan = await cluster.plan({});
+  expect(plan.segments).toHaveLength(2);
+  const { hash } = await fileHashKv(cluster.fs, await cluster.rebuild(plan), 0);
+  expect(hash).toBe((await client.maintenance.hashKv(0)).hash);
+  const stranger = cluster.rebuild(plan, { identities: [], passphrase: 'wrong' });
+  await expect(stranger).rejects.toThrow(BackupKeyError);
+});
