@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path/posix';
 import { describe, expect, it } from 'vitest';
+import { FOLDER_IMPORTS, folderOf, PART_IMPORTS, partOf } from './import-rules.js';
 import {
   codeFiles,
   fileImports,
@@ -14,130 +15,22 @@ import {
 
 const files = sourceFiles();
 
-/** A file may import from its own folder of `src` and from the folders named here. */
-const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  platform: ['base'],
-  proto: ['base'],
-  net: ['base'],
-  metrics: ['base'],
-  tls: ['base', 'platform', 'net'],
-  grpc: ['base', 'platform', 'proto', 'net', 'tls'],
-  raft: ['base', 'platform', 'proto'],
-  kubernetes: ['base', 'proto'],
-  storage: ['base', 'platform', 'proto'],
-  recipes: ['base', 'proto'],
-  member: ['base', 'platform', 'proto', 'net', 'raft', 'storage'],
-  peers: ['base', 'platform', 'proto', 'net', 'metrics', 'tls', 'raft', 'storage', 'member'],
-  services: ['base', 'platform', 'proto', 'net', 'grpc', 'storage', 'recipes', 'member'],
-  server: [
-    'base',
-    'platform',
-    'proto',
-    'net',
-    'metrics',
-    'tls',
-    'grpc',
-    'storage',
-    'member',
-    'peers',
-    'services',
-    'backup',
-  ],
-  offline: ['base', 'platform', 'proto', 'storage', 'kubernetes'],
-  client: ['base', 'platform', 'proto', 'grpc', 'recipes'],
-  // The server may import `backup`, so `backup` must not import the server.
-  backup: ['base', 'platform', 'proto', 'metrics', 'storage', 'offline', 'client', 'sources'],
-  // Reads keys and their history from clusters and from files.
-  sources: ['base', 'platform', 'proto', 'storage', 'offline', 'client', 'member'],
-  // Checks a server through the client.
-  conformance: ['base', 'platform', 'proto', 'client'],
-  // Maintenance of running clusters.
-  maintain: ['base', 'platform', 'proto', 'client'],
-  // Servers for tests.
-  testing: ['base', 'platform', 'proto', 'storage', 'offline', 'member', 'server'],
-  // The proxies are clients of a cluster and use the listeners, logs and metrics of the server.
-  proxy: [
-    'base',
-    'platform',
-    'proto',
-    'net',
-    'metrics',
-    'tls',
-    'grpc',
-    'recipes',
-    'services',
-    'server',
-    'client',
-  ],
-  cli: [
-    'base',
-    'platform',
-    'proto',
-    'kubernetes',
-    'net',
-    'client',
-    'offline',
-    'backup',
-    'sources',
-    'conformance',
-    'maintain',
-    'member',
-    'server',
-    'proxy',
-  ],
-  // Examines clusters and data directories, and writes the commands that repair them.
-  doctor: [
-    'base',
-    'platform',
-    'proto',
-    'client',
-    'offline',
-    'sources',
-    'storage',
-    'raft',
-    'member',
-    'cli',
-  ],
-  // The full-screen terminal interface.
-  top: ['base', 'platform', 'proto', 'client', 'offline', 'sources', 'cli', 'doctor'],
-  commands: [
-    'base',
-    'platform',
-    'proto',
-    'kubernetes',
-    'net',
-    'client',
-    'offline',
-    'backup',
-    'sources',
-    'conformance',
-    'maintain',
-    'member',
-    'server',
-    'proxy',
-    'cli',
-    'doctor',
-    'top',
-  ],
-};
-
-/** Folders of the server. The command line loads them only when a command needs them. */
-const SERVER_FOLDERS = ['tls', 'grpc', 'raft', 'member', 'peers', 'services', 'server', 'proxy'];
+/** Parts of the server. The command line loads them only when a command needs them. */
+const SERVER_PARTS = /^(protocol\/(tls\/server|grpc)|raft|member|server)/;
 
 /**
  * Folders whose top-level files contain both shared code for their subfolders (such as errors and
  * types) and code that uses the subfolders. A subfolder may import from such a parent.
  */
 const SHARING_FOLDERS = [
-  'src/backup',
+  'src/tools/backup',
   'src/cli',
   'src/client',
-  'src/conformance',
-  'src/grpc',
-  'src/offline',
-  'src/platform',
-  'src/proto',
+  'src/tools/conformance',
+  'src/protocol/grpc',
+  'src/protocol/tls',
+  'src/base/platform',
+  'src/protocol/proto',
   'src/raft',
 ];
 
@@ -147,9 +40,9 @@ const LINE_WIDTH = 100;
 /** Folders whose code must give the same result for the same input. */
 const PURE = [
   'src/base/',
-  'src/proto/',
+  'src/protocol/proto/',
   'src/raft/',
-  'src/recipes/',
+  'src/protocol/recipes/',
   'src/storage/mvcc/',
   'src/member/lease/',
   'src/member/watch/',
@@ -168,18 +61,18 @@ const IMPURE_MODULE =
 
 const SOCKET_MODULE = /^node:(net|http|http2|https|tls|dns|dgram)|^@grpc\//;
 const SOCKET_FOLDERS = [
-  'src/net/',
+  'src/protocol/net/',
   'src/testing/',
-  'src/tls/',
-  'src/grpc/',
-  'src/peers/',
-  'src/services/',
+  'src/protocol/tls/',
+  'src/protocol/grpc/',
+  'src/server/peers/',
+  'src/server/services/',
   'src/server/http/',
   'src/server/threads/',
-  'src/proxy/',
+  'src/server/proxy/',
   'src/member/bootstrap/',
   'src/client/',
-  'src/platform/',
+  'src/base/platform/',
 ];
 
 const FILE_MODULE = /^node:fs/;
@@ -189,7 +82,7 @@ const FILE_FOLDERS = [
   'src/server/logging/',
   // Reads statistics from /proc.
   'src/server/metrics/process-metrics.ts',
-  'src/platform/',
+  'src/base/platform/',
   'src/cli/',
   // Creates and removes temporary data directories.
   'src/testing.ts',
@@ -197,10 +90,6 @@ const FILE_FOLDERS = [
 
 function isBelow(file: SourceFile, folders: readonly string[]): boolean {
   return folders.some((folder) => file.path.startsWith(folder));
-}
-
-function folderOf(path: string): string | undefined {
-  return /^src\/([^/]+)\//.exec(path)?.[1];
 }
 
 /** Returns the packages and Node modules that a file loads at run time. */
@@ -233,13 +122,37 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('import only from the parts that PART_IMPORTS allows', () => {
+    const wrong: string[] = [];
+    for (const { path, imports } of files.filter(({ path }) => folderOf(path) !== undefined)) {
+      const part = partOf(path);
+      if (part === undefined) wrong.push(`${path} belongs to no part`);
+      const allowed = [undefined, 'base', part, ...(PART_IMPORTS[part ?? ''] ?? [])];
+      for (const { target } of imports) {
+        if (!allowed.includes(partOf(target))) wrong.push(`${path} imports ${target}`);
+      }
+    }
+    expect(wrong).toEqual([]);
+  });
+
+  it('follow the import rule that docs/ARCHITECTURE.md states', () => {
+    const rows = readFileSync('docs/ARCHITECTURE.md', 'utf8').matchAll(
+      /^\| `src\/(\w+)\/` \|([^|]*)\|/gm,
+    );
+    const stated = [...rows].map(([, folder, imports = '']) => [
+      folder,
+      imports.match(/\w+/g) ?? [],
+    ]);
+    expect(Object.fromEntries(stated)).toEqual(FOLDER_IMPORTS);
+  });
+
   it('load the server code only when a command needs it', () => {
     const eager = files
       .filter(({ path }) => /^src\/(commands|cli)\//.test(path))
       .flatMap(({ path, imports }) =>
         imports
           .filter(({ target, isTypeOnly, isLazy }) => {
-            return SERVER_FOLDERS.includes(folderOf(target) ?? '') && !isTypeOnly && !isLazy;
+            return SERVER_PARTS.test(partOf(target) ?? '') && !isTypeOnly && !isLazy;
           })
           .map(({ target }) => `${path} imports ${target}`),
       );
@@ -250,7 +163,7 @@ describe('the source files', () => {
     for (const command of ['put', 'get', 'del', 'txn', 'watch']) {
       const loaded = loadedFiles(files, `src/commands/${command}.ts`);
       expect(loaded).toContain('src/client/client.ts');
-      expect(loaded.filter((path) => path.startsWith('src/platform/x509/'))).toEqual([]);
+      expect(loaded.filter((path) => path.startsWith('src/protocol/tls/x509/'))).toEqual([]);
     }
   });
 
@@ -281,7 +194,7 @@ describe('the source files', () => {
   it('keep clock, randomness, files and sockets out of the deterministic core', () => {
     const wrong: string[] = [];
     for (const file of files) {
-      if (!isBelow(file, PURE)) continue;
+      if (!isBelow(file, PURE) || partOf(file.path) === 'base/platform') continue;
       const code = IMPURE_CODE.exec(file.code)?.[0];
       if (code !== undefined) wrong.push(`${file.path} uses ${code}`);
       for (const name of loadedPackages(file)) {
@@ -296,13 +209,13 @@ describe('the source files', () => {
       .filter((file) =>
         isBelow(file, [
           'src/member/',
-          'src/peers/',
-          'src/services/',
+          'src/server/peers/',
+          'src/server/services/',
           'src/server/',
-          'src/proxy/',
+          'src/server/proxy/',
           'src/storage/',
-          'src/offline/',
-          'src/backup/',
+          'src/tools/offline/',
+          'src/tools/backup/',
         ]),
       )
       .filter(({ code }) => /\bDate\.now\b|\bMath\.random\b|\bset(?:Timeout|Interval)\(/.test(code))
@@ -327,7 +240,7 @@ describe('the source files', () => {
 
   it('use process and console only in the command line and the platform', () => {
     const wrong = files
-      .filter((file) => !isBelow(file, ['src/cli/', 'src/commands/', 'src/top/', 'src/platform/']))
+      .filter((file) => !isBelow(file, ['src/cli/', 'src/commands/', 'src/base/platform/']))
       .filter(({ code }) =>
         /\bprocess\.(exit|argv|env|stdout|stderr|stdin|on)\b|\bconsole\./.test(code),
       )

@@ -39,7 +39,7 @@ export function sourceFiles(): SourceFile[] {
 export function codeFiles(): string[] {
   return globSync('**/*.{ts,js,go,sh}', {
     cwd: ROOT,
-    ignore: ['**/node_modules/**', 'dist/**', 'coverage/**', 'src/{proto,kubernetes}/gen/**'],
+    ignore: ['**/node_modules/**', 'dist/**', 'coverage/**', 'src/**/gen/**'],
   }).sort();
 }
 
