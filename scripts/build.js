@@ -42,7 +42,7 @@ process.chdir(root);
  */
 const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
 
-/** Programs that run in worker threads, started through `src/base/platform/process/worker-program.ts`. */
+/** Programs that run in worker threads, started through `worker-program.ts`. */
 const WORKERS = [
   'src/server/audit/audit-worker.ts',
   'src/server/backup/backup-worker.ts',
@@ -148,7 +148,7 @@ async function buildProgram() {
 function buildShortcut(ids) {
   const files = ids.map((id) => `./src/commands/${id.replaceAll(':', '/')}.ts`);
   const contents = `
-    import { runShortcut } from './src/cli/shortcut.ts';
+    import { runShortcut } from './src/cli/program/shortcut.ts';
     ${files.map((file, at) => `import C${at} from '${file}';`).join('')}
     export const run = runShortcut.bind(undefined, { ${ids.map((id, at) => `'${id}': C${at}`)} });`;
   return buildCommonJs('shortcut', files, {
@@ -158,7 +158,7 @@ function buildShortcut(ids) {
     // Node.js loads several modules for the first use of `performance`.
     define: { 'performance.now': '$millis' },
     banner: { js: 'const $millis=()=>process.uptime()*1000;' },
-    alias: { '@oclif/core/command': './src/cli/shortcut-base.ts' },
+    alias: { '@oclif/core/command': './src/cli/program/shortcut-base.ts' },
   });
 }
 
