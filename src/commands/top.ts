@@ -12,17 +12,12 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import { undoneBySignals } from '../cli/terminal/interruption.js';
 import type { Terminal } from '../cli/terminal/terminal.js';
-import { App } from '../cli/top/app.js';
-import { ClusterPage } from '../cli/top/cluster-page.js';
-import { type ListingContext, ListingPage } from '../cli/top/listing-page.js';
-import { ClusterMonitor } from '../cli/top/model/cluster-monitor.js';
-import { KeyListing } from '../cli/top/model/key-listing.js';
+import type { App } from '../cli/top/app.js';
+import type { ListingContext } from '../cli/top/listing-page.js';
 import type { MemberConnection } from '../cli/top/model/member-probe.js';
 import type { Navigation, Page } from '../cli/top/page.js';
-import { clusterRecord, clusterReport, listingReport } from '../cli/top/reports.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
-import { ClusterSource } from '../tools/sources/cluster-source.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { ALL_KEYS, type KeySource } from '../tools/sources/source.js';
 
@@ -103,7 +98,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #showFile(named: NamedSource, flags: Values): Promise<void> {
-    const app = this.#newApp(flags);
+    const app = await this.#newApp(flags);
     let progress: string | undefined;
     let drawnAt = 0;
     const onProgress = (read: number, total: number): void => {
@@ -118,6 +113,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       if (app === undefined) {
         await this.#printKeys(source, flags);
       } else {
+        const { ListingPage } = await import('../cli/top/listing-page.js');
         const context = this.#listingContext(app, source, flags, () => progress);
         await this.#run(app, [new ListingPage(context, latin1(flags.prefix))]);
         this.#isFullScreen = false;
@@ -133,6 +129,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       const client = await session.client(endpoints);
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());
+      const { ClusterSource } = await import('../tools/sources/cluster-source.js');
+      const { ClusterMonitor } = await import('../cli/top/model/cluster-monitor.js');
       const callOptions = () => session.deadline();
       const source = new ClusterSource({
         client,
@@ -148,9 +146,11 @@ export default class Top extends SourceCommand<typeof FLAGS> {
         clock: nodeClock,
         separator: latin1(flags.separator),
       });
-      const app = this.#newApp(flags);
+      const app = await this.#newApp(flags);
       try {
         if (app !== undefined) {
+          const { ClusterPage } = await import('../cli/top/cluster-page.js');
+          const { ListingPage } = await import('../cli/top/listing-page.js');
           const context = this.#listingContext(app, source, flags, () => undefined, client.watch);
           const pageOf = (prefix: string) => new ListingPage(context, prefix);
           const browse = (prefix: string) => app.open(pageOf(prefix));
@@ -164,6 +164,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
           await new Promise<void>((resolve) => nodeClock.setTimer(flags.interval, resolve));
           await monitor.sample();
           const state = monitor.state();
+          const { clusterRecord, clusterReport } = await import('../cli/top/reports.js');
           await this.write(this.#isJson ? clusterRecord(state) : clusterReport(state));
           const gap = monitor.gap();
           if (gap !== undefined) {
@@ -181,7 +182,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   /** Returns undefined if a full-screen view is not possible. The state is then printed once. */
-  #newApp(flags: Values): App | undefined {
+  async #newApp(flags: Values): Promise<App | undefined> {
     const { outIsTerminal, environment } = this.terminal;
     if (outIsTerminal !== true || this.#isJson) return undefined;
     const { stdin } = this.terminal;
@@ -190,6 +191,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       this.terminal.error('This terminal (TERM=dumb) cannot show a live view.\n');
       return undefined;
     }
+    const { App } = await import('../cli/top/app.js');
     return new App({
       input: stdin,
       output: process.stdout,
@@ -217,6 +219,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #printKeys(source: KeySource, flags: Values): Promise<void> {
+    const { KeyListing } = await import('../cli/top/model/key-listing.js');
+    const { listingReport } = await import('../cli/top/reports.js');
     const prefix = latin1(flags.prefix);
     const listing = new KeyListing({ source, prefix, separator: latin1(flags.separator) });
     const format = this.#isJson ? 'json' : 'simple';

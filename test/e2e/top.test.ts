@@ -108,7 +108,7 @@ describe.skipIf(!hasTmux)('top in a terminal', () => {
   it('leaves the terminal as it was after a signal and after a crash', async () => {
     const etcd = await startEtcd();
     onTestFinished(() => etcd.stop());
-    const crash = 'setTimeout(()=>{throw(Error(`crash`))},1500)';
+    const crash = 'process.on(`SIGUSR2`,()=>{throw(Error(`crash`))})';
     const endpoint = `--endpoints ${etcd.endpoint}`;
     const crashed = await startTop(endpoint, `--import 'data:text/javascript,${crash}'`);
     const stopped = [
@@ -116,6 +116,7 @@ describe.skipIf(!hasTmux)('top in a terminal', () => {
       { signal: 'SIGHUP', status: 129, ...(await startTop(endpoint)) },
     ];
     await crashed.tmux.until(/1 member/);
+    process.kill(Number(readFileSync(join(crashed.directory, 'pid'), 'utf8')), 'SIGUSR2');
     await expectRestored(crashed.tmux, crashed.directory);
     expect((await crashed.tmux.lines()).join('\n')).toMatch(/Error: crash(.*\n)+status 1/);
     for (const { signal, status, tmux, directory } of stopped) {
