@@ -1,13 +1,18 @@
 import { errorMessage } from '../../../base/errors.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { readManifest } from '../catalog.js';
+import { BackupDamage } from '../damage.js';
+import { BackupKeyError } from '../encryption-keys.js';
 import { backupOf, type Manifest, ManifestError } from '../manifest.js';
-import { completeMillis, startOf } from './chain.js';
+import { type Chain, completeMillis, startOf } from './chain.js';
 import type { FollowerOptions } from './follower-options.js';
 import { HistoryLostError } from './history-watch.js';
 import { readChains } from './recovery-plan.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
+import { hashRow } from './segment-content.js';
+import { SegmentReader } from './segment-store.js';
 
 /**
  * If the cluster was not followed for longer than this, a new full backup is made, because the
@@ -52,6 +57,8 @@ export class BackupChoice {
    * older backup can be extended.
    */
   #lost = '';
+  /** The last segment of this process. The name of an encrypted segment lacks its hash. */
+  #lastOwn: Segment | undefined;
   #successor: Manifest | undefined;
   #making: Promise<void> | undefined;
   #searchedMillis = 0;
@@ -88,12 +95,15 @@ export class BackupChoice {
     const isReached = (latest?.manifest.revision ?? 0) <= (followed?.end.revision ?? 0);
     for (const chain of isReached ? [latest] : [followed, latest]) {
       if (chain === undefined) continue;
-      const { manifest, segments, end, untilMillis } = chain;
+      const { manifest, segments, untilMillis } = chain;
       const since = Math.max(untilMillis, completeMillis(manifest));
       if (clock.wallMillis() - since > LONG_PAUSE_MILLIS) continue;
+      const end = { ...chain.end, hash: chain.end.hash ?? (await this.#encryptedHash(chain)) };
       // Without a hash of the last changes, the watch cannot prove that the history is the same.
-      const isProven = end.hash !== undefined || (isEncrypted && end.revision > manifest.revision);
-      if (!isProven && !(await this.#isOfCluster(manifest))) continue;
+      // The full backup proves it only if no changes are stored after it.
+      if (end.hash === undefined) {
+        if (end.revision > manifest.revision || !(await this.#isOfCluster(manifest))) continue;
+      }
       const last = segments.at(-1);
       return {
         manifest,
@@ -105,6 +115,32 @@ export class BackupChoice {
       };
     }
     return startOfBackup(await this.#backUp());
+  }
+
+  /**
+   * Returns the hash at the end of encrypted segments, if this process wrote the last of them or can
+   * decrypt it.
+   */
+  async #encryptedHash({ manifest, segments, end }: Chain): Promise<number | undefined> {
+    const { store, keys } = this.#options;
+    const own = this.#lastOwn;
+    const isOwn = own?.backup === manifest.name && own.end.revision === end.revision;
+    if (isOwn && own.end.hash !== undefined) return own.end.hash;
+    const last = segments.findLast((segment) => !isEmptySegment(segment));
+    if (last === undefined || keys === undefined || !('passphrase' in keys)) return undefined;
+    const reader = new SegmentReader(store, manifest, { identities: [], ...keys });
+    try {
+      let hash: number | undefined;
+      for (const record of (await reader.read(last)).records()) {
+        if (record.kind !== 'key' || mainRevisionOf(record.row[0]) !== end.revision) continue;
+        hash = hashRow(record.row, hash);
+      }
+      return hash;
+    } catch (error) {
+      if (!(error instanceof BackupDamage || error instanceof BackupKeyError)) throw error;
+      this.#options.onEvent({ kind: 'problem', problem: error.message });
+      return undefined;
+    }
   }
 
   /** Ensures that neither this backup nor an older one is extended again. */
@@ -122,6 +158,7 @@ export class BackupChoice {
    * @throws StoreError
    */
   async add(followed: FollowedBackup, segment: Segment): Promise<void> {
+    this.#lastOwn = segment;
     const { idleFile } = followed;
     if (idleFile !== undefined && idleFile !== segment.file) {
       await this.#options.store.remove(idleFile);

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
@@ -95,3 +96,40 @@ it('encrypts all segments with the passphrase of the full backup', async () => {
   const stranger = cluster.rebuild(plan, { identities: [], passphrase: 'wrong' });
   await expect(stranger).rejects.toThrow(BackupKeyError);
 });
+
+it.each(['a passphrase', 'a recipient'])(
+  'does not add the changes of another history to a backup for %s',
+  async (kind) => {
+    const identity = await generateIdentity();
+    const encryption =
+      kind === 'a passphrase'
+        ? { passphrase: 'phrase', workFactor: 4 }
+        : { recipients: [await identityToRecipient(identity)] };
+    const decryption = { identities: [identity], passphrase: 'phrase' };
+    const cluster = new FollowedCluster(client, { encryption, decryption });
+    // Both servers have the same cluster id, and the second has passed the revision of the first.
+    for (const [value, earlier] of [
+      ['old', 0],
+      ['new', 3],
+    ] as const) {
+      const server = await startEtcd();
+      const other = new Client({ endpoints: [server.endpoint] });
+      onTestFinished(() => server.stop());
+      onTestFinished(() => other.close());
+      const put = async () => (await other.kv.put({ key: 'k', value })).header?.revision ?? 0;
+      for (let n = 0; n < earlier; n++) await put();
+      await cluster.start(other);
+      await expect
+        .poll(() => cluster.events.filter((event) => event.kind === 'backup'))
+        .toHaveLength(earlier === 0 ? 1 : 2);
+      await cluster.stored(await put());
+      await cluster.stop();
+      const { hash } = await fileHashKv(
+        cluster.fs,
+        await cluster.rebuild(await cluster.plan({})),
+        0,
+      );
+      expect(hash).toBe((await other.maintenance.hashKv(0)).hash);
+    }
+  },
+);
