@@ -130,7 +130,10 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       const writes = readRecordFile(path, this.terminal);
       // The leases of another cluster do not exist here.
       const options = { kv: client.kv, lease: client.lease, dropsLostLeases: true };
-      for await (const _written of bulkWrite(writes, options));
+      let keys = 0;
+      for await (const written of bulkWrite(writes, options)) keys += written.length;
+      if (keys === 0)
+        this.terminal.error(`Warning: ${path} has no keys, so the etcd starts empty\n`);
     } finally {
       client.close();
     }

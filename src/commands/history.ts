@@ -10,10 +10,10 @@ import {
   type SourceOptions,
 } from '../cli/backup/named-source.js';
 import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import type { SourcePart } from '../cli/backup/stored-history.js';
+import type { HistorySources, SourcePart } from '../cli/backup/stored-history.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import { badArguments } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { keyRange } from '../cli/kv/key-range.js';
@@ -57,7 +57,7 @@ interface Reading {
   latest: readonly OriginalChange[];
   /** Whether the single key exists after the sources that have been read. */
   exists: boolean;
-  /** The compacted revision of the first source. */
+  /** The compacted revision of the oldest source. */
   compacted: number | undefined;
   readonly gaps: Gap[];
 }
@@ -93,12 +93,12 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const { name, first } = sourceAndStart(flags, argument);
     const state = chosenState(flags, Number(flags['end-rev']));
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
-    const parts = await partsOf(name, first, options);
+    const { parts, compacted, problems } = await partsOf(name, first, options);
     const reading: Reading = {
       count: 0,
       latest: [],
       exists: false,
-      compacted: undefined,
+      compacted,
       gaps: [],
     };
     const lineOf = lineWriter(flags, recordFormat);
@@ -123,6 +123,10 @@ export default class History extends SourceCommand<typeof FLAGS> {
         }
         await this.tellDamage(source);
       });
+    }
+    if (problems.length > 0) {
+      const hint = 'What is shown may be incomplete.';
+      throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
     }
   }
 
@@ -185,18 +189,18 @@ async function partsOf(
   name: string | undefined,
   from: number,
   options: SourceOptions,
-): Promise<readonly SourcePart[]> {
+): Promise<HistorySources> {
   const { revision: to, timeMillis } = options.state ?? {};
   if (name === undefined) {
     requireNoBackups('the cluster', { timeMillis });
-    return [{ source: undefined, from, to }];
+    return { parts: [{ source: undefined, from, to }], problems: [] };
   }
   if (await needsUnpacking(name)) {
     const { storedHistory } = await import('../cli/backup/stored-history.js');
-    const parts = await storedHistory(name, from, options);
-    if (parts !== undefined) return parts;
+    const stored = await storedHistory(name, from, options);
+    if (stored !== undefined) return stored;
   }
-  return [{ source: namedSource(name, options), from, to }];
+  return { parts: [{ source: namedSource(name, options), from, to }], problems: [] };
 }
 
 /**
@@ -212,13 +216,13 @@ async function* changesOf(
 ): AsyncGenerator<readonly KeyChange[]> {
   const { keyHistory } = await import('../tools/sources/key-history.js');
   const { compacted } = revisions;
-  const followsAnother = reading.compacted !== undefined;
   reading.compacted ??= compacted;
+  const firstKnown = Math.max(from, reading.compacted + 1);
   if (compacted > 0 && from <= compacted) {
     const keyValue = isPrefix ? undefined : await keyAt(source, range.key, compacted);
     const last = Math.min(compacted, to ?? compacted);
     const hasDeletion = !isPrefix && reading.exists && keyValue === undefined && last === compacted;
-    if (followsAnother) reading.gaps.push({ from, to: last, hasDeletion });
+    if (firstKnown <= last) reading.gaps.push({ from: firstKnown, to: last, hasDeletion });
     reading.exists = keyValue !== undefined;
     const { modRevision = 0 } = keyValue ?? {};
     const isWanted = modRevision >= from && modRevision <= last;

@@ -91,6 +91,7 @@ export async function unpacking<T>(
     return await work({
       keys: await decryptionKeysOf(flags, terminal),
       maxBytes: flags['max-unpacked-bytes'],
+      warn: (warning) => terminal.error(`Warning: ${warning}\n`),
       reading: (label, step) => withProgress(terminal, format, label, step),
     });
   } catch (error) {

@@ -6,6 +6,7 @@ import { BackupDamage } from '../../tools/backup/damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../../tools/backup/encryption-keys.js';
 import { type Manifest, manifestFile } from '../../tools/backup/manifest.js';
 import { type Chain, chainOf } from '../../tools/backup/segments/chain.js';
+import { rivalOf } from '../../tools/backup/segments/history-plan.js';
 import { rebuildDatabase } from '../../tools/backup/segments/rebuild-database.js';
 import {
   planRecovery,
@@ -42,6 +43,7 @@ export interface UnpackSettings {
   readonly keys: DecryptionKeys;
   /** Size limit of a snapshot without a manifest. */
   readonly maxBytes: number;
+  readonly warn: (warning: string) => void;
   /** Shows the progress of a step. */
   readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
 }
@@ -82,6 +84,14 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
       : await storedChains(location, targets);
   const plan = await planState(store, chains, state, keys);
   const { manifest, revision } = plan;
+  const chosen = chains.find((chain) => chain.manifest === manifest);
+  const rival = chosen && state.revision !== undefined && rivalOf(chains, chosen, revision);
+  if (rival) {
+    const [used, other] = [manifest, rival.manifest].map(({ file }) => store.locate(file.name));
+    options.warn(
+      `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`,
+    );
+  }
   const path = await unpackPlan(store, plan, options);
   // Consider all backups in the store, because clients have seen their revisions too. This includes
   // backups made after an earlier restore.
@@ -92,7 +102,7 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
 /** @throws CommandFailure if a state is chosen, which needs a manifest */
 export function requireLatest(location: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;
-  throw badArguments(`${location} has no manifest, so only its latest state can be restored`);
+  throw badArguments(`${location} has no manifest, so no revision or time can be chosen in it`);
 }
 
 /**
@@ -172,7 +182,9 @@ async function unpack(
     const message = `the backup ${name} is damaged: ${error.message}`;
     const hasSnapshot =
       manifest instanceof Error && (await store.list()).some((stored) => stored.name === file);
-    const hint = `its snapshot may still be sound: to restore it without the manifest, remove ${store.locate(manifestFile(name))} and name ${store.locate(file)}`;
+    const isMissing = manifest instanceof Error && manifest.isMissing;
+    const removal = isMissing ? '' : `remove ${store.locate(manifestFile(name))} and `;
+    const hint = `its snapshot may still be sound: to restore it without the manifest, ${removal}name ${store.locate(file)}`;
     const options = { cause: error, ...(hasSnapshot ? { hint } : {}) };
     throw new CommandFailure(ExitCode.Error, message, options);
   }

@@ -13,6 +13,15 @@ export interface SourcePart {
   readonly to: number | undefined;
 }
 
+/** What `history` reads. */
+export interface HistorySources {
+  readonly parts: readonly SourcePart[];
+  /** The compacted revision of the oldest backup. Undefined for a single source. */
+  readonly compacted?: number | undefined;
+  /** Says which backups cannot be read. Their changes may be missing. */
+  readonly problems: readonly string[];
+}
+
 /**
  * Returns the backups in a directory or bucket that together have the changes from a revision up
  * to the chosen state, oldest first. Returns undefined if the location is a single file.
@@ -22,16 +31,16 @@ export function storedHistory(
   location: string,
   from: number,
   options: SourceOptions,
-): Promise<readonly SourcePart[] | undefined> {
+): Promise<HistorySources | undefined> {
   const { state = {}, terminal } = options;
   return unpacking(options, async (settings) => {
     const targets = await backupTargets(location);
     const [first] = targets;
     if (first === undefined || first.manifest === undefined || first.isNamed) return undefined;
     const { store } = first;
-    for (const { name, manifest } of targets) {
-      if (manifest instanceof Error) terminal.error(`left out ${name}: ${manifest.message}\n`);
-    }
+    const problems = targets.flatMap(({ name, manifest }) =>
+      manifest instanceof Error ? [`the backup ${name} is left out: ${manifest.message}`] : [],
+    );
     const chains = await storedChains(location, targets);
     // A revision only limits the list, so it may lie in a gap or beyond the last backup.
     const newest = chains.at(-1);
@@ -49,8 +58,8 @@ export function storedHistory(
       );
     }
     const to = Math.min(plan.revision, state.revision ?? Infinity);
-    const parts = historyParts(lineage, { from: Math.min(Math.max(1, from), to), to });
-    return parts.map(({ chain, ...range }) => {
+    const planned = historyParts(lineage, { from: Math.min(Math.max(1, from), to), to });
+    const parts = planned.map(({ chain, ...range }): SourcePart => {
       const partPlan = planWith(chain, Math.max(chain.manifest.revision, range.to));
       const localPath: NamedSource['localPath'] = (directory) =>
         unpacking(options, async () =>
@@ -59,5 +68,7 @@ export function storedHistory(
       const name = store.locate(chain.manifest.file.name);
       return { source: { name, localPath }, from: Math.max(from, range.from), to: range.to };
     });
+    const oldest = Math.min(...lineage.map(({ manifest }) => manifest.compactRevision));
+    return { parts, compacted: Math.max(0, oldest), problems };
   });
 }

@@ -53,6 +53,7 @@ export default class BackupRestore extends RestoreCommand {
         location,
         state,
         maxBytes: flags['max-unpacked-bytes'],
+        warn: (warning) => this.terminal.error(`Warning: ${warning}\n`),
         keys: await decryptionKeysOf(flags, this.terminal),
         directory: temporary.path,
         reading: (label, work) => this.#reading(label, work),

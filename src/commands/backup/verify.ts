@@ -120,6 +120,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
             manifest,
             keys,
             maxBytes,
+            onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
             temporaryDirectory: temporary.path,
             onProgress,
             ...(withDrill ? { drill: await drillIn(temporary.path, this.terminal) } : {}),

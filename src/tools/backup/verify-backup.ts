@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { hasTrailingHash } from '../offline/database/snapshot-checksum.js';
 import { verifyFile } from '../offline/database/verify-file.js';
 import { readManifest, writeManifest } from './catalog.js';
 import { BackupDamage, DrillFailure } from './damage.js';
@@ -11,6 +12,8 @@ import { type UnpackOptions, unpackBackup } from './unpack.js';
 export interface VerifyBackupOptions extends Omit<UnpackOptions, 'path'> {
   /** An empty directory with space for the uncompressed snapshot. */
   readonly temporaryDirectory: string;
+  /** Called if a part of the checks is not possible. */
+  readonly onWarning?: ((warning: string) => void) | undefined;
   /**
    * Restores the snapshot at `path` and tests a member on it; see drillSnapshot.
    * @throws DrillFailure if a member cannot serve the snapshot
@@ -45,6 +48,11 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<Snapsh
     const { offset, reason } = verdict.damage;
     const place = offset === undefined ? '' : ` at offset ${offset}`;
     throw new BackupDamage(`its database is damaged${place}: ${reason}`);
+  }
+  if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) {
+    options.onWarning?.(
+      'the file has no hash at its end, so changed values cannot be found; a restore needs --skip-hash-check',
+    );
   }
   const facts = await snapshotFacts(fs, path);
   if (manifest !== undefined) compare(facts, manifest);

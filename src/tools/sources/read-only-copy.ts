@@ -58,16 +58,20 @@ export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
   await nodeFs.makeDirectory(temporary, { mode: 0o700 });
   const database = await ReadableDatabase.open(nodeFs, source, temporary);
   try {
+    const mismatches: SourceDamage[] = [];
     const revision = await database.read(async (found) => {
       const { currentRevision, compactRevision } = await openKeyspace(found);
       const wanted = atRevision ?? currentRevision;
       requireRevision(wanted, compactRevision, currentRevision);
       await nodeFs.removeTree(dataDirectory);
-      await restore(found.path, dataDirectory, options);
+      if (!(await restore(found.path, dataDirectory, options))) {
+        const reason = 'the snapshot does not match its hash: some of its data may be wrong';
+        mismatches.push({ file: source, offset: undefined, reason });
+      }
       return wanted;
     });
     await amend(join(dataDirectory, 'member', 'snap'), options);
-    return { dataDirectory, revision, damage: database.damage };
+    return { dataDirectory, revision, damage: [...database.damage, ...mismatches] };
   } finally {
     await database.close();
     await nodeFs.removeTree(temporary);
@@ -80,11 +84,12 @@ function requireRevision(wanted: number, oldest: number, newest: number): void {
   throw new RevisionMissingError(`it has no revision ${wanted}: ${range}`);
 }
 
+/** Returns false if the snapshot does not match its hash. It is restored all the same. */
 async function restore(
   path: string,
   dataDirectory: string,
   { logger, cluster, onProgress }: CopyDataOptions,
-): Promise<void> {
+): Promise<boolean> {
   const size = (await nodeFs.stat(path))?.size ?? 0;
   const request = {
     fs: nodeFs,
@@ -101,10 +106,11 @@ async function restore(
   } as const;
   try {
     await restoreSnapshot({ ...request, skipsHashCheck: !hasTrailingHash(size) });
+    return true;
   } catch (error) {
     if (!(error instanceof SnapshotChecksumError)) throw error;
-    logger.warn('the snapshot does not match its hash: some of its data may be wrong', { path });
     await restoreSnapshot({ ...request, skipsHashCheck: true });
+    return false;
   }
 }
 

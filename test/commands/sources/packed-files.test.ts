@@ -9,6 +9,7 @@ import BackupRestore from '../../../src/commands/backup/restore.js';
 import BackupRun from '../../../src/commands/backup/run.js';
 import BackupVerify from '../../../src/commands/backup/verify.js';
 import ListBucket from '../../../src/commands/dump-db/list-bucket.js';
+import Exec from '../../../src/commands/exec.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import SnapshotStatus from '../../../src/commands/snapshot/status.js';
 import { binaryPath } from '../../support/binary.js';
@@ -168,6 +169,26 @@ describe('a packed file', () => {
       await expect.poll(() => readdir(TMPDIR)).toEqual([]);
     },
   );
+});
+
+it('backup verify warns that a file without a hash may have changed values', async () => {
+  const { stderr } = await runCommand(BackupVerify, [await fileWith(snapshot.subarray(0, -32))]);
+  expect(stderr).toContain('the file has no hash at its end');
+});
+
+it('serve --read-only warns about a snapshot that does not match its hash', async () => {
+  const changed = await fileWith(Buffer.concat([snapshot.subarray(0, -32), Buffer.alloc(32)]));
+  const argv = ['serve', '--read-only', changed, '--listen-client-urls=http://127.0.0.1:0'];
+  const child = spawn(process.execPath, [binaryPath('etcdkit'), ...argv]);
+  const [first] = await once(child.stderr, 'data');
+  child.kill();
+  await once(child, 'exit');
+  expect(String(first)).toContain('does not match its hash');
+});
+
+it('exec warns about a seed without keys', async () => {
+  const argv = [`--seed=${await fileWith('')}`, '--', process.execPath, '-e', '0'];
+  expect((await runCommand(Exec, argv)).stderr).toContain('has no keys');
 });
 
 describe('a passphrase', () => {

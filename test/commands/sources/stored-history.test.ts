@@ -53,6 +53,9 @@ describe('the history in a directory of backups', () => {
       { from: 4, to: 6 },
       { from: 8, to: 9, deleted: true },
     ]);
+    expect((await history(backups, '--start-rev=4', '--end-rev=4')).stdout).toBe(
+      'revision 4 is in no backup\nno changes up to revision 4\n',
+    );
     expect(revisions(await history(backups, '--limit=3'))).toEqual([3, 5, 7]);
     expect(revisions(await history(backups, '--from=3', '--to=5'))).toEqual([3, 5]);
     const range = ['--start-rev=3', '--end-rev=5'];
@@ -94,6 +97,31 @@ describe('the history in a directory of backups', () => {
     const { stdout, stderr } = await runCommand(History, ['/k', backups]);
     expect(stdout).toMatch(/\+another three\n2 changes up to revision 3\n$/);
     expect(stderr).toContain('because the cluster was restored');
+  });
+
+  it('is not joined with that of a restored cluster that has passed the old revision', async () => {
+    const { backups } = await compactedBackups();
+    const directory = join(await tempDir(), 'data');
+    await runCommand(BackupRestore, [backups, '--rev=3', `--data-dir=${directory}`]);
+    const restored = await start({ storage: { directory } });
+    for (let n = 0; n < 20; n++) await restored.put('/k', 'new');
+    const other = await tempDir();
+    await restored.backUp(other);
+    await moveBackup(other, backups);
+    expect((await history(backups)).stderr).toContain('because the cluster was restored');
+    const { stderr } = await runCommand(Diff, [`${backups}@7`, `${backups}@20`]);
+    expect(stderr).toMatch(/Warning: .* revision 7 may differ between/);
+    expect(stderr).not.toContain('revision 20 may differ');
+  });
+
+  it('is reported as incomplete if a manifest is damaged', async () => {
+    const { backups } = await compactedBackups();
+    const newest = (await readdir(backups)).findLast((name) => name.endsWith('.json'));
+    await writeFile(join(backups, newest ?? ''), '{');
+    const result = await history(backups);
+    expect(revisions(result)).toEqual([2, 3, 5, 7]);
+    expect(result.stderr).toContain('is left out: the manifest is damaged');
+    expect(result.exitCode).toBe(1);
   });
 
   it('fails if a backup that it needs is damaged', async () => {

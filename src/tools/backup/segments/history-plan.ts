@@ -34,7 +34,8 @@ function isRestoredBetween(before: Chain, { manifest: after }: Chain): boolean {
   const stored = segments.findLast(({ untilMillis }) => untilMillis < started);
   return (
     after.revision < (stored?.end.revision ?? manifest.revision) ||
-    after.raftIndex < manifest.raftIndex ||
+    // Each revision takes an entry of the log.
+    after.raftIndex - manifest.raftIndex < after.revision - manifest.revision ||
     after.raftTerm < manifest.raftTerm
   );
 }
@@ -54,4 +55,20 @@ export function historyParts(lineage: readonly Chain[], wanted: RevisionRange): 
     from = lastKept(chain) + 1;
   }
   return parts;
+}
+
+/** Returns a backup that has a revision too, but from the other side of a restore. */
+export function rivalOf(
+  chains: readonly Chain[],
+  chosen: Chain,
+  revision: number,
+): Chain | undefined {
+  const isRelated = (other: Chain) =>
+    lineageOf(chains, other).includes(chosen) || lineageOf(chains, chosen).includes(other);
+  return chains.findLast(
+    (other) =>
+      other.manifest.compactRevision <= revision &&
+      revision <= other.end.revision &&
+      !isRelated(other),
+  );
 }
