@@ -131,7 +131,7 @@ describe('with a server and its files', () => {
   });
 
   it.each(RUN)('the examples of %s succeed', async (id) => {
-    const file = new URL(`../../src/commands/${id.replace(':', '/')}.ts`, import.meta.url);
+    const file = new URL(`../../../src/commands/${id.replace(':', '/')}.ts`, import.meta.url);
     const { default: command } = await import(/* @vite-ignore */ file.href);
     const own = EXAMPLES.filter((example) => example.id === id && example.program === 'etcdkit');
     expect(own).not.toEqual([]);

@@ -1,7 +1,7 @@
+import { systemRoots } from '../../../base/platform/network/system-roots.js';
 import { parseCertificate } from './certificate.js';
 import { CertificatePool } from './certificate-pool.js';
 import { pemBlocks, pemText } from './pem.js';
-import { systemRoots } from './system-roots.js';
 
 /** Certificates that a chain may end with. */
 export interface TrustedCertificates {
