@@ -10,7 +10,7 @@ import { until } from '../support/until.js';
 const TEST_MILLIS = 60_000;
 
 describe('downgrade', () => {
-  const logger = new RecordingLogger();
+  let logger = new RecordingLogger();
   let etcd: TestEtcd;
   beforeAll(async () => {
     etcd = await startEtcd({ logger });
@@ -56,6 +56,10 @@ describe('downgrade', () => {
   it(
     'lowers the cluster version, and restores it when cancelled',
     async () => {
+      // On a new server, the leader's next update of the cluster version is four seconds away.
+      await etcd.stop();
+      logger = new RecordingLogger();
+      etcd = await startEtcd({ logger });
       expect((await run('downgrade', 'validate', '3.6')).stdout).toBe(
         'Downgrade validate success, cluster version 3.7\n',
       );

@@ -6,6 +6,8 @@ import { tempDir } from '../support/temp-dir.js';
 
 /** Fields that every line has, and fields that differ from run to run. */
 const LEFT_OUT = ['level', 'ts', 'caller', 'logger', 'cluster-id', 'local-member-id'];
+/** Lines that a busy machine adds. */
+const SLOW = /^(request stats|trace|slow fdatasync|apply request took too long)/;
 
 it('the log has a line for each administrative change, with the texts and fields of etcd', async () => {
   const server = await startEtcdProcess(await tempDir());
@@ -34,9 +36,11 @@ it('the log has a line for each administrative change, with the texts and fields
     await server.kill('SIGTERM');
   }
   const { stderr } = await server.exit;
-  const lines = logLines(stderr).map((line) =>
-    Object.fromEntries(Object.entries(line).filter(([name]) => !LEFT_OUT.includes(name))),
-  );
+  const lines = logLines(stderr)
+    .filter(({ msg }) => !SLOW.test(String(msg)))
+    .map((line) =>
+      Object.fromEntries(Object.entries(line).filter(([name]) => !LEFT_OUT.includes(name))),
+    );
   const user = { 'user-name': 'ann' };
   const withRole = { ...user, 'user-roles': ['reader'] };
   const range = { key: 'a', 'range-end': 'b' };

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { FLAG_ACK, FrameType, Setting } from '../../../../src/protocol/grpc/framing/frames.js';
 import {
   call,
@@ -82,7 +83,8 @@ describe('a connection is closed after a flood', () => {
   });
 
   it('of more resets than are allowed in a period', async () => {
-    const client = peer().open();
+    // The clock stands still, so that the period does not end on a slow machine.
+    const client = peer({ clock: { ...nodeClock, monotonicMillis: () => 0 } }).open();
     await sendAll(client, 200_001, (at) => [
       headers(2 * at + 1, callBlock(CHAT)),
       reset(2 * at + 1),
