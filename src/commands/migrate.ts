@@ -6,11 +6,7 @@ import { DatabaseCommand } from '../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { consoleLine, ToolLogger } from '../cli/terminal/tool-log.js';
-import {
-  migrateDataDirectory,
-  type TargetVersion,
-  versionText,
-} from '../tools/offline/members/migrate.js';
+import type { TargetVersion } from '../tools/offline/members/migrate.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory of a stopped member'),
@@ -47,6 +43,7 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
     }
     const target = targetVersion(flags['target-version']);
     const { timeout = LOCK_TIMEOUT_MILLIS } = this.parsedArguments.flags;
+    const { migrateDataDirectory } = await import('../tools/offline/members/migrate.js');
     await this.reading('migrating', () =>
       migrateDataDirectory(flags['data-dir'], {
         target,
@@ -75,7 +72,7 @@ function targetVersion(text: string): TargetVersion {
   });
   const target = { major, minor };
   if (major < 3 || (major === 3 && minor < 5)) {
-    throw badVersion(`target version "${versionText(target)}" not supported. Minimal "3.5"`);
+    throw badVersion(`target version "${major}.${minor}" not supported. Minimal "3.5"`);
   }
   return target;
 }
