@@ -4,8 +4,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
-import { withSourceName } from '../../cli/backup/named-source.js';
+import { unpacking, withSourceName } from '../../cli/backup/named-source.js';
 import type { RecoveredSnapshot } from '../../cli/backup/recovered-snapshot.js';
 import {
   type BackupRestoreFlags,
@@ -16,7 +15,7 @@ import { chosenState } from '../../cli/backup/source-flags.js';
 import { RestoreCommand } from '../../cli/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { withProgress } from '../../cli/reading.js';
+import { isJson, withProgress } from '../../cli/reading.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 
 /**
@@ -43,25 +42,20 @@ export default class BackupRestore extends RestoreCommand {
     this.checkFlags(flags);
     checkRestoreFlags(flags, given);
     const state = chosenState(flags);
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    // A restore into a directory prints its text for all formats but JSON.
+    const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { recoverSnapshot } = await import('../../cli/backup/recovered-snapshot.js');
     const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
     const temporary = await temporaryDirectory('etcdkit-backup-');
     try {
-      const snapshot = await recoverSnapshot({
-        location,
-        state,
-        maxBytes: flags['max-unpacked-bytes'],
-        warn: (warning) => this.terminal.error(`Warning: ${warning}\n`),
-        keys: await decryptionKeysOf(flags, this.terminal),
-        directory: temporary.path,
-        reading: (label, work) => this.#reading(label, work),
-      });
+      const snapshot = await unpacking({ terminal: this.terminal, flags, format }, (settings) =>
+        recoverSnapshot({ ...settings, location, state, directory: temporary.path }),
+      );
       const restoring =
         flags.into === ''
-          ? this.#restore(snapshot, input, isJson)
-          : this.#putBack(snapshot, flags, temporary.path, isJson);
+          ? this.#restore(snapshot, input)
+          : this.#putBack(snapshot, flags, temporary.path);
       await restoring.catch((error: unknown) => {
         throw withSourceName(backupFailure(error), snapshot.path, location);
       });
@@ -76,7 +70,6 @@ export default class BackupRestore extends RestoreCommand {
   async #restore(
     snapshot: RecoveredSnapshot,
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
-    isJson: boolean,
   ): Promise<void> {
     const flags = await bumped(snapshot, given);
     const restored: { name: string; directory: string }[] = [];
@@ -118,14 +111,13 @@ export default class BackupRestore extends RestoreCommand {
       isWholeCluster: flags['all-members'],
       alarms: await this.tellAlarms(snapshot.path),
     };
-    await this.write(isJson ? reportJson(report) : reportText(report));
+    await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
   }
 
   async #putBack(
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
     directory: string,
-    isJson: boolean,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
     const { callFailure, Session } = await import('../../cli/connection/session.js');
@@ -145,7 +137,7 @@ export default class BackupRestore extends RestoreCommand {
         flags,
         session,
         directory,
-        isJson,
+        isJson: isJson(this.format),
         write: (text) => this.write(text),
         reading: (label, work) => this.#reading(label, work),
       });

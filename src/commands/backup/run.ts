@@ -131,7 +131,11 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       signal,
       work: async (due) => {
         // Reopen the store to reload the bucket's credentials, because their file may have changed.
-        const current = { ...plan, store: await openStore(plan.to) };
+        const store = await openStore(plan.to).catch(async (error: unknown) => {
+          await this.#recordFailure(plan.metricsFile);
+          throw error;
+        });
+        const current = { ...plan, store };
         // Each backup has its own connections.
         const failures = await this.#backUp(current, signal, due).finally(() =>
           plan.session.close(),
@@ -141,14 +145,13 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
           this.terminal.error(`the backup was saved, but a later step failed: ${reason}\n`);
         }
       },
-      onFailure: async (error, retryMillis) => {
+      onFailure: (error, retryMillis) => {
         const next =
           retryMillis === undefined ? 'as scheduled' : `in ${formatGoMillis(retryMillis)}`;
         const failure = backupFailure(error);
         const hint = failure instanceof CommandFailure && failure.hint ? `${failure.hint}\n` : '';
         const reason = errorMessage(failure);
         this.terminal.error(`the backup failed: ${reason}; the next attempt is ${next}\n${hint}`);
-        await this.#recordFailure(plan.metricsFile);
       },
       onOverdue: (running) => {
         this.terminal.error(`the backup has not ended after ${running}, and the next one is due\n`);

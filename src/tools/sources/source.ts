@@ -19,7 +19,7 @@ export const ALL_KEYS: SourceRange = { key: FROM_KEY_END, rangeEnd: FROM_KEY_END
 export { prefixRange } from '../../base/key-range.js';
 
 /** Returns the rest of a range after `key`. */
-export function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
+function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
   return { key: Buffer.concat([key, FROM_KEY_END]), rangeEnd };
 }
 

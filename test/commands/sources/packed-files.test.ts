@@ -222,6 +222,14 @@ describe.each([SnapshotRestore, BackupRestore])('$name', (command) => {
     expect(await readdir(volume)).toEqual(['lost+found', 'member']);
   });
 
+  it.each(['table', 'fields'])(
+    'restores with -w %s, for which it has no output',
+    async (format) => {
+      const argv = [at('s.db'), `--data-dir=${await tempDir()}`, `-w=${format}`];
+      expect((await runCommand(command, argv)).exitCode).toBe(0);
+    },
+  );
+
   it('warns about an alarm that comes along', async () => {
     const directory = await tempDir();
     await cluster.client.maintenance.alarm({ action: 1, memberID: 1n, alarm: 1 });

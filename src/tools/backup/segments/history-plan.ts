@@ -63,12 +63,16 @@ export function rivalOf(
   chosen: Chain,
   revision: number,
 ): Chain | undefined {
-  const isRelated = (other: Chain) =>
-    lineageOf(chains, other).includes(chosen) || lineageOf(chains, chosen).includes(other);
+  const start = chains.indexOf(chosen);
+  const restored = chains.findIndex((chain, at) => {
+    const before = chains[at - 1];
+    return at > start && before !== undefined && isRestoredBetween(before, chain);
+  });
+  const related = new Set(lineageOf(chains, chains.at(restored < 0 ? -1 : restored - 1) ?? chosen));
   return chains.findLast(
     (other) =>
       other.manifest.compactRevision <= revision &&
       revision <= other.end.revision &&
-      !isRelated(other),
+      !related.has(other),
   );
 }
