@@ -16,7 +16,7 @@ jobs:
   checks:
     name: Node ${{ matrix.node }}
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -39,6 +39,10 @@ jobs:
         with:
           go-version-file: test/support/s3-server/go.mod
           cache-dependency-path: test/support/s3-server/go.sum
+      # .ci/run installs Kubernetes with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       # The scenarios of etcd's Raft library are not in this repository, so the tests in test/raft
       # that replay them are skipped.
       - run: .ci/run --without-raft-scenarios

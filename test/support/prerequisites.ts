@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
+import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { hasRealEtcd, isRealSince, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
 import { SHARED_DIRECTORY } from './shared.js';
@@ -12,7 +13,7 @@ declare global {
   var notesOfTestRun: Set<string> | undefined;
 }
 
-/** The tiers that need neither a real etcd nor an S3 server. */
+/** The tiers that need no real etcd, Kubernetes or S3 server. */
 const SELF_CONTAINED: readonly string[] = ['unit', 'simulation', 'smoke'] satisfies Tier[];
 /** Programs that a few tests run. */
 const OPTIONAL_PROGRAMS = ['age', 'faketime', 'fish', 'ssh-keygen', 'tmux', 'zip', 'zsh', 'zstd'];
@@ -39,6 +40,11 @@ function missingServers(): string[] {
     );
   } else if (!isRealSince(7)) {
     notes.push(`tests that need a newer real etcd: ${REAL_ETCD} is older than 3.7`);
+  }
+  if (!hasKubernetes) {
+    notes.push(
+      `tests with a real Kubernetes: there is no ${missingKubernetesPrograms[0]}. conda-forge has kubernetes-server, kubernetes-client and kubernetes-helm; name their directory in ETCDKIT_KUBERNETES_BIN_DIR`,
+    );
   }
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   return notes;
