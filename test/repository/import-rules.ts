@@ -73,6 +73,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'protocol/tls/server',
     'storage',
     'member',
+    'client',
     'tools/backup',
     'server/peers',
     'server/services',

@@ -3,49 +3,14 @@ import type { Logger } from '../../base/logger.js';
 import type { Timer } from '../../base/platform/time/clock.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
-import { loadKeyPair } from '../../protocol/tls/key-pair.js';
-import { readNamed } from '../../protocol/tls/server/certificate-source.js';
 import { parseCertificate } from '../../protocol/tls/x509/certificate.js';
 import { pemBlocks } from '../../protocol/tls/x509/pem.js';
-import { parseTrustedCertificates } from '../../protocol/tls/x509/trusted-certificates.js';
-import { nodePlatform } from '../platform.js';
 import type { GrpcProxyFlags } from './grpc-proxy-flags.js';
 
 /** How long a client's call may wait for a member before it fails with the code Unavailable. */
 const CONNECT_WAIT_MILLIS = 2000;
 /** Time limit for the request that updates the endpoints. */
 const SYNC_MILLIS = 5000;
-
-/**
- * The TLS files and settings that the proxy uses to identify itself and to verify the other side.
- */
-export interface TlsFiles {
-  readonly cert: string;
-  readonly key: string;
-  readonly ca: string;
-  readonly insecureSkipVerify: boolean;
-}
-
-/**
- * Reads the TLS options of a client; undefined if there are none.
- * @throws Error with Go's text
- */
-export async function readTlsFiles(files: TlsFiles): Promise<ClientTlsOptions | undefined> {
-  const { cert, key, ca, insecureSkipVerify } = files;
-  if (cert === '' && key === '' && ca === '' && !insecureSkipVerify) return undefined;
-  if ((cert === '') !== (key === '')) {
-    throw new Error(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
-  }
-  const read = (path: string): Promise<Buffer> => readNamed(nodePlatform.readConfigFile, path);
-  const authorities = ca === '' ? undefined : await read(ca);
-  if (authorities !== undefined) parseTrustedCertificates(authorities);
-  const pair = cert === '' ? undefined : loadKeyPair(await read(cert), await read(key));
-  return {
-    insecureSkipVerify,
-    ...(authorities === undefined ? {} : { ca: authorities }),
-    ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
-  };
-}
 
 /**
  * Refuses a certificate with a common name. Members would treat the common name as a user name, and

@@ -18,13 +18,9 @@ import { createRpcMetrics } from '../metrics/rpc-metrics.js';
 import { createServerMetrics } from '../metrics/server-metrics.js';
 import { nodePlatform } from '../platform.js';
 import type { PprofEndpoints } from '../profiling/pprof-endpoints.js';
+import { readTlsFiles } from '../remote-cluster.js';
 import { Namespace } from './cluster/namespace.js';
-import {
-  createClusterClient,
-  readTlsFiles,
-  refuseCommonName,
-  syncEndpoints,
-} from './cluster-client.js';
+import { createClusterClient, refuseCommonName, syncEndpoints } from './cluster-client.js';
 import { discoverServers } from './discovery.js';
 import { NewestRevision } from './grpc/kv/ordering.js';
 import { loggedMethods } from './grpc/payload-log.js';

@@ -6,18 +6,24 @@ export function commandLine(): string[] {
   return withoutPasswords(process.argv.slice(1));
 }
 
-/** Masks credentials in URLs and the values of flags whose names end with `password`. */
+/** Masks the passwords in a command line; see {@link withoutPassword}. */
 export function withoutPasswords(argv: readonly string[]): string[] {
-  return argv.map((argument, index) =>
-    /^--?[a-z-]*password$/.test(argv[index - 1] ?? '')
-      ? '***'
-      : withoutLogins(argument.replace(/^(--?[a-z-]*password)=.*/s, '$1=***')),
-  );
+  return argv.map((argument, index) => {
+    const before = argv[index - 1] ?? '';
+    if (/^--?[a-z-]*(password|user)$/.test(before)) return withoutPassword(before, argument);
+    const [, flag, value] = /^(--?[a-z-]+)=(.*)/s.exec(argument) ?? [];
+    if (flag === undefined || value === undefined) return withoutLogins(argument);
+    return `${flag}=${withoutPassword(flag, value)}`;
+  });
 }
 
-/** Returns the value of a flag or variable with passwords masked, so that it can be logged. */
+/**
+ * Returns the value of a flag or variable so that it can be logged. Masks credentials in URLs, the
+ * value if the name ends with `password`, and what follows a colon if the name ends with `user`.
+ */
 export function withoutPassword(name: string, value: string): string {
-  return /password$/i.test(name) ? '***' : withoutLogins(value);
+  if (/password$/i.test(name)) return '***';
+  return /user$/i.test(name) ? value.replace(/:.*/s, ':***') : withoutLogins(value);
 }
 
 function withoutLogins(text: string): string {
