@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The root directory of the repository, with a trailing slash. */
@@ -44,4 +44,11 @@ function byColumn(columns: readonly string[], texts: readonly string[]): Record<
 /** Returns the texts between backquotes. */
 export function codeSpans(text: string): string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code);
+}
+
+/** Returns the Markdown files at the top and below `docs`, by their paths in the repository. */
+export function manualPages(): string[] {
+  const below = readdirSync(`${ROOT}/docs`, { recursive: true, encoding: 'utf8' });
+  const pages = below.filter((path) => path.endsWith('.md')).map((path) => `docs/${path}`);
+  return ['README.md', 'CHANGELOG.md', ...pages.sort()];
 }
