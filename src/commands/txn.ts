@@ -48,7 +48,10 @@ using =, !=, < or >.`;
     }
     await this.withClient('none', async ({ client, printer }) => {
       const reader = new LineReader(utf8Stream(this.terminal.stdin));
-      const request = await readTxn(reader, this.terminal, input.flags.interactive);
+      // Scripts that call etcdctl get exactly its error.
+      const explainsEnd =
+        this.invocation.program === 'etcdkit' || this.terminal.errorIsTerminal === true;
+      const request = await readTxn(reader, this.terminal, input.flags.interactive, explainsEnd);
       this.terminal.out(printer.txn(await client.kv.txn(request)));
     });
   }

@@ -54,6 +54,19 @@ it('restores the latest backup of a directory, or a specific backup given by its
   expect(await valueIn(earlier)).toBe('first');
 });
 
+it('prints only its summary, and logs the steps with --debug', async () => {
+  const root = await tempDir();
+  const backups = join(root, 'backups');
+  await backUp(backups, 'value');
+  const restore = (...flags: string[]) =>
+    runCommand(BackupRestore, [backups, '--all-members', ...flags]);
+  const quiet = await restore(`--data-dir=${root}/quiet`);
+  expect(quiet).toMatchObject({ stderr: '', exitCode: 0 });
+  expect(quiet.stdout).toMatch(/^Restored revision \d+ for member /);
+  const logged = await restore(`--data-dir=${root}/logged`, '--debug');
+  expect(logged.stderr).toContain('restored snapshot');
+});
+
 it('restores nothing from a damaged backup', async () => {
   const root = await tempDir();
   const backups = join(root, 'backups');

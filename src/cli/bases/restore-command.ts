@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
+import type { LogLevel } from '../../base/logger.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import {
@@ -106,11 +107,16 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     logger.info('verification of persisted state successful', fields);
   }
 
+  /** The least level of the log lines that are shown. etcd's tools log each step of a restore. */
+  protected get logLevel(): LogLevel {
+    return 'info';
+  }
+
   /** etcdctl writes its log as JSON lines, and etcdutl writes it in columns. */
   #logger(): ToolLogger {
     const caller = 'snapshot/restore.ts';
     const encoder = this.invocation.program === 'etcdctl' ? [] : [consoleLine];
-    return new ToolLogger(this.terminal, 'info', undefined, caller, ...encoder);
+    return new ToolLogger(this.terminal, this.logLevel, undefined, caller, ...encoder);
   }
 }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { quoteGo } from '../../base/go-format.js';
+import type { LogLevel } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
@@ -64,6 +65,11 @@ export default class BackupRestore extends RestoreCommand {
     } finally {
       await temporary.remove();
     }
+  }
+
+  /** The summary says what was restored, so the single steps are logged only with `--debug`. */
+  protected override get logLevel(): LogLevel {
+    return this.parsedArguments.flags.debug === true ? 'info' : 'warn';
   }
 
   /** Creates one data directory, or a data directory for each member. */
