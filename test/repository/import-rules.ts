@@ -61,6 +61,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'member',
     'client',
+    'tools/kubernetes',
     'tools/offline',
   ],
   server: [

@@ -1,5 +1,12 @@
 import { readJson } from '../../base/json-value.js';
 import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-value.js';
+import { CBOR_MAGIC, readCbor } from './cbor-value.js';
+import {
+  type DecryptionKeys,
+  type Encryption,
+  encryptionOf,
+  lackOfKeys,
+} from './encrypted-value.js';
 import { typeOfKind } from './schema.js';
 import { withoutContents } from './secrets.js';
 import { typedMessage } from './typed-message.js';
@@ -8,11 +15,6 @@ import { Damage, readFields, type WireFields } from './wire-fields.js';
 
 /** The first bytes of a value that is stored as protobuf. */
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
-const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
-/** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
-const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
-/** Maximum length of the prefix of an encrypted value. */
-const MAX_ENCRYPTION_PREFIX = 1_024;
 const OPENING_BRACE = 0x7b;
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
 const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
@@ -20,12 +22,14 @@ const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
 export interface DecodeOptions {
   /** Include the contents of Secrets. By default only their sizes are shown. */
   readonly showSecrets?: boolean | undefined;
+  /** The keys of the API server's EncryptionConfiguration. */
+  readonly decryption?: DecryptionKeys | undefined;
 }
 
 /** A value that Kubernetes stored. */
 export interface DecodedValue {
-  /** The format in which the value is stored. */
-  readonly storage: 'protobuf' | 'json' | 'encrypted';
+  /** The format in which the value is stored; `encrypted` only if it was not decrypted. */
+  readonly storage: 'protobuf' | 'json' | 'cbor' | 'encrypted';
   /** Empty if the value is encrypted, or damaged before this field. */
   readonly apiVersion: string;
   /** Empty in the same cases as `apiVersion`. */
@@ -38,6 +42,10 @@ export interface DecodedValue {
   readonly object: PlainObject;
   /** What is wrong with a damaged value, and where: `truncated field at byte 120`. */
   readonly damage?: string | undefined;
+  /** How the value is encrypted, whether or not it was decrypted. */
+  readonly encryption?: Encryption | undefined;
+  /** Why an encrypted value was not decrypted. Names from the value are escaped. */
+  readonly notDecrypted?: string | undefined;
 }
 
 /**
@@ -52,7 +60,11 @@ export function decodeValue(
   options: DecodeOptions = {},
 ): DecodedValue | undefined {
   const hasSecretKey = SECRET_KEY.test(Buffer.from(key).toString('latin1'));
-  const decoded = decode(value, hasSecretKey);
+  const encryption = encryptionOf(value);
+  const decoded =
+    encryption === undefined
+      ? decode(value, hasSecretKey)
+      : decodeEncrypted(key, value, encryption, options, hasSecretKey);
   if (decoded === undefined || options.showSecrets === true) return decoded;
   const { kind, storage, object } = decoded;
   const isSecret = storage !== 'encrypted' && (kind === 'Secret' || hasSecretKey);
@@ -61,7 +73,7 @@ export function decodeValue(
 
 function decode(value: Buffer, hasSecretKey: boolean): DecodedValue | undefined {
   if (startsWith(value, PROTOBUF_MAGIC)) return decodeEnvelope(value);
-  if (startsWith(value, ENCRYPTION_MAGIC)) return decodeEncrypted(value);
+  if (startsWith(value, CBOR_MAGIC)) return decodeCbor(value, hasSecretKey);
   return value[0] === OPENING_BRACE ? decodeJson(value, hasSecretKey) : undefined;
 }
 
@@ -116,14 +128,31 @@ function decodeJson(value: Buffer, hasSecretKey = false): DecodedValue | undefin
   return { storage: 'json', apiVersion, kind, object, damage };
 }
 
-function decodeEncrypted(value: Buffer): DecodedValue {
-  const prefix = value.toString('latin1', 0, MAX_ENCRYPTION_PREFIX);
-  const [, provider = '', version = '', key = ''] = ENCRYPTED.exec(prefix) ?? [];
-  const encrypted = plainObject([
-    ['provider', provider],
-    ['version', version],
-    ['key', key],
-  ]);
-  const object = plainObject([['encrypted', encrypted]]);
-  return { storage: 'encrypted', apiVersion: '', kind: '', object };
+/**
+ * Other programs write CBOR, too. A value that cannot be read is therefore taken for an object only
+ * if it may be a Secret, whose contents must stay hidden.
+ */
+function decodeCbor(value: Buffer, hasSecretKey: boolean): DecodedValue | undefined {
+  const object = readCbor(value);
+  const { apiVersion, kind } = object ?? {};
+  if (object !== undefined && typeof apiVersion === 'string' && typeof kind === 'string') {
+    return { storage: 'cbor', apiVersion, kind, object };
+  }
+  if (!hasSecretKey || object !== undefined) return undefined;
+  const damage = 'the CBOR cannot be read';
+  return { storage: 'cbor', apiVersion: '', kind: '', object: plainObject([]), damage };
+}
+
+function decodeEncrypted(
+  key: Uint8Array,
+  value: Buffer,
+  encryption: Encryption,
+  { decryption }: DecodeOptions,
+  hasSecretKey: boolean,
+): DecodedValue {
+  const result = decryption?.decrypt(key, value, (plain) => decode(plain, hasSecretKey));
+  if (typeof result === 'object') return { ...result, encryption };
+  const object = plainObject([['encrypted', plainObject(Object.entries(encryption))]]);
+  const notDecrypted = result ?? lackOfKeys(encryption);
+  return { storage: 'encrypted', apiVersion: '', kind: '', object, encryption, notDecrypted };
 }

@@ -1,3 +1,5 @@
+import { directoryOf, resourceAt } from './object-key.js';
+
 /**
  * Matches directory names that API servers use below their prefix and that other programs rarely
  * use. A prefix with several such directories belongs to an API server.
@@ -33,15 +35,6 @@ const MAX_CANDIDATES = 1_000;
 /** Matches the default prefix `/registry/`, even when it is nested, as in `/cluster1/registry/`. */
 const DEFAULT_PREFIX = /^(?:.*?\/)?registry\//;
 
-/** Maps a directory to its resource in the cases where their names differ. */
-const RESOURCES: ReadonlyMap<string, string> = new Map([
-  ['controllers', 'replicationcontrollers'],
-  ['ingress', 'ingresses'],
-  ['minions', 'nodes'],
-  ['services/endpoints', 'endpoints'],
-  ['services/specs', 'services'],
-]);
-
 /**
  * Determines which Kubernetes resource a key belongs to. API servers store their objects under
  * PREFIX/RESOURCE/… and PREFIX/GROUP/RESOURCE/…, where the prefix is `/registry` unless a flag
@@ -67,11 +60,8 @@ export class RegistryKeys {
    */
   resourceOf(key: string): string | undefined {
     const prefix = this.#prefixOf(key);
-    if (prefix === undefined) return undefined;
-    const [first = '', second, ...names] = key.slice(prefix.length).split('/');
-    if (first === '' || second === undefined) return undefined;
-    if (first.includes('.')) return names.length === 0 ? undefined : `${second}.${first}`;
-    return RESOURCES.get(`${first}/${second}`) ?? RESOURCES.get(first) ?? first;
+    const directory = prefix === undefined ? undefined : directoryOf(key, prefix);
+    return directory === undefined ? undefined : resourceAt(directory);
   }
 
   #prefixOf(key: string): string | undefined {

@@ -14,7 +14,7 @@ const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 
 /**
  * Converts a message to the JSON form that Kubernetes uses for its type. Unknown fields are
- * appended, with their field numbers as names.
+ * appended, with their field numbers as names, unless they are empty.
  */
 export function typedMessage(type: string, message: Buffer, damage: Damage): PlainObject {
   return plainObject(members(type, message, damage, MAX_DEPTH));
@@ -46,8 +46,16 @@ function members(
 function unknownMembers(found: WireFields, fields: readonly Field[]): [string, PlainValue][] {
   const known = new Set(fields.map(({ number }) => number));
   return [...found]
-    .filter(([number]) => !known.has(number))
+    .filter(([number, values]) => !known.has(number) && !values.every(isEmpty))
     .map(([number, values]) => [String(number), untypedValues(values)]);
+}
+
+/**
+ * Kubernetes writes fields that are not set, too. So the objects of an older release have an empty
+ * value for each field that has been removed since, such as `clusterName`.
+ */
+function isEmpty(value: WireValue): boolean {
+  return typeof value === 'bigint' ? value === 0n : value.length === 0;
 }
 
 /** Follows the rules of Go's JSON package for `omitempty` and `omitzero`. */

@@ -1,0 +1,19 @@
+import type { DecryptionKeys } from '../../tools/kubernetes/encrypted-value.js';
+import {
+  EncryptionConfigError,
+  parseEncryptionConfig,
+} from '../../tools/kubernetes/encryption-config.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { readConfigFile } from './config-file.js';
+
+/** @throws CommandFailure */
+export async function readEncryptionConfig(path: string): Promise<DecryptionKeys> {
+  const text = await readConfigFile(path);
+  try {
+    return parseEncryptionConfig(text);
+  } catch (error) {
+    if (!(error instanceof EncryptionConfigError)) throw error;
+    const message = `${path} is no valid EncryptionConfiguration: ${error.message}`;
+    throw new CommandFailure(ExitCode.Error, message, { cause: error });
+  }
+}

@@ -1,0 +1,115 @@
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownKey } from '../../base/shown-key.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import type { Selection } from '../../tools/kubernetes/object-selector.js';
+import type { Resource } from '../../tools/kubernetes/resources.js';
+import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
+import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+
+const NOT_EMPTY = { mayBeEmpty: false };
+
+/** The flags that select Kubernetes objects. */
+export const SELECTION_FLAGS = {
+  namespace: valueFlag('strings', '', 'only these Kubernetes namespaces and their objects', {
+    ...NOT_EMPTY,
+    short: 'n',
+  }),
+  kind: valueFlag(
+    'strings',
+    '',
+    'only Kubernetes objects of these kinds, spelled as for kubectl',
+    NOT_EMPTY,
+  ),
+  name: valueFlag('strings', '', 'only Kubernetes objects with these names', NOT_EMPTY),
+  'registry-prefix': valueFlag(
+    'string',
+    '',
+    "the API server's --etcd-prefix (default: /registry, or the one that has namespaces)",
+    NOT_EMPTY,
+  ),
+};
+
+export type SelectionValues = FlagValues<typeof SELECTION_FLAGS>;
+
+/** The selection of all objects. */
+export const ALL_OBJECTS: Selection = {
+  namespaces: [],
+  kinds: [],
+  names: [],
+  registryPrefix: undefined,
+};
+
+/** Returns the selection, or undefined if none of the flags is set. */
+export function selectionOf(flags: SelectionValues): Selection | undefined {
+  const { namespace: namespaces, kind: kinds, name: names } = flags;
+  const registryPrefix = flags['registry-prefix'] || undefined;
+  const isSet = namespaces.length + kinds.length + names.length > 0 || registryPrefix !== undefined;
+  return isSet ? { namespaces, kinds, names, registryPrefix } : undefined;
+}
+
+/** Returns the flags that make a selection, as words of a command line. */
+export function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
+  const values = {
+    namespace: namespaces.join(),
+    kind: kinds.join(),
+    name: names.join(),
+    'registry-prefix': registryPrefix ?? '',
+  };
+  return Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, value] : []));
+}
+
+/** Returns the keys that must be readable to find the objects of a selection. */
+export function selectionScope({ registryPrefix }: Selection): SourceRange {
+  if (!registryPrefix?.startsWith('/')) return ALL_KEYS;
+  return prefixRange(Buffer.from(registryPrefix.replace(/\/?$/, '/')));
+}
+
+/**
+ * Finds the keys of a selection in some states, see `selectKeys`.
+ * @throws CommandFailure if there are several registries
+ */
+export async function findSelectedKeys(
+  states: readonly ReadState[],
+  selection: Selection,
+  options: DecodeOptions = {},
+  defined: readonly Resource[] = [],
+): Promise<SelectedKeys> {
+  const tools = await import('../../tools/sources/selected-objects.js');
+  try {
+    return await tools.selectKeys(states, selection, options, defined);
+  } catch (error) {
+    throw error instanceof tools.SeveralRegistriesError ? severalRegistries(error.prefixes) : error;
+  }
+}
+
+export function severalRegistries(prefixes: readonly string[]): CommandFailure {
+  const names = prefixes.map((prefix) => shownKey(Buffer.from(prefix))).join(', ');
+  return badArguments(`there are several Kubernetes registries: ${names}`, {
+    hint: '--registry-prefix chooses one',
+  });
+}
+
+/** @throws CommandFailure if a kind is unknown, so that a typing error in a list does not pass */
+export function requireKnownKinds({ unknownKinds }: Pick<SelectedKeys, 'unknownKinds'>): void {
+  if (unknownKinds.length === 0) return;
+  throw badArguments(`unknown --kind ${unknownKinds.map(shellWord).join()}`, {
+    hint: 'it is neither built into Kubernetes nor a custom resource here; "etcdkit data du --by kind" lists the kinds',
+  });
+}
+
+/**
+ * Returns the failure for a selection that matches nothing.
+ * @param where completes the sentence: `in backup.db at revision 17`
+ */
+export function nothingSelected(
+  { selection, prefix }: Pick<SelectedKeys['selector'], 'selection' | 'prefix'>,
+  where: string,
+  hint?: string,
+): CommandFailure {
+  const words = selectionWords({ ...selection, registryPrefix: undefined }).map(shellWord);
+  const verb = words.length === 0 ? 'is' : `matches ${words.join(' ')}`;
+  const message = `no Kubernetes object under ${shownKey(Buffer.from(prefix))} ${verb} ${where}`;
+  return new CommandFailure(ExitCode.Error, message, hint === undefined ? {} : { hint });
+}

@@ -1,0 +1,66 @@
+import { shownKey } from '../../base/shown-key.js';
+import { Damage, readFields } from './wire-fields.js';
+
+const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
+/** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
+const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
+/** Maximum length of the prefix of an encrypted value. */
+const MAX_ENCRYPTION_PREFIX = 1_024;
+/** The number of the field `keyID` in the message that KMS v2 stores. */
+const KMS_KEY_ID = 2;
+
+/** What an encrypted value tells about its encryption. */
+export interface Encryption {
+  readonly provider: string;
+  readonly version: string;
+  /** The name of the key, or of the KMS plugin. */
+  readonly key: string;
+  /** Only with KMS v2: the id of the key in the key management service. */
+  readonly keyID?: string;
+}
+
+/** The keys of an API server's EncryptionConfiguration. */
+export interface DecryptionKeys {
+  /**
+   * Decrypts a value and returns what `read` makes of the plain text, or else the reason why the
+   * value cannot be decrypted.
+   * @param key the value's key, which `aesgcm` authenticates
+   * @param read returns undefined for a text that is no object. Only this reveals a wrong key of
+   * `aescbc`.
+   */
+  decrypt<T extends object>(
+    key: Uint8Array,
+    value: Buffer,
+    read: (plain: Buffer) => T | undefined,
+  ): T | string;
+  /** Describes the first value for which the keys were missing or wrong, if there was one. */
+  readonly firstFailure: string | undefined;
+}
+
+/** Returns undefined if a value is not encrypted. */
+export function encryptionOf(value: Buffer): Encryption | undefined {
+  if (!value.subarray(0, ENCRYPTION_MAGIC.length).equals(ENCRYPTION_MAGIC)) return undefined;
+  const prefix = value.toString('latin1', 0, MAX_ENCRYPTION_PREFIX);
+  const [found = '', provider = '', version = '', name = ''] = ENCRYPTED.exec(prefix) ?? [];
+  const encryption = { provider, version, key: Buffer.from(name, 'latin1').toString() };
+  if (provider !== 'kms' || version !== 'v2') return encryption;
+  const damage = new Damage(value);
+  const fields = readFields(value.subarray(found.length + 1), damage);
+  const id = fields.get(KMS_KEY_ID)?.at(-1);
+  const isRead = Buffer.isBuffer(id) && damage.text === undefined;
+  return isRead ? { ...encryption, keyID: id.toString() } : encryption;
+}
+
+/** Returns `the aescbc key key1`, with the names escaped. */
+export function keyText({ provider, key }: Encryption): string {
+  const name = shownKey(Buffer.from(key));
+  if (provider === 'kms') return `the KMS plugin ${name}`;
+  return `the ${shownKey(Buffer.from(provider, 'latin1'))} key ${name}`;
+}
+
+/** Says why a value cannot be decrypted without a configuration, or with any if it is from KMS. */
+export function lackOfKeys(encryption: Encryption): string {
+  return encryption.provider === 'kms'
+    ? `only ${keyText(encryption)} can decrypt it`
+    : `it needs ${keyText(encryption)}; --encryption-provider-config names the file with the keys`;
+}

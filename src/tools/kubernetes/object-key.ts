@@ -1,0 +1,56 @@
+import { builtInAt } from './resources.js';
+
+/** The prefix under which an API server stores its objects, unless `--etcd-prefix` changes it. */
+export const DEFAULT_REGISTRY_PREFIX = '/registry/';
+
+/** Directories with an API server's own records, which its API does not serve. */
+const INTERNAL_DIRECTORIES = new Set(['masterleases', 'peerserverleases', 'ranges']);
+
+/** What the key of a Kubernetes object tells about it. */
+export interface ObjectKey {
+  /** The part of the key between the prefix and the namespace or name: `services/specs`. */
+  readonly directory: string;
+  /** The resource as kubectl accepts it: `services`, `widgets.example.com`. */
+  readonly resource: string;
+  /** Empty for a cluster-wide object. */
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/**
+ * Parses `PREFIX/DIRECTORY/[NAMESPACE/]NAME`. Returns undefined for the keys of anything else than
+ * objects, such as the API server's bitmap of allocated ports.
+ * @param prefix ends with a slash
+ */
+export function parseObjectKey(key: string, prefix: string): ObjectKey | undefined {
+  const directory = directoryOf(key, prefix);
+  if (directory === undefined || INTERNAL_DIRECTORIES.has(directory)) return undefined;
+  const names = key.slice(prefix.length + directory.length + 1).split('/');
+  if (names.length > 2 || names.includes('')) return undefined;
+  const [name = '', namespace = ''] = names.reverse();
+  return { directory, resource: resourceAt(directory), namespace, name };
+}
+
+/**
+ * Returns the directory of a key: `pods`, or two parts as in `example.com/widgets` and
+ * `services/specs`. Undefined if the key is in none.
+ */
+export function directoryOf(key: string, prefix: string): string | undefined {
+  if (!key.startsWith(prefix)) return undefined;
+  const [first = '', second, third] = key.slice(prefix.length).split('/', 3);
+  if (first === '' || second === undefined) return undefined;
+  if (first.includes('.')) return third === undefined ? undefined : `${first}/${second}`;
+  const isNested = third !== undefined && builtInAt(`${first}/${second}`) !== undefined;
+  return isNested ? `${first}/${second}` : first;
+}
+
+/** Returns the resource that is stored in a directory, as kubectl accepts it. */
+export function resourceAt(directory: string): string {
+  const [first = '', second] = directory.split('/');
+  return first.includes('.') ? `${second}.${first}` : (builtInAt(directory)?.plural ?? first);
+}
+
+/** Returns `RESOURCE NAMESPACE/NAME`, for messages. The text is not escaped. */
+export function objectText({ resource, namespace, name }: ObjectKey): string {
+  return `${resource} ${namespace === '' ? '' : `${namespace}/`}${name}`;
+}

@@ -1,0 +1,188 @@
+import { prefixEnd } from '../../base/key-range.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../kubernetes/decode-value.js';
+import { DEFINITIONS_DIRECTORY, definedResource } from '../kubernetes/definitions.js';
+import { DEFAULT_REGISTRY_PREFIX, directoryOf, type ObjectKey } from '../kubernetes/object-key.js';
+import {
+  hasCustomKinds,
+  ObjectSelector,
+  prefixSpellings,
+  type Selection,
+} from '../kubernetes/object-selector.js';
+import type { Resource } from '../kubernetes/resources.js';
+import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
+
+/** Number of keys that are read to find the next directories. */
+const PROBE_KEYS = 100;
+/** Maximum number of directories in which a registry is looked for. */
+const MAX_SEARCHED_DIRECTORIES = 200;
+/** Maximum number of slashes in a registry prefix that is found. */
+const MAX_PREFIX_DEPTH = 4;
+
+/** A source at a revision; by default the current one. */
+export interface ReadState {
+  readonly source: KeySource;
+  readonly revision?: number | undefined;
+}
+
+/** The keys of several API servers are in one store, and the selection names none of them. */
+export class SeveralRegistriesError extends Error {
+  override readonly name = 'SeveralRegistriesError';
+  readonly prefixes: readonly string[];
+
+  constructor(prefixes: readonly string[]) {
+    super('there are several Kubernetes registries');
+    this.prefixes = prefixes;
+  }
+}
+
+/** The keys of a selection in some sources. */
+export interface SelectedKeys {
+  readonly selector: ObjectSelector;
+  /** Sorted ranges that do not overlap. They may contain keys that `selector` does not match. */
+  readonly ranges: readonly SourceRange[];
+  /** The kinds, as typed, that are not built in, and of which no state has a definition or a key. */
+  readonly unknownKinds: readonly string[];
+}
+
+/**
+ * Finds the registry prefix, the custom resources and the ranges that hold the selected objects in
+ * any of the states.
+ * @param defined custom resources in addition to those that the states define
+ * @throws SeveralRegistriesError
+ */
+export async function selectKeys(
+  states: readonly ReadState[],
+  selection: Selection,
+  options: DecodeOptions = {},
+  defined: readonly Resource[] = [],
+): Promise<SelectedKeys> {
+  const prefix = await findRegistryPrefix(states, selection.registryPrefix);
+  const resources = [...defined];
+  if (hasCustomKinds(selection)) {
+    for (const state of states) resources.push(...(await definitionsOf(state, prefix, options)));
+  }
+  const selector = new ObjectSelector(selection, prefix, resources);
+  const directories = new Set(selector.directories);
+  for (const state of selector.directories === undefined ? states : []) {
+    const found = directoriesOf(state, prefix, (key) => {
+      const directory = directoryOf(key, prefix);
+      return directory === undefined ? undefined : `${prefix}${directory}/`;
+    });
+    for await (const path of found) directories.add(path.slice(prefix.length, -1));
+  }
+  const starts = [...directories].flatMap((directory) => selector.prefixesIn(directory));
+  return { selector, ranges: rangesOf(starts), unknownKinds: selector.unknownKinds(directories) };
+}
+
+/** Yields the selected objects of a state in the order of their keys. */
+export async function* selectedObjects(
+  { source, revision }: ReadState & { readonly revision: number },
+  { selector, ranges }: SelectedKeys,
+): AsyncGenerator<ObjectKey & { readonly keyValue: KeyValue }> {
+  for (const range of ranges) {
+    for await (const { keyValues } of keyPages(source, { range, revision })) {
+      for (const keyValue of keyValues) {
+        const object = selector.select(keyValue.key);
+        if (object !== undefined) yield { ...object, keyValue };
+      }
+    }
+  }
+}
+
+/**
+ * Returns the registry prefix with a slash at its end. Unless one is typed, this is the default
+ * prefix if it has keys, and otherwise the one below which there are namespaces.
+ * @throws SeveralRegistriesError
+ */
+export async function findRegistryPrefix(
+  states: readonly ReadState[],
+  typed: string | undefined,
+): Promise<string> {
+  const [first = DEFAULT_REGISTRY_PREFIX, ...others] =
+    typed === undefined ? [] : prefixSpellings(typed);
+  for (const prefix of [first, ...others]) {
+    for (const state of states) if (await hasKeys(state, prefix)) return prefix;
+  }
+  for (const state of typed === undefined ? states : []) {
+    const found = await searchRegistries(state);
+    if (found.length > 1) throw new SeveralRegistriesError(found);
+    if (found[0] !== undefined) return found[0];
+  }
+  return first;
+}
+
+/** Searches the directories breadth first. */
+async function searchRegistries(state: ReadState): Promise<string[]> {
+  const found: string[] = [];
+  const queue = [''];
+  for (const parent of queue) {
+    if (parent !== '' && (await hasKeys(state, `${parent}namespaces/`))) {
+      found.push(parent);
+      continue;
+    }
+    if (parent.split('/').length > MAX_PREFIX_DEPTH) continue;
+    const childOf = (key: string) => key.slice(0, key.indexOf('/', parent.length) + 1) || undefined;
+    for await (const child of directoriesOf(state, parent, childOf)) {
+      if (queue.length >= MAX_SEARCHED_DIRECTORIES) break;
+      queue.push(child);
+    }
+  }
+  return found;
+}
+
+async function hasKeys({ source, revision }: ReadState, prefix: string): Promise<boolean> {
+  const range = prefixRange(Buffer.from(prefix));
+  return (await source.page({ range, revision, limit: 1, keysOnly: true })).keyValues.length > 0;
+}
+
+/**
+ * Yields the directories below a prefix, and skips the keys in them.
+ * @param pathOf returns the beginning of a key up to the slash after its directory
+ */
+async function* directoriesOf(
+  { source, revision }: ReadState,
+  prefix: string,
+  pathOf: (key: string) => string | undefined,
+): AsyncGenerator<string> {
+  let last: string | undefined;
+  let range: SourceRange | undefined = prefixRange(Buffer.from(prefix));
+  while (range !== undefined) {
+    const page = await source.page({ range, revision, limit: PROBE_KEYS, keysOnly: true });
+    for (const { key } of page.keyValues) {
+      const path = pathOf(key.toString());
+      if (path !== undefined && path !== last) yield path;
+      last = path;
+    }
+    range = page.rest;
+    // A directory that is not UTF-8 has no name to skip by.
+    if (range === undefined || last === undefined || last.includes('\ufffd')) continue;
+    range = { ...range, key: prefixEnd(Buffer.from(last)) };
+  }
+}
+
+async function definitionsOf(
+  { source, revision }: ReadState,
+  prefix: string,
+  options: DecodeOptions,
+): Promise<Resource[]> {
+  const resources: Resource[] = [];
+  const range = prefixRange(Buffer.from(`${prefix}${DEFINITIONS_DIRECTORY}/`));
+  // A definition may have more than a megabyte.
+  for await (const { keyValues } of keyPages(source, { range, revision, firstPage: 4 })) {
+    resources.push(
+      ...keyValues.flatMap(({ key, value }) => definedResource(key, value, options) ?? []),
+    );
+  }
+  return resources;
+}
+
+/** Returns the ranges of prefixes in order, without those that lie within another. */
+function rangesOf(prefixes: readonly string[]): SourceRange[] {
+  const ranges: SourceRange[] = [];
+  for (const prefix of prefixes.map((text) => Buffer.from(text)).sort(Buffer.compare)) {
+    const end = ranges.at(-1)?.rangeEnd;
+    if (end === undefined || prefix.compare(end) >= 0) ranges.push(prefixRange(prefix));
+  }
+  return ranges;
+}
