@@ -53,6 +53,11 @@ export interface BulkWriteOptions {
   readonly lease: Pick<LeaseClient, 'timeToLive'>;
   /** Whether a key whose lease is gone is written without a lease. By default it is skipped. */
   readonly dropsLostLeases?: boolean | undefined;
+  /**
+   * Called once for each lease that the server lacks, even in a dry run. Returns true if it has
+   * granted the lease, so that the keys can be written with it.
+   */
+  readonly supplyLease?: ((id: bigint) => Promise<boolean>) | undefined;
   /** Whether to only determine the results, without writing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
@@ -169,7 +174,7 @@ class BulkWriter {
    * @param again whether to ask again about leases that existed before
    */
   async #askForLeases(batch: readonly GuardedWrite[], again: boolean): Promise<boolean> {
-    const { lease, callOptions } = this.#options;
+    const { lease, callOptions, supplyLease } = this.#options;
     const ids = new Set(batch.map(({ content }) => content?.lease ?? 0n));
     const asked = [...ids].filter((ID) => {
       const exists = this.#leases.get(ID);
@@ -178,8 +183,10 @@ class BulkWriter {
     const found = await Promise.all(
       asked.map(async (ID) => {
         const { TTL } = await lease.timeToLive({ ID }, callOptions?.());
-        this.#leases.set(ID, TTL >= 0);
-        return TTL >= 0;
+        // A lease that ends while the keys are written stays ended.
+        const exists = TTL >= 0 || (!this.#leases.has(ID) && (await supplyLease?.(ID)) === true);
+        this.#leases.set(ID, exists);
+        return exists;
       }),
     );
     return found.includes(false);

@@ -18,6 +18,7 @@ const FLAGS = {
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
   ...WRITE_FLAGS,
+  'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
   ...SOURCE_FLAGS,
   rev: {
     ...SOURCE_FLAGS.rev,
@@ -60,6 +61,9 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     if (state.revision === undefined && flags.from === '') {
       throw badArguments('undelete needs --rev: the revision before the deletion');
     }
+    if (flags['with-leases'] && (flags.from === '' || flags['without-leases'])) {
+      throw badArguments('--with-leases needs --from, and excludes --without-leases');
+    }
     const format = this.requireFormat('simple', 'json');
     const range = keyRange(key, end, {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
@@ -90,7 +94,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           kept++;
         },
       });
-      const counts = await writeKeys(writes, session, this.terminal, flags);
+      const leaseSource = flags['with-leases'] ? other : undefined;
+      const counts = await writeKeys(writes, session, this.terminal, flags, leaseSource);
       counts.newer += kept;
       const done = flags['dry-run'] ? 'would be restored' : 'restored';
       await this.write(format === 'json' ? countsJson(counts) : countsText(counts, done));

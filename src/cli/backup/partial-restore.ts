@@ -12,6 +12,7 @@ import {
 import { isRestored, restoreKeys } from '../../tools/backup/partial/restore-keys.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { DatabaseSource } from '../../tools/sources/database-source.js';
+import { LeaseCopies } from '../../tools/sources/lease-copies.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -33,6 +34,8 @@ const SIGNS: Readonly<Record<DifferenceKind, string>> = {
 export interface PutBackOptions {
   readonly snapshot: RecoveredSnapshot;
   readonly flags: BackupRestoreFlags;
+  /** The names of the flags on the command line. */
+  readonly given: ReadonlySet<string>;
   readonly session: Session;
   /** A temporary directory. */
   readonly directory: string;
@@ -72,9 +75,13 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
         keyDifferences(stored, { source: cluster, revision: shownRevision }, range);
       const refused = await showDifferences(differences(), options);
       if (flags['dry-run']) return;
-      const failed = await writeKeys(differences(), options, {
+      const leases = carriesLeases(options, header?.clusterId ?? 0n)
+        ? new LeaseCopies(backup, { lease: client.lease, callOptions })
+        : undefined;
+      const failed = await writeKeys(differences(), options, leases, {
         kv: client.kv,
         lease: client.lease,
+        supplyLease: leases?.supply,
         callOptions,
         dropsLostLeases: flags['without-leases'],
         overwrites: flags.overwrite,
@@ -89,6 +96,17 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       await backup.close();
     }
   });
+}
+
+/**
+ * A lease that the backup's own cluster lacks has ended, and its keys with it. Another cluster has
+ * never had the lease. Proxies may leave the cluster id out.
+ */
+function carriesLeases({ snapshot, flags, given }: PutBackOptions, clusterId: bigint): boolean {
+  if (given.has('with-leases') || flags['without-leases']) return flags['with-leases'];
+  const { manifest } = snapshot;
+  if (manifest === undefined || clusterId === 0n) return false;
+  return manifest.clusterId.padStart(16, '0') !== clusterId.toString(16).padStart(16, '0');
 }
 
 /** Prints the differences. Returns the number of conflicting keys that will not be restored. */
@@ -123,9 +141,11 @@ async function showDifferences(
 async function writeKeys(
   differences: AsyncIterable<KeyDifference>,
   { isJson, write }: PutBackOptions,
+  leases: LeaseCopies | undefined,
   options: Parameters<typeof restoreKeys>[1],
 ): Promise<number> {
   const counts: Record<WriteResult, number> = { written: 0, unchanged: 0, newer: 0, 'no-lease': 0 };
+  const lost = leases ? 'has ended' : 'has ended or is unknown here (see --with-leases)';
   for await (const outcomes of restoreKeys(differences, options)) {
     const lines: string[] = [];
     for (const { write: written, result } of outcomes) {
@@ -133,14 +153,16 @@ async function writeKeys(
       const key = quoteGo(written.key);
       if (isJson) continue;
       if (result === 'newer') lines.push(`! ${key} was changed meanwhile`);
-      if (result === 'no-lease') lines.push(`! ${key} had a lease that has ended`);
+      if (result === 'no-lease') lines.push(`! ${key} had a lease that ${lost}`);
     }
     if (lines.length > 0) await write(`${lines.join('\n')}\n`);
   }
   const { written, newer, 'no-lease': endedLease } = counts;
+  const result = { written, changedMeanwhile: newer, endedLease, granted_leases: leases?.granted };
+  if (!isJson && leases?.granted) await write(`leases granted: ${leases.granted}\n`);
   await write(
     isJson
-      ? `${JSON.stringify({ result: { written, changedMeanwhile: newer, endedLease } })}\n`
+      ? `${JSON.stringify({ result })}\n`
       : `${written} ${written === 1 ? 'key' : 'keys'} put back or deleted\n`,
   );
   return newer + endedLease;

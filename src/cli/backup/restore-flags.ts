@@ -29,6 +29,9 @@ const PARTIAL_FLAGS = {
   'all-keys': boolFlag('with --into: put back all keys, instead of those of --prefix'),
   'dry-run': boolFlag('with --into: only show the differences'),
   overwrite: boolFlag('with --into: also replace values that may be newer than the backup'),
+  'with-leases': boolFlag(
+    "with --into: grant the backup's leases that the cluster lacks (default: if the backup is of another cluster)",
+  ),
   'without-leases': boolFlag('with --into: put back keys whose lease has ended, without a lease'),
   'delete-created': boolFlag('with --into: also delete keys that were created since the backup'),
 };
@@ -58,6 +61,9 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
     if (other !== undefined) throw badArguments(`--into excludes --${other}`);
     if (given.has('prefix') === flags['all-keys']) {
       throw badArguments('--into needs the --prefix of the keys to put back, or else --all-keys');
+    }
+    if (flags['with-leases'] && flags['without-leases']) {
+      throw badArguments('--with-leases excludes --without-leases');
     }
     const destroys = flags.overwrite || flags['delete-created'];
     if (given.has('prefix') && flags.prefix === '' && destroys && !flags['dry-run']) {

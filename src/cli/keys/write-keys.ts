@@ -1,6 +1,8 @@
 import { boolFlag, type FlagValues } from '../../base/flags/declaration.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../client/bulk-write.js';
+import { LeaseCopies } from '../../tools/sources/lease-copies.js';
+import type { KeySource } from '../../tools/sources/source.js';
 import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure } from '../exit.js';
 import { JsonObject } from '../printers/go-json.js';
@@ -17,10 +19,14 @@ export const WRITE_FLAGS = {
 };
 
 /** Number of keys for each write result. */
-export type WriteCounts = Record<WriteResult, number>;
+export interface WriteCounts extends Record<WriteResult, number> {
+  /** Number of leases that were granted; undefined if no leases are carried. */
+  grantedLeases?: number | undefined;
+}
 
 /**
  * Writes keys with {@link bulkWrite}, shows the progress, and counts the results.
+ * @param leaseSource if given, its leases are granted where the cluster lacks them
  * @throws the error of a failed call or, if some keys were already written, a CommandFailure whose
  *   hint says how many
  */
@@ -29,6 +35,7 @@ export async function writeKeys(
   session: Session,
   terminal: Terminal,
   flags: FlagValues<typeof WRITE_FLAGS>,
+  leaseSource?: KeySource,
 ): Promise<WriteCounts> {
   const counts: WriteCounts = { written: 0, unchanged: 0, newer: 0, 'no-lease': 0 };
   const { kv, lease } = await session.client();
@@ -40,12 +47,13 @@ export async function writeKeys(
     dropsLostLeases: flags['without-leases'],
     callOptions: () => session.deadline(),
   };
+  const leases = leaseSource && new LeaseCopies(leaseSource, options);
   try {
-    for await (const outcomes of bulkWrite(writes, options)) {
+    for await (const outcomes of bulkWrite(writes, { ...options, supplyLease: leases?.supply })) {
       for (const { result } of outcomes) counts[result]++;
       progress.update(0, 0, keys(counts.written));
     }
-    return counts;
+    return { ...counts, grantedLeases: leases?.granted };
   } catch (error) {
     if (counts.written === 0 || flags['dry-run']) throw error;
     const { exitCode, message, cause, hint } = callFailure(error);
@@ -65,6 +73,7 @@ export function countsText(counts: WriteCounts, done: string): string {
   const { written, unchanged, newer } = counts;
   const lost = counts['no-lease'];
   const lines = [`${keys(written)} ${done}`];
+  if (counts.grantedLeases) lines.push(`leases ${done}: ${counts.grantedLeases}`);
   if (unchanged > 0) lines.push(`already as wanted: ${keys(unchanged)}`);
   if (newer > 0) lines.push(`kept because changed since: ${keys(newer)} (see --overwrite)`);
   if (lost > 0)
@@ -77,7 +86,8 @@ export function countsJson(counts: WriteCounts): string {
     .requiredNumber('written', counts.written)
     .requiredNumber('unchanged', counts.unchanged)
     .requiredNumber('newer', counts.newer)
-    .requiredNumber('without_lease', counts['no-lease']);
+    .requiredNumber('without_lease', counts['no-lease'])
+    .raw('granted_leases', counts.grantedLeases?.toString());
   return `${json}\n`;
 }
 

@@ -141,6 +141,7 @@ export default class BackupRestore extends RestoreCommand {
       await putBackKeys({
         snapshot,
         flags,
+        given,
         session,
         directory,
         isJson: isJson(this.format),

@@ -128,6 +128,11 @@ export class ClusterSource implements KeySource {
     }
   }
 
+  async leaseSeconds(ID: bigint): Promise<number | undefined> {
+    const { TTL, grantedTTL } = await this.#client.lease.timeToLive({ ID }, this.#callOptions());
+    return TTL < 0 ? undefined : grantedTTL;
+  }
+
   #watchOptions(): PastWatchOptions {
     const { timeoutMillis, deadlineMillis = 0 } = this.#callOptions();
     const callMillis = timeoutMillis ?? deadlineMillis - this.#clock.monotonicMillis();

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { etcdError } from '../../protocol/proto/errors.js';
+import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Row } from '../../storage/backend/backend.js';
 import {
@@ -152,6 +153,15 @@ export class DatabaseSource implements KeySource {
       const isWanted = revision >= first && revision <= last && isWithin(key, bounds);
       return isWanted ? changeOf(copyOf(row)) : undefined;
     }, this.#options.onProgress);
+  }
+
+  leaseSeconds(id: bigint): Promise<number | undefined> {
+    const key = Buffer.alloc(8);
+    key.writeBigInt64BE(id);
+    return this.#database.read(async (database) => {
+      const row = await (await findBucket(database, 'lease'))?.get(key);
+      return row && Lease.decode(row).TTL;
+    });
   }
 
   async close(): Promise<void> {

@@ -130,6 +130,8 @@ export interface KeySource {
   fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]>;
   /** Yields the changes of a range in batches, in revision order. */
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
+  /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
+  leaseSeconds(id: bigint): Promise<number | undefined>;
   /** The unreadable parts that have been found so far. */
   readonly damage: readonly SourceDamage[];
   /**

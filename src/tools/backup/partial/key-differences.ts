@@ -1,4 +1,5 @@
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { keyPairs } from '../../sources/key-pairs.js';
 import { type KeySource, keyAt, keyPages, type SourceRange } from '../../sources/source.js';
 
 /** How a key of a backup compares with the same key of a cluster. */
@@ -35,24 +36,14 @@ export async function* keyDifferences(
   cluster: KeysAt,
   range: SourceRange,
 ): AsyncGenerator<KeyDifference> {
-  const left = keysOf(backup, range);
-  const right = keysOf(cluster, range);
-  let [stored, current] = [await left.next(), await right.next()];
-  for (;;) {
-    const [a, b] = [keyValueOf(stored), keyValueOf(current)];
-    if (a === undefined && b === undefined) return;
-    const order = compareKeys(a, b);
-    if (order < 0 && a !== undefined) {
-      yield { kind: 'added', key: a.key, stored: a, current: undefined };
-    } else if (order > 0 && b !== undefined) {
-      yield { kind: 'created', key: b.key, stored: undefined, current: b };
-    } else if (a !== undefined && b !== undefined) {
-      const isSame = a.value.equals(b.value);
-      const kind = isSame ? 'unchanged' : (await hadBefore(backup, b)) ? 'changed' : 'conflict';
-      yield { kind, key: a.key, stored: a, current: b };
-    }
-    if (order <= 0) stored = await left.next();
-    if (order >= 0) current = await right.next();
+  const pairs = keyPairs(keysOf(backup, range), keysOf(cluster, range));
+  for await (const { key, left: stored, right: current } of pairs) {
+    let kind: DifferenceKind;
+    if (stored === undefined) kind = 'created';
+    else if (current === undefined) kind = 'added';
+    else if (stored.value.equals(current.value)) kind = 'unchanged';
+    else kind = (await hadBefore(backup, current)) ? 'changed' : 'conflict';
+    yield { kind, key, stored, current };
   }
 }
 
@@ -74,20 +65,6 @@ async function hadBefore(
   return past?.modRevision === modRevision && past.value.equals(value);
 }
 
-async function* keysOf(
-  { source, revision }: KeysAt,
-  range: SourceRange,
-): AsyncGenerator<KeyValue, undefined> {
+async function* keysOf({ source, revision }: KeysAt, range: SourceRange): AsyncGenerator<KeyValue> {
   for await (const { keyValues } of keyPages(source, { range, revision })) yield* keyValues;
-  return undefined;
-}
-
-function keyValueOf(result: IteratorResult<KeyValue, undefined>): KeyValue | undefined {
-  return result.done === true ? undefined : result.value;
-}
-
-/** Orders by key; undefined sorts last. */
-function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
-  if (a === undefined) return 1;
-  return b === undefined ? -1 : a.key.compare(b.key);
 }
