@@ -27,7 +27,7 @@ export class EnvironmentConflict extends Error {
 }
 
 /** Converts `data-dir` to `ETCD_DATA_DIR`. */
-function environmentName(flag: string): string {
+export function environmentName(flag: string): string {
   return PREFIX + flag.toUpperCase().replaceAll('-', '_');
 }
 

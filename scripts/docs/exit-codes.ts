@@ -1,0 +1,80 @@
+/** The meaning of exit codes, by code. */
+export type ExitCodes = Readonly<Record<string, string>>;
+
+/** The codes of all commands. The numbers are those of etcdctl. */
+export const COMMON_EXIT_CODES: ExitCodes = {
+  0: 'the command has done all that it said',
+  1: 'an error, such as a refused request or a timeout; also an unknown command or flag, or a flag with an invalid value',
+  2: "no connection to the cluster. etcd's own commands, such as `get`, mostly report this with 1",
+  3: 'invalid input, such as a transaction, a file to import or a wrong key for a backup',
+  4: 'an unsupported feature or output format',
+  5: 'interrupted: a download or a watch ended early',
+  6: 'a file, directory or bucket cannot be used',
+  128: 'wrong arguments, including an empty value for a flag that etcdkit adds',
+  141: 'the program that read the output has ended',
+};
+
+const LIKE_DIFF = { 0: 'nothing differs', 1: 'something differs', 2: 'an error' };
+const SOUND = { 0: 'the data is sound', 1: 'the data is damaged, or cannot be read' };
+
+/** The codes that have a special meaning for a command, by the command's words. */
+export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
+  'auth can-i': { 0: 'the access is allowed', 1: 'the access is denied, or an error' },
+  'backup follow': {
+    0: 'the command was stopped by a signal, and all changes that it had received are stored',
+    2: 'the cluster did not answer at startup, or for the time of `--give-up-after`',
+    6: 'the directory or bucket cannot be written',
+  },
+  'backup list': {
+    1: 'there are no backups, and the directory or bucket is missing or holds other things',
+  },
+  'backup restore': {
+    1: 'the backup is missing or damaged; with `--into`, a key was not put back',
+    3: 'the backup is encrypted, and the key is missing or wrong',
+  },
+  'backup run': {
+    0: 'the backup is complete',
+    1: "the member's database is damaged",
+    2: 'no endpoint can be backed up, or the member refuses the snapshot: with authentication on, the user needs the role `root`',
+    5: 'the download ended early',
+    6: 'the directory or bucket cannot be used, an old backup cannot be removed, or the metrics cannot be written',
+  },
+  'backup verify': {
+    0: 'all checked backups are sound',
+    1: 'a backup is damaged, or there is no backup',
+    3: 'a backup is encrypted, and the key is missing or wrong; or a file is not unpacked because of its format or size',
+    6: 'a file cannot be read, or there is no space for temporary files',
+  },
+  batch: { other: 'the code of the first command that failed' },
+  'check perf': { 1: 'the cluster is too slow for the load, or an error' },
+  conformance: { 0: 'nothing is missing', 1: 'a feature is missing, or a check got no answer' },
+  'db verify': SOUND,
+  diff: LIKE_DIFF,
+  doctor: { 0: 'no problem was found', 1: 'there is a verdict, or an answer did not arrive' },
+  'endpoint health': { 0: 'all endpoints are healthy', 1: 'an endpoint is not healthy' },
+  'endpoint status': { 1: 'an endpoint did not answer' },
+  exec: {
+    127: 'the program was not found',
+    other: 'the code of the program; 128 + N if the signal N killed it',
+  },
+  history: { 1: 'the output may be incomplete, or an error' },
+  import: { 3: 'the file is refused, and nothing was written' },
+  link: { 1: 'another program has one of the names' },
+  lock: { other: 'the code of the program that ran under the lock' },
+  'maintain recover-space': { 1: 'a step failed, or the database stays full' },
+  'pick-survivor': { 1: 'none of the members can start with its data' },
+  'snapshot diff': LIKE_DIFF,
+  'snapshot save': { 5: 'any failure after the arguments were checked' },
+  top: { 1: 'without a terminal: the report is incomplete' },
+  txn: {
+    0: 'the transaction ran, whether or not its conditions held',
+    3: 'the input is invalid or ends early, and nothing was sent',
+  },
+  verify: SOUND,
+  'wal grep': { 0: 'an entry was found', 1: 'no entry was found', 2: 'an error' },
+  'wal replay': { 1: 'the user may not make all writes of the log, or an error' },
+  'wal verify': SOUND,
+  watch: {
+    5: 'the server ended the watch: the revision is compacted, or the cluster was restored',
+  },
+};
