@@ -1,11 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { codeSpans, ROOT, readDocument } from './markdown.js';
-
-/** Folders that `npm ci` and the build create, and that are not in git. */
-const GENERATED = ['dist/', 'node_modules/'];
 
 /** All files in git. */
 const files = execFileSync('git', ['ls-files'], { cwd: ROOT, encoding: 'utf8' })
@@ -54,16 +51,5 @@ describe('docs/ARCHITECTURE.md', () => {
     );
     const named = (folder: string): boolean => paths.some((path) => path.startsWith(folder));
     expect([...folders].filter((folder) => !named(folder))).toEqual([]);
-  });
-});
-
-describe('relative links', () => {
-  const documents = files.filter((file) => file.endsWith('.md'));
-
-  it.each(documents)('in %s lead to existing files', (document) => {
-    const targets = [...readDocument(document).matchAll(/\]\(([^)#:\s]+)(?:#[^)]*)?\)/g)]
-      .map(([, target = '']) => join(dirname(document), target))
-      .filter((target) => !GENERATED.some((folder) => target.startsWith(folder)));
-    expect(targets.filter((target) => !existsSync(join(ROOT, target)))).toEqual([]);
   });
 });

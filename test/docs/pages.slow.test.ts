@@ -1,21 +1,25 @@
+import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { manualPages } from './markdown.js';
 import { PAGE_TIMEOUT_MILLIS, runBlocks, runPage } from './run-blocks.js';
-import { parseBlocks, shellBlocks } from './shell-blocks.js';
+import { parseBlocks, unmarkedBlocks } from './shell-blocks.js';
 
-/** Pages whose blocks are not written to be run yet. */
-const OTHERS =
-  /^README|\/(audit-log|backups|buckets|contributing|json-api|operating|performance|proxies|sources|testing)\.md/;
-
-const pages = manualPages()
-  .filter((page) => !OTHERS.test(page))
-  .filter((page) => shellBlocks(page).some(({ mark }) => mark === undefined));
-
-it.each(pages)(
-  'the commands of %s succeed and print what it shows',
-  (page) => expect(runPage(page)).resolves.toBeTypeOf('string'),
-  PAGE_TIMEOUT_MILLIS,
+/** test/e2e/readme.smoke.test.ts runs these pages, as a part of `npm test`. */
+const FIRST_PAGES = ['README.md', 'docs/getting-started.md'];
+/** The programs that pages use and that this machine lacks. CI has them all. */
+const MISSING = ['age-keygen', 'jq'].filter(
+  (program) => process.env.CI !== 'true' && spawnSync(program, ['--version']).error !== undefined,
 );
+
+for (const page of manualPages().filter((page) => !FIRST_PAGES.includes(page))) {
+  const blocks = unmarkedBlocks(page);
+  if (blocks.length === 0) continue;
+  it.skipIf(MISSING.some((program) => blocks.some(({ text }) => text.includes(`${program} `))))(
+    `the commands of ${page} succeed and print what it shows`,
+    () => expect(runPage(page)).resolves.toBeTypeOf('string'),
+    PAGE_TIMEOUT_MILLIS,
+  );
+}
 
 it.each([
   [

@@ -6,7 +6,7 @@ import { binaryPath, type Program } from '../support/binary.js';
 import { stablePort } from '../support/stable-port.js';
 import { tempDir } from '../support/temp-dir.js';
 import { readDocument } from './markdown.js';
-import { type Block, missingLine, type Step, shellBlocks, stepsOf } from './shell-blocks.js';
+import { type Block, missingLine, type Step, stepsOf, unmarkedBlocks } from './shell-blocks.js';
 
 /** The time limit for a test that runs a page. It only ends pages that hang. */
 export const PAGE_TIMEOUT_MILLIS = 300_000;
@@ -82,8 +82,8 @@ export async function runBlocks(
  * member with its data in `default.etcd` is running, as after `etcdkit serve`.
  */
 export async function runPage(page: string, shell: 'bash' | 'zsh' = 'bash'): Promise<string> {
-  const blocks = shellBlocks(page).filter(({ mark }) => mark === undefined);
-  if (readDocument(page).includes('<!-- no server -->')) return runBlocks(blocks, { shell });
+  const blocks = unmarkedBlocks(page);
+  if (/^<!-- no server -->$/m.test(readDocument(page))) return runBlocks(blocks, { shell });
   const cwd = await tempDir();
   const etcd = await startEtcd({ storage: { directory: join(cwd, 'default.etcd') } });
   try {
@@ -121,11 +121,17 @@ function scriptOf(steps: readonly Step[]): string {
 function launcher(name: Program, withPorts: (text: string) => string): string {
   const client = withPorts('http://127.0.0.1:2379');
   const peer = withPorts('http://127.0.0.1:2380');
-  const listen = `--listen-client-urls=${client} --listen-peer-urls=${peer}`;
   return `#!/bin/sh
-case "${name} $*" in
-  *--endpoints* | *--listen-* | *--config-file* | "etcdkit exec "*) ;;
-  "etcdkit serve"* | "etcd "*) set -- "$@" ${listen} --advertise-client-urls=${client} ;;
+line="${name} $*"
+case "$line" in
+  *--config-file* | "etcdkit exec "* | "etcd gateway "* | "etcd grpc-proxy "*) ;;
+  "etcdkit serve"* | "etcd "*)
+    case "$line" in *--listen-peer-urls*) ;; *) set -- "$@" --listen-peer-urls=${peer} ;; esac
+    case "$line" in
+      *--listen-client-urls*) ;;
+      *) set -- "$@" --listen-client-urls=${client} --advertise-client-urls=${client} ;;
+    esac ;;
+  *--endpoints*) ;;
   *) export ETCDCTL_ENDPOINTS="\${ETCDCTL_ENDPOINTS:-${withPorts('127.0.0.1:2379')}}" ;;
 esac
 exec '${process.execPath}' '${binaryPath(name)}' "$@"

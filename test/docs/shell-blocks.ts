@@ -51,6 +51,11 @@ export function shellBlocks(page: string, heading?: string): Block[] {
   return below;
 }
 
+/** Returns the blocks of a page that run on this machine without a special fixture. */
+export function unmarkedBlocks(page: string): Block[] {
+  return shellBlocks(page).filter(({ mark }) => mark === undefined);
+}
+
 /** Commands, and the output that the page shows for them. */
 export interface Step {
   readonly place: string;

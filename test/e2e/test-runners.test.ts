@@ -6,8 +6,8 @@ import { ROOT, readDocument } from '../docs/markdown.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 const MODULES = join(ROOT, 'node_modules');
-/** The example from the README. For other runners, only the module in the first import differs. */
-const EXAMPLE = [...readDocument('README.md').matchAll(/```js\n([\s\S]*?)```/g)]
+/** The first example of the page. For other runners, only the module in the first import differs. */
+const EXAMPLE = [...readDocument('docs/testing.md').matchAll(/```js\n([\s\S]*?)```/g)]
   .map(([, code = '']) => code)
   .find((code) => code.includes('useEtcd'));
 let project: TempDir;

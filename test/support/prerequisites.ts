@@ -16,7 +16,17 @@ declare global {
 /** The tiers that need no real etcd, Kubernetes or S3 server. */
 const SELF_CONTAINED: readonly string[] = ['unit', 'simulation', 'smoke'] satisfies Tier[];
 /** Programs that a few tests run. */
-const OPTIONAL_PROGRAMS = ['age', 'faketime', 'fish', 'ssh-keygen', 'tmux', 'zip', 'zsh', 'zstd'];
+const OPTIONAL_PROGRAMS = [
+  'age',
+  'faketime',
+  'fish',
+  'jq',
+  'ssh-keygen',
+  'tmux',
+  'zip',
+  'zsh',
+  'zstd',
+];
 
 /** Prints which tests are skipped on this machine and why, both before and after the test run. */
 export default function setup({ name }: TestProject): () => void {

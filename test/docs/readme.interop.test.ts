@@ -1,0 +1,20 @@
+import { symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { tempDir } from '../support/temp-dir.js';
+import { PAGE_TIMEOUT_MILLIS, runBlocks } from './run-blocks.js';
+import { shellBlocks } from './shell-blocks.js';
+
+it.skipIf(!hasRealEtcd)(
+  'the examples of the README print the same with a real etcd',
+  async () => {
+    const etcd = await startRealEtcd();
+    onTestFinished(() => etcd.stop());
+    const cwd = await tempDir();
+    await symlink(etcd.dataDir, join(cwd, 'default.etcd'));
+    const blocks = shellBlocks('README.md', 'Why use it');
+    expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain('2 keys restored');
+  },
+  PAGE_TIMEOUT_MILLIS,
+);

@@ -1,0 +1,27 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { expect, it, onTestFinished } from 'vitest';
+import { startEtcd } from '../../src/testing.js';
+import { tempDir } from '../support/temp-dir.js';
+import { readDocument } from './markdown.js';
+import { runBlocks } from './run-blocks.js';
+import { parseBlocks } from './shell-blocks.js';
+
+it.each([
+  ['docs/scripting.md', /^(?:\S+ ){5}root (.*)$/m],
+  ['docs/examples/etcd-backup.service', /^ExecStart=\/usr\/local\/bin\/(.*)$/m],
+])('the scheduled command of %s makes an encrypted backup', async (path, pattern) => {
+  const etcd = await startEtcd();
+  onTestFinished(() => etcd.stop());
+  const cwd = await tempDir();
+  const identity = await generateX25519Identity();
+  await writeFile(join(cwd, 'key.txt'), identity);
+  await writeFile(join(cwd, 'recipients.txt'), await identityToRecipient(identity));
+  const command = pattern.exec(readDocument(path))?.[1] ?? '';
+  const local = command.replaceAll(/\/var\/backups\/|\/etc\/etcdkit\//g, '');
+  const script = [local, 'etcdkit backup verify etcd --identity key.txt', 'ls etcd'];
+  const blocks = parseBlocks(path, ['```sh', ...script, '```'].join('\n'));
+  const output = await runBlocks(blocks, { cwd, endpoint: etcd.endpoint });
+  expect(output).toMatch(/: sound .*\n\S+\.db\.gz\.age\n/);
+});
