@@ -3,6 +3,7 @@ import { BatchClock } from '../base/platform/time/batch-clock.js';
 import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { TokenProvider } from '../member/auth/token-provider.js';
 import type { OpenedMember } from '../member/bootstrap/open-member.js';
+import { Clients, clientMemory } from '../protocol/grpc/clients/clients.js';
 import type { CreateTransport } from '../protocol/grpc/create-transport.js';
 import type { Http2Listener } from '../protocol/grpc/transport-options.js';
 import type { AuditLog } from './audit/open-audit-log.js';
@@ -15,13 +16,19 @@ import { AccessControl } from './http/access-control.js';
 import { createClientHandler, createMetricsHandler } from './http/http-handler.js';
 import type { WebSocketListener } from './http/port-multiplexer.js';
 import { httpOptions } from './http-options.js';
+import { readCacheBytes } from './member-config.js';
 import { readMetrics } from './metrics/part-metrics.js';
 import { createRpcMetrics } from './metrics/rpc-metrics.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
 import type { ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
 import type { ClientHandlers } from './server-ports.js';
-import { clientVersionCheck, guardedMethods, requireLeaderCheck } from './services/checks.js';
+import {
+  clientVersionCheck,
+  guardedMethods,
+  memoryShareCheck,
+  requireLeaderCheck,
+} from './services/checks.js';
 import { guardLearner } from './services/learner-guard.js';
 import { LocalTransport } from './services/local-transport.js';
 import type { OpenStreams } from './services/open-streams.js';
@@ -62,6 +69,11 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const { clock, random, passwordHasher } = platform;
   const requestClock = new BatchClock(clock);
   const { member, watches } = opened;
+  const clients = new Clients({
+    clock,
+    capacity: clientMemory(readCacheBytes(config)),
+    logger: logger.at('clients/clients.ts'),
+  });
   const services = clientServices({
     ...config,
     member,
@@ -88,7 +100,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const { readOnlyReason } = options;
   const allowed = readOnlyReason === undefined ? services : refuseWrites(services, readOnlyReason);
   const methods = options.leaderStreams.track(guardLearner(allowed, member));
-  const checks = [clientVersionCheck, requireLeaderCheck(member)];
+  const checks = [clientVersionCheck, requireLeaderCheck(member), memoryShareCheck];
   // Calls refused by a check must be logged, too, so with an audit log the checks run inside its
   // wrapper.
   const audited =
@@ -120,7 +132,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   };
   const http = createClientHandler({
     ...access,
-    gateway: gateway && gatewayEndpoint(gateway),
+    gateway: gateway && gatewayEndpoint(gateway, clients),
     profiles: options.profiles,
   });
   let sockets: GatewaySockets | undefined;
@@ -129,6 +141,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     ((request, socket, head) => {
       sockets ??= new GatewaySockets({
         gateway,
+        clients,
         access: new AccessControl(access),
         logger,
         maxMessageBytes: maxJsonBytes(served.maxReceiveBytes),
@@ -138,6 +151,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const sharesPort = config.listenClientHttpUrls.length === 0;
   const rpc = options.createTransport({
     ...served,
+    clients,
     maxConcurrentStreams: config.maxConcurrentStreams,
     keepAlive: config.keepAlive,
     // Node's HTTP/2 requests and responses have all properties that the HTTP/1 handlers use.

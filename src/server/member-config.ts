@@ -20,11 +20,16 @@ export function defaultReadCacheBytes(memoryBytes: number): number {
   return Math.max(ROW_CACHE_BYTES, Math.min(share, MAX_DEFAULT_READ_CACHE_BYTES));
 }
 
+/** Returns the capacity of the row cache, in bytes. */
+export function readCacheBytes(config: ServerConfig): number {
+  return config.readCacheBytes ?? defaultReadCacheBytes(memoryLimit());
+}
+
 /** Returns the configuration with the settings that depend on the machine or on feature gates. */
 export function memberSettings(config: ServerConfig): OpenMemberSettings {
   return {
     ...config,
-    readCacheBytes: config.readCacheBytes ?? defaultReadCacheBytes(memoryLimit()),
+    readCacheBytes: readCacheBytes(config),
     leaseCheckpointMillis: config.features.LeaseCheckpoint ? LEASE_CHECKPOINT_MILLIS : undefined,
     persistsLeaseCheckpoints: config.features.LeaseCheckpointPersist,
     prioritizesLeaseRevoke: config.features.PriorityRequest,

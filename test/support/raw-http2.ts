@@ -134,7 +134,12 @@ export class RawPeer {
 
   /** Waits until the server has processed everything that it can process now. */
   async settle(): Promise<this> {
-    for (let turn = 0; turn < 4; turn++) await nextTurn();
+    for (let turn = 0; turn < 4; turn++) {
+      const unread = this.socket.readableLength;
+      await nextTurn();
+      // The server reads a large input over several turns.
+      if (this.socket.readableLength !== unread) turn = -1;
+    }
     return this;
   }
 

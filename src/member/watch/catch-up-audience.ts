@@ -5,12 +5,12 @@ import type { Watcher } from './watcher.js';
 import { variantOf, type WatcherOptions } from './watcher-options.js';
 
 /** Once the events of a response reach this size in bytes, no further revision is added. */
-const RESPONSE_BYTES = 8 * 1024 * 1024;
+const RESPONSE_BYTES = 4 * 1024 * 1024;
 /**
  * Once the events in all responses of a pass reach this total size in bytes, the pass reads no
  * further revision.
  */
-const PASS_BYTES = 64 * 1024 * 1024;
+const PASS_BYTES = 16 * 1024 * 1024;
 
 /**
  * A group of watchers that want the same events from the same start revision, together with the

@@ -1,27 +1,21 @@
 import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base/metrics.js';
 import type { Clock } from '../../base/platform/time/clock.js';
-import type { MvccHistory, Revision } from '../../storage/mvcc/types.js';
-import { CatchUpAudience, type Cohort } from './catch-up-audience.js';
-import { EncodableEvent, EventList } from './event-encoding.js';
+import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
+import type { Cohort } from './catch-up-audience.js';
+import { LOOK_UNITS, scanPass, unitsOf } from './catch-up-pass.js';
+import { EventList } from './event-encoding.js';
 import { type Steps, TurnBudget } from './turn-budget.js';
+import type { WatchClient } from './watch-memory.js';
 import type { Watcher } from './watcher.js';
 
-/** Maximum number of watchers that one pass serves. */
-const PASS_WATCHERS = 8192;
+/** A watcher is nearly current if a read with these limits reaches the current revision. */
+const NEAR_PAGE = { events: 1000, bytes: 2 * 1024 * 1024 };
 /**
- * Maximum number of revisions that one pass reads. Watchers that need later revisions wait for
- * another pass. With this limit, a watcher that is only slightly behind does not have to wait for a
- * scan of the whole history.
+ * Watchers that are far behind fill the queue of their stream only up to this many bytes, because
+ * the events of the stream's other watchers have to wait behind them.
  */
-const PASS_REVISIONS = 4096;
-/** Limits for a single read from the store. */
-const PAGE = { events: 512, bytes: 2 * 1024 * 1024 };
-/**
- * Costs of reading from the store, per event and per kilobyte, in units of {@link TurnBudget}.
- */
-const READ_UNITS = 3;
-const KILOBYTE_UNITS = 1;
-/** Units of work allowed per turn of the event loop. */
+const FAR_QUEUE_BYTES = 8 * 1024 * 1024;
+/** Units of work that each lane may do per turn of the event loop. */
 const TURN_UNITS = 4096;
 
 export interface CatchUpOptions {
@@ -36,17 +30,34 @@ export interface CatchUpOptions {
   readonly onCaughtUp: (watcher: Watcher) => void;
 }
 
+/** Watchers that are served by one pass after another. */
+interface Lane {
+  /** Those that have waited longest come first. */
+  readonly watchers: Set<Watcher>;
+  readonly budget: TurnBudget;
+  /** Whether a watcher may have become ready since the lane last looked. */
+  isDue: boolean;
+  /** Number of passes so far. */
+  passes: number;
+  work: Steps | undefined;
+}
+
 /**
- * Sends older events from the store to watchers that are behind. One pass reads the events once for
- * many watchers, in several turns of the event loop.
+ * Sends older events from the store to watchers that are behind. One pass reads a short stretch of
+ * the history for many watchers, and delivers it before the next stretch is read.
+ *
+ * Two lanes work side by side in every turn of the event loop, so a watcher that is nearly current
+ * never waits for one that is far behind. Each watcher starts in the near lane, and moves to the
+ * far lane if one read does not bring it up to date.
  */
 export class CatchUp {
   readonly #options: CatchUpOptions;
   readonly #slowWatchers: Gauge;
   readonly #events: Counter;
-  readonly #budget: TurnBudget;
-  readonly #watchers = new Set<Watcher>();
-  #pass: Steps | undefined;
+  readonly #near: Lane;
+  readonly #far: Lane;
+  /** For each client, the last pass of the far lane that started at one of its watchers. */
+  readonly #lastLed = new WeakMap<WatchClient, number>();
   #isScheduled = false;
   #isClosed = false;
 
@@ -54,38 +65,46 @@ export class CatchUp {
     this.#options = options;
     this.#slowWatchers = options.slowWatchers ?? silentGauge;
     this.#events = options.events ?? silentCounter;
-    this.#budget = new TurnBudget(options.clock, TURN_UNITS);
+    const newLane = (): Lane => ({
+      watchers: new Set(),
+      budget: new TurnBudget(options.clock, TURN_UNITS),
+      isDue: false,
+      passes: 0,
+      work: undefined,
+    });
+    this.#near = newLane();
+    this.#far = newLane();
   }
 
   add(watcher: Watcher): void {
     watcher.state = 'unsynced';
-    this.#watchers.add(watcher);
-    this.#slowWatchers.set(this.#watchers.size);
-    if (watcher.stream.canCatchUp) this.schedule();
+    this.#near.watchers.add(watcher);
+    this.#count();
+    if (watcher.stream.canCatchUp) this.#wake(this.#near);
   }
 
   remove(watcher: Watcher): void {
-    this.#watchers.delete(watcher);
-    this.#slowWatchers.set(this.#watchers.size);
+    if (!this.#near.watchers.delete(watcher)) this.#far.watchers.delete(watcher);
+    this.#count();
   }
 
-  /** Schedules the next step, if any watcher is behind. */
+  /** Called when the queue of a stream has room again. */
   schedule(): void {
-    if (this.#isScheduled || this.#watchers.size === 0 || this.#isClosed) return;
-    this.#isScheduled = true;
-    this.#options.clock.defer(() => {
-      this.#isScheduled = false;
-      if (!this.#isClosed) this.#run();
-    });
+    this.#wake(this.#near);
+    this.#wake(this.#far);
   }
 
   /** Cancels all watchers as if they needed compacted revisions. */
   cancelAll(): void {
-    for (const watcher of [...this.#watchers]) this.#cancel(watcher);
+    for (const watcher of [...this.#far.watchers, ...this.#near.watchers]) this.#cancel(watcher);
   }
 
   close(): void {
     this.#isClosed = true;
+  }
+
+  #count(): void {
+    this.#slowWatchers.set(this.#near.watchers.size + this.#far.watchers.size);
   }
 
   #cancel(watcher: Watcher): void {
@@ -94,101 +113,173 @@ export class CatchUp {
     watcher.stream.pushCompacted(watcher, this.#options.history.compactRevision);
   }
 
-  #run(): void {
-    this.#pass ??= this.#newPass();
-    if (this.#pass.next().done !== true) {
-      this.schedule();
-      return;
-    }
-    this.#pass = undefined;
-    for (const watcher of this.#watchers) {
-      if (!watcher.stream.canCatchUp) continue;
-      this.schedule();
-      return;
+  #wake(lane: Lane): void {
+    if (lane.watchers.size === 0) return;
+    lane.isDue = true;
+    this.#scheduleTurn();
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isScheduled || this.#isClosed) return;
+    this.#isScheduled = true;
+    this.#options.clock.defer(() => {
+      this.#isScheduled = false;
+      if (this.#isClosed) return;
+      this.#step(this.#near);
+      this.#step(this.#far);
+    });
+  }
+
+  #step(lane: Lane): void {
+    if (lane.work === undefined && !lane.isDue) return;
+    lane.work ??= this.#work(lane);
+    // Start with a whole budget, whichever of the deferred calls comes first.
+    lane.budget.renew();
+    if (lane.work.next().done === true) lane.work = undefined;
+    else this.#scheduleTurn();
+  }
+
+  /** Runs passes until no watcher of the lane has room for events. */
+  *#work(lane: Lane): Steps {
+    for (;;) {
+      lane.isDue = false;
+      const ready = this.#readyIn(lane);
+      if (ready.length === 0) return;
+      lane.passes++;
+      yield* lane === this.#near ? this.#nearPass(ready) : this.#farPass(ready);
+      if (lane.budget.spend(1 + LOOK_UNITS * lane.watchers.size)) yield;
     }
   }
 
-  *#newPass(): Steps {
-    const audience = this.#chooseAudience();
-    const [first] = audience.cohorts;
-    if (first === undefined) return;
-    const scannedTo = yield* this.#scan(audience);
-    if (scannedTo === undefined) return;
-    for (const cohort of audience.cohorts) yield* this.#deliver(cohort, scannedTo);
-  }
-
-  /** Chooses the watchers of a pass. Cancels those that need compacted revisions. */
-  #chooseAudience(): CatchUpAudience {
+  /** Returns the watchers whose streams have room. Cancels those that need compacted revisions. */
+  #readyIn(lane: Lane): Watcher[] {
     const { compactRevision } = this.#options.history;
-    const audience = new CatchUpAudience(this.#options.maximumRevisions);
-    let from: number | undefined;
-    let chosen = 0;
-    for (const watcher of [...this.#watchers]) {
-      const { minimumRevision, stream } = watcher;
-      if (minimumRevision < compactRevision) {
-        this.#cancel(watcher);
-        continue;
-      }
-      if (chosen >= PASS_WATCHERS || !stream.canCatchUp) continue;
-      from ??= minimumRevision;
-      if (minimumRevision < from || minimumRevision >= from + PASS_REVISIONS) continue;
-      // Move the watcher to the end, so that each pass serves the longest-waiting watchers.
-      this.#watchers.delete(watcher);
-      this.#watchers.add(watcher);
-      audience.add(watcher);
-      chosen++;
+    const ready: Watcher[] = [];
+    for (const watcher of lane.watchers) {
+      if (watcher.minimumRevision < compactRevision) this.#cancel(watcher);
+      else if (watcher.stream.canCatchUp) ready.push(watcher);
     }
-    return audience;
+    return ready;
   }
 
   /**
-   * Reads the events for all watchers of the pass. Returns the last revision that was read, or
-   * undefined if the next revisions were compacted meanwhile.
+   * Every other pass starts at the watcher that is least behind. The others start at the median,
+   * and so either serve half of the watchers or move half of them to the far lane.
    */
-  *#scan(audience: CatchUpAudience): Steps<number | undefined> {
+  *#nearPass(ready: readonly Watcher[]): Steps {
     const { history } = this.#options;
-    const from = audience.cohorts[0]?.minimumRevision ?? 0;
-    let position: Revision = { main: from, sub: 0 };
-    let revision = 0;
-    while (position.main <= history.currentRevision) {
-      if (position.main < history.compactRevision) return undefined;
-      const page = history.eventsFrom(position, PAGE);
-      position = page.next;
-      const units = READ_UNITS * page.events.length + KILOBYTE_UNITS * (page.bytes / 1024);
-      if (this.#budget.spend(units)) yield;
-      for (const event of page.events) {
-        if (event.modRevision !== revision) {
-          revision = event.modRevision;
-          if (audience.isFull || revision >= from + PASS_REVISIONS) return revision - 1;
-        }
-        const looked = audience.collect(new EncodableEvent(event, history));
-        if (this.#budget.spend(looked)) yield;
-      }
+    const near = this.#near;
+    const from = near.passes % 2 === 1 ? nearestOf(ready) : medianOf(ready);
+    const page = history.eventsFrom({ main: from, sub: 0 }, NEAR_PAGE);
+    near.budget.spend(unitsOf(page));
+    if (page.next.main > history.currentRevision) {
+      yield* this.#pass(near, from, ready, page);
+      return;
     }
-    return position.main - 1;
+    for (const watcher of ready) {
+      if (watcher.minimumRevision > from) continue;
+      near.watchers.delete(watcher);
+      this.#far.watchers.add(watcher);
+    }
+    this.#wake(this.#far);
   }
 
-  *#deliver(cohort: Cohort, scannedTo: number): Steps {
+  /**
+   * Every other pass goes to the clients in turn. The others start at the watcher that is least
+   * behind, so that watchers reach the current revision even while many of them share the lane.
+   */
+  *#farPass(ready: readonly Watcher[]): Steps {
+    const far = this.#far;
+    const leader = far.passes % 2 === 1 ? this.#nextLeader(ready) : undefined;
+    if (leader === undefined) {
+      yield* this.#pass(far, nearestOf(ready), ready);
+      return;
+    }
+    const { client } = leader.stream;
+    this.#lastLed.set(client, far.passes);
+    const own = ready.filter(({ stream }) => stream.client === client);
+    const others = ready.filter(({ stream }) => stream.client !== client);
+    yield* this.#pass(far, leader.minimumRevision, own.concat(others));
+  }
+
+  /** Returns the longest-waiting watcher of the client whose last turn is longest ago. */
+  #nextLeader(ready: readonly Watcher[]): Watcher | undefined {
+    let leader: Watcher | undefined;
+    let oldest = Number.POSITIVE_INFINITY;
+    let previous: WatchClient | undefined;
+    for (const watcher of ready) {
+      const { client } = watcher.stream;
+      if (client === previous) continue;
+      previous = client;
+      const led = this.#lastLed.get(client) ?? 0;
+      if (led >= oldest) continue;
+      oldest = led;
+      leader = watcher;
+    }
+    return leader;
+  }
+
+  *#pass(lane: Lane, from: number, ready: readonly Watcher[], firstPage?: EventPage): Steps {
+    const { history, maximumRevisions } = this.#options;
+    const candidates = ready.filter(({ minimumRevision }) => minimumRevision >= from);
+    const { budget } = lane;
+    const result = yield* scanPass({
+      history,
+      budget,
+      maximumRevisions,
+      from,
+      candidates,
+      firstPage,
+    });
+    if (result === undefined) return;
+    const isAtEnd = result.next > history.currentRevision;
+    for (const cohort of result.audience.cohorts) {
+      const next = Math.max(cohort.minimumRevision, cohort.fullAt ?? result.next);
+      yield* this.#deliver(lane, cohort, next, isAtEnd && cohort.fullAt === undefined);
+    }
+  }
+
+  /**
+   * @param next the first revision that the watchers need after the cohort's events
+   * @param isAtEnd whether the events reached the revision that was current when they were read
+   */
+  *#deliver(lane: Lane, cohort: Cohort, next: number, isAtEnd: boolean): Steps {
     const { history, onCaughtUp } = this.#options;
     const events = new EventList(cohort.events);
     const isWhole = cohort.watchers.some(({ options }) => !options.wantsFragments);
-    if (isWhole) yield* events.prepare(this.#budget);
-    const next = Math.max(cohort.minimumRevision, cohort.fullAt ?? scannedTo + 1);
+    if (isWhole) yield* events.prepare(lane.budget);
     for (const watcher of cohort.watchers) {
       // Since the pass began, the watcher may have been cancelled, or other watchers may have
       // filled the queue of its stream.
-      if (!this.#watchers.has(watcher)) continue;
+      if (!lane.watchers.has(watcher)) continue;
+      const { stream } = watcher;
       if (events.length > 0) {
-        if (!watcher.stream.hasRoomFor(watcher)) continue;
-        watcher.stream.pushEvents(watcher, history.currentRevision, events);
+        if (lane === this.#far && stream.queuedBytes >= FAR_QUEUE_BYTES) continue;
+        if (!stream.admits(watcher, events)) continue;
+        stream.pushEvents(watcher, history.currentRevision, events);
         this.#events.inc(events.length);
       }
       watcher.minimumRevision = next;
+      lane.watchers.delete(watcher);
       if (next > history.currentRevision) {
-        this.remove(watcher);
+        this.#count();
         onCaughtUp(watcher);
+      } else if (isAtEnd) {
+        this.add(watcher);
+      } else {
+        lane.watchers.add(watcher);
       }
-      if (this.#budget.spend(1)) yield;
+      if (lane.budget.spend(1)) yield;
     }
   }
+}
+
+/** Returns the next revision of the watcher that is least behind. */
+function nearestOf(watchers: readonly Watcher[]): number {
+  return watchers.reduce((most, { minimumRevision }) => Math.max(most, minimumRevision), 0);
+}
+
+function medianOf(watchers: readonly Watcher[]): number {
+  const revisions = new Float64Array(watchers.map(({ minimumRevision }) => minimumRevision));
+  return revisions.sort()[(revisions.length - 1) >> 1] ?? 0;
 }

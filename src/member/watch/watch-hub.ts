@@ -5,6 +5,7 @@ import { CatchUp } from './catch-up.js';
 import { type DeliveryContext, deliverChange } from './change-delivery.js';
 import type { EventList } from './event-encoding.js';
 import { type Steps, TurnBudget } from './turn-budget.js';
+import { UNLIMITED_CLIENT, type WatchClient } from './watch-memory.js';
 import { type StreamRegistry, WatchStream } from './watch-stream.js';
 import type { Watcher, WatcherStream } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
@@ -102,9 +103,9 @@ export class WatchHub implements StreamRegistry {
   }
 
   /** @param onReady called when the stream's queue becomes non-empty */
-  newStream(onReady: () => void): WatchStream {
+  newStream(onReady: () => void, client: WatchClient = UNLIMITED_CLIENT): WatchStream {
     this.#metrics.streams.inc();
-    return new WatchStream(this, onReady);
+    return new WatchStream(this, onReady, client);
   }
 
   register(stream: WatcherStream, id: bigint, options: WatcherOptions): Watcher {
@@ -231,7 +232,7 @@ export class WatchHub implements StreamRegistry {
 
   #send(watcher: Watcher, revision: number, events: EventList): void {
     if (events.length > 0) {
-      if (!watcher.stream.hasRoomFor(watcher)) {
+      if (!watcher.stream.admits(watcher, events)) {
         watcher.minimumRevision = revision;
         this.#fallBehind(watcher);
         return;

@@ -1,4 +1,6 @@
+import { etcdError } from '../../protocol/proto/errors.js';
 import { type EventList, NO_EVENTS } from './event-encoding.js';
+import { QueueMemory, type WatchClient } from './watch-memory.js';
 import type { Watcher, WatcherStream } from './watcher.js';
 import type { WatcherOptions } from './watcher-options.js';
 
@@ -11,6 +13,10 @@ export const WATCH_STREAM_CAPACITY = 128;
 const CAPACITY_BYTES = 64 * 1024 * 1024;
 /** A stream's watchers catch up from the store only if at most this many responses are queued. */
 const CATCH_UP_LEVEL = WATCH_STREAM_CAPACITY / 2;
+/** They also wait while this many bytes are queued, because the store keeps the events anyway. */
+const CATCH_UP_BYTES = 2 * 1024 * 1024;
+/** Estimated memory of a watcher without its keys, in bytes. */
+const WATCHER_BYTES = 640;
 
 /**
  * Consumed slots are removed from the front of the queue's array in batches of at least this size.
@@ -62,6 +68,11 @@ export interface WatchMessage {
   readonly mayFragment: boolean;
   /** The watcher that the events belong to; undefined for a response without events. */
   readonly watcher: Watcher | undefined;
+}
+
+/** Returns the memory of a watcher. The index of ranges keeps a copy of the keys. */
+function bytesOf({ key, range }: WatcherOptions): number {
+  return WATCHER_BYTES + 2 * (key.length + (range === 'key' ? 0 : (range.end?.length ?? 0)));
 }
 
 function controlMessage(watchId: bigint, revision: number): WatchMessage {
@@ -125,7 +136,9 @@ class EventMessage implements WatchMessage {
  * is at most one per request.
  */
 export class WatchStream implements WatcherStream {
+  readonly client: WatchClient;
   readonly #hub: StreamRegistry;
+  readonly #memory: QueueMemory;
   readonly #onReady: () => void;
   #watchers = new Map<bigint, Watcher>();
   #isClosed = false;
@@ -133,23 +146,30 @@ export class WatchStream implements WatcherStream {
   #head = 0;
   /** Number of queued responses with events. */
   #queuedEvents = 0;
-  #queuedBytes = 0;
+  #watcherBytes = 0;
   #nextId = 0n;
 
   /** @param onReady called when the queue becomes non-empty */
-  constructor(hub: StreamRegistry, onReady: () => void) {
+  constructor(hub: StreamRegistry, onReady: () => void, client: WatchClient) {
     this.#hub = hub;
+    this.client = client;
+    this.#memory = new QueueMemory(client, () => hub.scheduleCatchUp());
     this.#onReady = onReady;
   }
 
-  hasRoomFor(watcher: Watcher): boolean {
-    if (this.#queuedBytes >= CAPACITY_BYTES) return false;
-    return this.#queuedEvents < WATCH_STREAM_CAPACITY || watcher.queued === 0;
+  get queuedBytes(): number {
+    return this.#memory.bytes;
+  }
+
+  admits(watcher: Watcher, events: EventList): boolean {
+    if (this.#isClosed || this.#memory.bytes >= CAPACITY_BYTES) return false;
+    if (this.#queuedEvents >= WATCH_STREAM_CAPACITY && watcher.queued > 0) return false;
+    return this.#memory.admits(events.bytes);
   }
 
   get canCatchUp(): boolean {
-    if (this.#isClosed) return false;
-    return this.#queuedEvents <= CATCH_UP_LEVEL && this.#queuedBytes < CAPACITY_BYTES;
+    if (this.#isClosed || this.#memory.isStarved) return false;
+    return this.#queuedEvents <= CATCH_UP_LEVEL && this.#memory.bytes < CATCH_UP_BYTES;
   }
 
   /** Number of queued responses. */
@@ -168,6 +188,8 @@ export class WatchStream implements WatcherStream {
    *   0
    */
   create(requestedId: bigint, options: WatcherOptions): void {
+    // The stream may have ended while its client was being authenticated.
+    if (this.#isClosed) return;
     if (requestedId !== 0n && this.#watchers.has(requestedId)) {
       this.reject('mvcc: duplicate watch ID provided on the WatchStream');
       return;
@@ -177,6 +199,11 @@ export class WatchStream implements WatcherStream {
       this.reject('mvcc: watcher range is empty');
       return;
     }
+    if (!this.client.addWatcher(bytesOf(options))) {
+      this.reject(etcdError('RequestTooManyRequests').message);
+      return;
+    }
+    this.#watcherBytes += bytesOf(options);
     const watcher = this.#hub.register(this, requestedId || this.#freeId(), options);
     this.#watchers.set(watcher.id, watcher);
     this.#push({ ...controlMessage(watcher.id, this.#hub.currentRevision), created: true });
@@ -197,6 +224,8 @@ export class WatchStream implements WatcherStream {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
     this.#watchers.delete(id);
+    this.#watcherBytes -= bytesOf(watcher.options);
+    this.client.removeWatchers(1, bytesOf(watcher.options));
     this.#hub.unregister(watcher);
     this.#push({ ...controlMessage(id, this.#hub.currentRevision), canceled: true });
   }
@@ -235,7 +264,7 @@ export class WatchStream implements WatcherStream {
     watcher.sentSinceTick = true;
     watcher.queued++;
     this.#queuedEvents++;
-    this.#queuedBytes += events.bytes;
+    this.#memory.add(events.bytes);
     this.#hub.addPending(events.length);
     this.#push(new EventMessage(watcher, revision, events));
   }
@@ -275,7 +304,7 @@ export class WatchStream implements WatcherStream {
     const couldCatchUp = this.canCatchUp;
     watcher.queued--;
     this.#queuedEvents--;
-    this.#queuedBytes -= events.bytes;
+    this.#memory.add(-events.bytes);
     this.#hub.addPending(-events.length);
     if (!couldCatchUp && this.canCatchUp) this.#hub.scheduleCatchUp();
   }
@@ -285,6 +314,9 @@ export class WatchStream implements WatcherStream {
     this.#isClosed = true;
     const watchers = this.#watchers;
     this.#watchers = new Map();
+    this.client.removeWatchers(watchers.size, this.#watcherBytes);
+    this.#watcherBytes = 0;
+    this.#memory.close();
     this.#hub.unregisterAll(watchers.values());
     for (let i = this.#head; i < this.#queue.length; i++) {
       this.#hub.addPending(-(this.#queue[i]?.events.length ?? 0));

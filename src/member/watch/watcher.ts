@@ -1,4 +1,5 @@
 import type { EventList } from './event-encoding.js';
+import type { WatchClient } from './watch-memory.js';
 import type { WatcherOptions } from './watcher-options.js';
 
 /**
@@ -10,14 +11,20 @@ export type WatcherState = 'synced' | 'unsynced' | 'cancelled' | 'gone';
 
 /** The stream of responses that a watcher belongs to; see `WatchStream`. */
 export interface WatcherStream {
+  readonly client: WatchClient;
+  /** Total size of the queued events. */
+  readonly queuedBytes: number;
   /**
    * Whether the stream's watchers should catch up from the store now. This is false until half of
    * the queue is free, so that one pass over the store serves many watchers.
    */
   readonly canCatchUp: boolean;
-  /** Whether the queue has room for another event response for this watcher. */
-  hasRoomFor(watcher: Watcher): boolean;
-  /** Queues a response with events. Call it only if {@link hasRoomFor} returns true. */
+  /**
+   * Whether the queue has room for a response with these events. If not, {@link canCatchUp} is
+   * false until it has.
+   */
+  admits(watcher: Watcher, events: EventList): boolean;
+  /** Queues a response with events. Call it only if {@link admits} returns true. */
   pushEvents(watcher: Watcher, revision: number, events: EventList): void;
   /** Queues the cancellation of a watcher whose next revision was compacted. */
   pushCompacted(watcher: Watcher, compactRevision: number): void;

@@ -1,8 +1,10 @@
-import type { IncomingHttpHeaders } from 'node:http2';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { asBuffer } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { etcdError, GrpcCode, RpcError, type RpcStatus, statusOf } from '../proto/errors.js';
+import type { ClientAccount } from './clients/client-account.js';
+import { ConnectionMemory } from './clients/connection-memory.js';
 import { lateError } from './late-error.js';
 import type { PingPolicy } from './ping-policy.js';
 import type { MethodObserver, RpcCheck } from './rpc-observer.js';
@@ -25,6 +27,9 @@ const SEND_QUEUE_HIGH_BYTES = 128 * 1024;
 /** A full stream calls `onDrain` when this many unsent bytes are left. */
 const SEND_QUEUE_LOW_BYTES = 64 * 1024;
 
+/** Estimated memory of an open call, bytes. */
+const STREAM_BYTES = 8 * 1024;
+
 const OK: RpcStatus = { code: GrpcCode.OK, message: '' };
 
 /** State of one HTTP/2 connection, shared by its calls. */
@@ -35,6 +40,7 @@ export interface ConnectionState {
   readonly local: string;
   /** Common name of the client's verified certificate. */
   readonly commonName: string | undefined;
+  readonly account: ClientAccount;
   readonly pings: PingPolicy;
   openCalls: number;
 }
@@ -84,6 +90,12 @@ abstract class GrpcJsCall implements IdentifiedCall {
   #cancelled = false;
   #expired = false;
   #handled = false;
+  readonly #memory: ConnectionMemory;
+  #isReleased = false;
+  /** Bytes received since the last complete message. */
+  #partBytes = 0;
+  /** Bytes of messages that were not written to the connection yet. */
+  protected unsentBytes = 0;
 
   constructor(
     served: ServedMethod,
@@ -97,6 +109,7 @@ abstract class GrpcJsCall implements IdentifiedCall {
     this.observer = served.observer;
     this.environment = environment;
     this.#connection = connection;
+    this.#memory = new ConnectionMemory(connection.account);
     this.#headers = headers;
     const deadline = grpc.getDeadline();
     const { clock } = environment;
@@ -125,6 +138,10 @@ abstract class GrpcJsCall implements IdentifiedCall {
     return this.#connection.peer;
   }
 
+  get account(): ClientAccount {
+    return this.#connection.account;
+  }
+
   get local(): string {
     return this.#connection.local;
   }
@@ -149,10 +166,41 @@ abstract class GrpcJsCall implements IdentifiedCall {
     return this.#abort.signal;
   }
 
+  /** Counts the memory of the call until its HTTP/2 stream is closed. */
+  countMemoryOf(stream: ServerHttp2Stream): void {
+    // Run before grpc-js, which may find a complete message in the chunk.
+    stream.prependListener('data', (chunk: Buffer) => {
+      this.#partBytes += chunk.length;
+      this.#count();
+    });
+    stream.once('close', () => {
+      this.#isReleased = true;
+      this.#memory.set(0);
+    });
+    this.#count();
+  }
+
+  #count(): void {
+    if (!this.#isReleased) this.#memory.set(this.#partBytes + this.unsentBytes, STREAM_BYTES);
+  }
+
+  protected received(message: Buffer): void {
+    this.observer.received(message.length);
+    this.#partBytes = 0;
+    this.#count();
+  }
+
   protected sendMessage(message: Uint8Array, written: () => void): void {
+    const { length } = message;
     this.#connection.pings.forgive();
-    this.observer.sent(message.length);
-    this.grpc.sendMessage(asBuffer(message), written);
+    this.observer.sent(length);
+    this.unsentBytes += length;
+    this.#count();
+    this.grpc.sendMessage(asBuffer(message), () => {
+      this.unsentBytes -= length;
+      this.#count();
+      written();
+    });
   }
 
   protected sendStatus(status: RpcStatus): void {
@@ -215,14 +263,17 @@ export class UnaryCall extends GrpcJsCall {
 
   /** Only the first message is read; it is the request. */
   #receive(message: Buffer): void {
-    this.observer.received(message.length);
+    this.received(message);
+    this.account.beginRequest(message.length);
     const recorder = this.#recorder;
     const started = recorder?.started() ?? 0;
     const reply = (response: ResponseMessage): void => {
+      this.account.endRequest(message.length);
       recorder?.answered(this, message, started, response);
       this.#reply(joinResponse(response));
     };
     const fail = (error: unknown): void => {
+      this.account.endRequest(message.length);
       recorder?.refused(this, message, started, error);
       this.fail(error);
     };
@@ -258,7 +309,6 @@ export class StreamingCall extends GrpcJsCall implements ServerStream {
   #halfClosed = false;
   #closed = false;
   #full = false;
-  #unsentBytes = 0;
 
   constructor(handle: StreamHandler, ...rest: ConstructorParameters<typeof GrpcJsCall>) {
     super(...rest);
@@ -297,10 +347,8 @@ export class StreamingCall extends GrpcJsCall implements ServerStream {
   send(first: Uint8Array, rest?: Buffer): boolean {
     const message = rest === undefined ? first : Buffer.concat([first, rest]);
     if (this.answered || this.#closed) return false;
-    const { length } = message;
-    this.#unsentBytes += length;
-    this.sendMessage(message, () => this.#written(length));
-    this.#full ||= this.#unsentBytes >= SEND_QUEUE_HIGH_BYTES;
+    this.sendMessage(message, () => this.#written());
+    this.#full ||= this.unsentBytes >= SEND_QUEUE_HIGH_BYTES;
     return !this.#full;
   }
 
@@ -320,7 +368,7 @@ export class StreamingCall extends GrpcJsCall implements ServerStream {
   }
 
   #receive(message: Buffer): void {
-    this.observer.received(message.length);
+    this.received(message);
     try {
       this.#onMessage?.(message);
     } catch (error) {
@@ -335,9 +383,8 @@ export class StreamingCall extends GrpcJsCall implements ServerStream {
     this.#onHalfClose();
   }
 
-  #written(length: number): void {
-    this.#unsentBytes -= length;
-    if (!this.#full || this.#unsentBytes > SEND_QUEUE_LOW_BYTES) return;
+  #written(): void {
+    if (!this.#full || this.unsentBytes > SEND_QUEUE_LOW_BYTES) return;
     this.#full = false;
     this.#onDrain();
   }

@@ -16,6 +16,7 @@ import {
 import { localAddressOf, remoteAddressOf } from '../net/address.js';
 import { GrpcCode } from '../proto/errors.js';
 import { verifiedCommonName } from '../tls/server/verified-common-name.js';
+import { Clients } from './clients/clients.js';
 import {
   type CallEnvironment,
   type ConnectionState,
@@ -63,6 +64,11 @@ export class GrpcJsTransport implements RpcTransport {
   /** Headers of the stream whose `stream` event is being delivered. */
   #headers: IncomingHttpHeaders = {};
   #connection: ConnectionState | undefined;
+  /** The call that was created for that stream. */
+  #call: UnaryCall | StreamingCall | undefined;
+  readonly #clients: Clients;
+  /** The socket whose `session` event is being delivered. */
+  #accepted: Socket | undefined;
   #closing = false;
   #allClosed: (() => void) | undefined;
 
@@ -70,6 +76,7 @@ export class GrpcJsTransport implements RpcTransport {
     this.#environment = { clock: options.clock, checks: options.checks ?? [] };
     const keepAlive = options.keepAlive ?? DEFAULT_KEEP_ALIVE;
     this.#http = options.http;
+    this.#clients = options.clients ?? new Clients({ clock: options.clock });
     this.#minPingGapMillis = keepAlive.minTimeMillis || LIBRARY_MIN_PING_GAP_MILLIS;
     const observer = options.observer ?? silentRpcObserver;
     for (const method of options.methods) {
@@ -103,6 +110,8 @@ export class GrpcJsTransport implements RpcTransport {
           ? undefined
           : this.#connections.get(stream.session as ServerHttp2Session);
       serveCall(stream, headers, flags, rawHeaders);
+      this.#call?.countMemoryOf(stream);
+      this.#call = undefined;
     });
   }
 
@@ -119,7 +128,9 @@ export class GrpcJsTransport implements RpcTransport {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#allClosed?.();
     });
+    this.#accepted = socket;
     this.#injector.injectConnection(socket);
+    this.#accepted = undefined;
   }
 
   async close(graceMillis: number): Promise<void> {
@@ -139,7 +150,9 @@ export class GrpcJsTransport implements RpcTransport {
   }
 
   #watchSession(session: ServerHttp2Session): void {
+    if (this.#accepted === undefined) throw new Error('a session without a connection');
     const connection: ConnectionState = {
+      account: this.#clients.of(this.#accepted),
       peer: remoteAddressOf(session.socket),
       local: localAddressOf(session.socket),
       commonName: verifiedCommonName(session.socket),
@@ -170,8 +183,10 @@ export class GrpcJsTransport implements RpcTransport {
     }
     const { method } = served;
     const shared = [served, call, this.#connection, this.#headers, this.#environment] as const;
-    if (method.kind === 'unary') new UnaryCall(method, ...shared);
-    else new StreamingCall(method.handle, ...shared);
+    this.#call =
+      method.kind === 'unary'
+        ? new UnaryCall(method, ...shared)
+        : new StreamingCall(method.handle, ...shared);
     return new DetachedCall(call);
   }
 }

@@ -1,5 +1,6 @@
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { Clients } from './clients/clients.js';
 import type { RpcCheck, RpcObserver } from './rpc-observer.js';
 import type { RpcMethod } from './transport.js';
 
@@ -28,6 +29,8 @@ export interface CountedBody {
 export interface RpcTransportOptions {
   readonly methods: readonly RpcMethod[];
   readonly clock: Clock;
+  /** The clients of the server, to which connections are added. Default: no memory budget. */
+  readonly clients?: Clients;
   /**
    * Maximum size of a request message, bytes; default 2097152 (1.5 MiB request plus 512 KiB
    * overhead).

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { Deferred, type Receiver } from '../../base/deferred.js';
+import type { ClientAccount } from './clients/client-account.js';
 
 /**
  * The interface between services and transport. Services receive encoded requests and return
@@ -20,7 +21,9 @@ export interface CallContext {
   readonly metadata: CallMetadata;
   /** Remote address as `host:port`; `@` for a unix socket, as Go prints it. */
   readonly peer: string;
-  /** Local address in the same format; undefined for calls inside the process. */
+  /** What the client uses of the server; undefined if the call comes from no connection. */
+  readonly account?: ClientAccount | undefined;
+  /** Local address in the format of `peer`; undefined for calls inside the process. */
   readonly local?: string | undefined;
   /**
    * Common name of the client's verified certificate; undefined if there is no such certificate.

@@ -1,3 +1,4 @@
+import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type { CallContext, CallMetadata } from '../../protocol/grpc/transport.js';
 
 /**
@@ -25,6 +26,10 @@ export class AuditedCall implements CallContext {
 
   get peer(): string {
     return this.#inner.peer;
+  }
+
+  get account(): ClientAccount | undefined {
+    return this.#inner.account;
   }
 
   get local(): string | undefined {

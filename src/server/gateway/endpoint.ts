@@ -1,13 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { normalize } from 'node:path/posix';
-import { remoteAddressOf } from '../../protocol/net/address.js';
+import type { Clients } from '../../protocol/grpc/clients/clients.js';
 import { reply } from '../../protocol/net/responses.js';
 import { gatewayPath } from '../http/gateway-path.js';
 import type { JsonGateway } from './json-gateway.js';
 import { HttpReply } from './reply.js';
 
 /** Creates the endpoint for all paths below `/v3/`. */
-export function gatewayEndpoint(gateway: JsonGateway) {
+export function gatewayEndpoint(gateway: JsonGateway, clients: Clients) {
   return async (request: IncomingMessage, url: URL, response: ServerResponse): Promise<boolean> => {
     const path = gatewayPath(request.url ?? '');
     if (path !== '/v3' && !path.startsWith('/v3/')) return false;
@@ -17,8 +17,9 @@ export function gatewayEndpoint(gateway: JsonGateway) {
       return true;
     }
     const { method = '', headers } = request;
-    const peer = remoteAddressOf(request.socket);
-    await gateway.serve({ method, path, headers, body: request, peer }, new HttpReply(response));
+    const account = clients.of(request.socket);
+    const call = { method, path, headers, body: request, peer: account.address, account };
+    await gateway.serve(call, new HttpReply(response));
     return true;
   };
 }

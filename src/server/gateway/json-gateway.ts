@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import { asBuffer } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import { LargeMessage } from '../../protocol/grpc/transport.js';
 import { GrpcCode, RpcError, statusOf } from '../../protocol/proto/errors.js';
 import { jsonSteps } from '../../protocol/proto/json/to-json.js';
@@ -40,6 +41,7 @@ export interface GatewayRequest {
   readonly body: Readable;
   /** Remote address as `host:port`, or `@` for a unix socket. */
   readonly peer: string;
+  readonly account: ClientAccount;
 }
 
 /** Serves the RPCs as JSON: the body of a request is a message, and so is the response. */
@@ -59,9 +61,10 @@ export class JsonGateway {
       }
       const timeoutMillis = clientTimeout(request.headers);
       const metadata = clientMetadata(request.headers, request.peer);
-      const client = { metadata, peer: request.peer, timeoutMillis, signal: reply.gone };
+      const { peer, account, body } = request;
+      const client = { metadata, peer, account, timeoutMillis, signal: reply.gone };
       const { maxReceiveBytes } = this.#options;
-      const messages = new RequestMessages(request.body, route.request, maxReceiveBytes);
+      const messages = new RequestMessages(body, route.request, maxReceiveBytes, account);
       if (route.kind === 'unary') await this.#serveCall(route, messages, client, reply);
       else await this.#serveStream(route, messages, client, reply);
     } catch (error) {
@@ -88,7 +91,7 @@ export class JsonGateway {
       }
       reply.begin(200, RESPONSE_HEADERS);
       await reply.write(first + second.value);
-      await this.#write(steps, reply);
+      await this.#write(steps, reply, client.account);
       reply.end();
     } finally {
       if (isLarge) response.release();
@@ -114,7 +117,11 @@ export class JsonGateway {
     try {
       for await (const message of stream) {
         begin(200, RESPONSE_HEADERS);
-        await this.#write(resultSteps(jsonSteps([asBuffer(message)], table)), reply);
+        await this.#write(
+          resultSteps(jsonSteps([asBuffer(message)], table)),
+          reply,
+          client.account,
+        );
       }
       // As in etcd, a response without a message has no `Content-Type`.
       begin(200, {});
@@ -130,11 +137,16 @@ export class JsonGateway {
   /**
    * Writes text as fast as the client reads it, and yields to the event loop at regular intervals.
    */
-  async #write(steps: Iterable<string>, reply: GatewayReply): Promise<void> {
+  async #write(
+    steps: Iterable<string>,
+    reply: GatewayReply,
+    account: ClientAccount,
+  ): Promise<void> {
     const { clock } = this.#options;
     let end = clock.monotonicMillis() + TURN_MILLIS;
     for (const text of steps) {
       await reply.write(text);
+      account.moved(text.length);
       if (reply.gone.aborted) return;
       if (clock.monotonicMillis() < end) continue;
       await new Promise<void>((resolve) => clock.defer(resolve));

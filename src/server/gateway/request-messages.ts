@@ -1,5 +1,7 @@
 import type { Readable } from 'node:stream';
 import { asBuffer, EMPTY_BYTES } from '../../base/bytes.js';
+import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
+import { ConnectionMemory } from '../../protocol/grpc/clients/connection-memory.js';
 import type { CountedBody } from '../../protocol/grpc/transport-options.js';
 import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import { encodeJson } from '../../protocol/proto/json/from-json.js';
@@ -23,10 +25,19 @@ export class RequestMessages {
   readonly #body: Readable & Partial<CountedBody>;
   readonly #table: MessageTable;
   readonly #maxBytes: number;
+  readonly #account: ClientAccount;
+  readonly #memory: ConnectionMemory;
 
   /** @param maxMessageBytes maximum size of an encoded message */
-  constructor(body: Readable, table: MessageTable, maxMessageBytes: number) {
+  constructor(
+    body: Readable,
+    table: MessageTable,
+    maxMessageBytes: number,
+    account: ClientAccount,
+  ) {
     this.#body = body;
+    this.#account = account;
+    this.#memory = new ConnectionMemory(account);
     this.#table = table;
     this.#maxBytes = maxJsonBytes(maxMessageBytes);
   }
@@ -58,6 +69,7 @@ export class RequestMessages {
       });
     try {
       for await (const chunk of this.#chunks()) {
+        this.#account.moved(chunk.length);
         splitter.push(chunk);
         for (;;) {
           const message = convert(() => splitter.next());
@@ -65,12 +77,12 @@ export class RequestMessages {
           yield message;
         }
         this.#check(splitter.heldBytes);
-        if (this.#body.keptBytes !== undefined) this.#body.keptBytes = splitter.heldBytes;
+        this.#keep(splitter.heldBytes);
       }
       const last = convert(() => splitter.end());
       if (last !== undefined) yield last;
     } finally {
-      if (this.#body.keptBytes !== undefined) this.#body.keptBytes = 0;
+      this.#keep(0);
       // Discard the rest of the body.
       this.#body.resume();
     }
@@ -82,6 +94,12 @@ export class RequestMessages {
     for await (const chunk of this.#body.iterator({ destroyOnReturn: false })) {
       yield asBuffer(chunk as Uint8Array);
     }
+  }
+
+  /** Counts the unfinished message. An HTTP/2 connection does that for all of its requests. */
+  #keep(bytes: number): void {
+    if (this.#body.keptBytes === undefined) this.#memory.set(bytes);
+    else this.#body.keptBytes = bytes;
   }
 
   #check(bytes: number): void {

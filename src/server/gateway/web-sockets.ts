@@ -2,7 +2,9 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Logger } from '../../base/logger.js';
-import { remoteAddressOf } from '../../protocol/net/address.js';
+import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
+import type { Clients } from '../../protocol/grpc/clients/clients.js';
+import { ConnectionMemory } from '../../protocol/grpc/clients/connection-memory.js';
 import { refuseUpgrade } from '../../protocol/net/responses.js';
 import type { AccessControl } from '../http/access-control.js';
 import { gatewayPath } from '../http/gateway-path.js';
@@ -12,9 +14,12 @@ import { SocketReply } from './socket-reply.js';
 const NEWLINE = Buffer.from('\n');
 /** The subprotocol of clients that send a token: `Sec-WebSocket-Protocol: Bearer, TOKEN`. */
 const BEARER = 'Bearer';
+/** Size of the header and mask of a ping or pong from a client, bytes. */
+const CONTROL_HEADER_BYTES = 6;
 
 export interface GatewaySocketsOptions {
   readonly gateway: JsonGateway;
+  readonly clients: Clients;
   readonly access: AccessControl;
   readonly logger: Logger;
   /** Maximum size of a message, bytes. The connection of a client that sends more is closed. */
@@ -57,17 +62,35 @@ export class GatewaySockets {
   }
 
   async #serve(path: string, request: IncomingMessage, client: WebSocket): Promise<void> {
-    const peer = remoteAddressOf(request.socket);
+    const account = this.#options.clients.of(request.socket);
+    const peer = account.address;
+    countUnfinished(request.socket, client, account);
     client.on('error', (error) => {
       this.#options.logger.debug('WebSocket failed', { 'remote-addr': peer, error });
     });
     const { headers } = request;
     const body = lines(client);
-    const call = { method: 'POST', path, headers: passedHeaders(headers), body, peer };
+    const call = { method: 'POST', path, headers: passedHeaders(headers), body, peer, account };
     await this.#options.gateway.serve(call, new SocketReply(client));
     // Discard what follows, so that the client's half of the closing handshake is read.
     body.resume();
   }
+}
+
+/** Counts the part of a message that the WebSocket library keeps until the rest has arrived. */
+function countUnfinished(socket: Duplex, client: WebSocket, account: ClientAccount): void {
+  const memory = new ConnectionMemory(account);
+  let bytes = 0;
+  const set = (total: number): void => {
+    bytes = socket.destroyed ? 0 : Math.max(total, 0);
+    memory.set(bytes);
+  };
+  const skip = ({ length }: Buffer): void => set(bytes - length - CONTROL_HEADER_BYTES);
+  socket.prependListener('data', ({ length }: Buffer) => set(bytes + length));
+  socket.once('close', () => set(0));
+  client.on('message', () => set(0));
+  client.on('ping', skip);
+  client.on('pong', skip);
 }
 
 /** Returns the messages of a client as one stream, with a line break after each message. */

@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logger.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import { Client } from '../../client/client.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
+import { Clients, clientMemory } from '../../protocol/grpc/clients/clients.js';
 import { Http2Transport } from '../../protocol/grpc/http2/http2-transport.js';
 import type { Http2Listener } from '../../protocol/grpc/transport-options.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
@@ -126,6 +127,7 @@ async function start(
   const rpc = new Http2Transport({
     methods: isLogged ? loggedMethods(methods, logger) : methods,
     clock,
+    clients: new Clients({ clock, capacity: clientMemory(0), logger }),
     maxReceiveBytes: MAX_REQUEST_BYTES,
     maxConcurrentStreams: Number(flags['max-concurrent-streams']),
     keepAlive: {

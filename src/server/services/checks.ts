@@ -4,6 +4,7 @@ import { metadataValue } from '../../protocol/grpc/metadata-value.js';
 import type { RpcCheck } from '../../protocol/grpc/rpc-observer.js';
 import type { CallContext, RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
 import { etcdError } from '../../protocol/proto/errors.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 
 const NON_ASCII = /[^\0-\x7f]/;
 
@@ -31,6 +32,22 @@ export function requireLeaderCheck(member: Pick<LocalMember, 'leaderId'>): RpcCh
     if (requiresLeader(context) && member.leaderId === 0n) throw etcdError('NoLeader');
   };
 }
+
+/** Methods that keep a client and its leases alive. They are served whatever the client holds. */
+const VITAL_METHODS: ReadonlySet<string> = new Set([
+  SERVICES.lease.leaseKeepAlive.path,
+  SERVICES.maintenance.status.path,
+  ...Object.values(SERVICES.health).map(({ path }) => path),
+]);
+
+/** Refuses a call if the requests in progress exceed their client's share of the memory. */
+export const memoryShareCheck: RpcCheck = (context) => {
+  const { account } = context;
+  if (account === undefined || account.hasRoomForRequests) return;
+  if (VITAL_METHODS.has(context.method)) return;
+  account.refusals++;
+  throw etcdError('RequestTooManyRequests');
+};
 
 /**
  * Wraps methods so that the checks run first. Used if there is an audit log, because that log must

@@ -24,6 +24,7 @@ import {
 import type { KnownRequest } from '../../member/apply/requests.js';
 import { ANONYMOUS, type Caller } from '../../member/auth/caller.js';
 import type { LocalMember } from '../../member/local-member.js';
+import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type {
   CallContext,
   ResponseMessage,
@@ -49,6 +50,7 @@ import { decodeRequest, drained, serverStreamMethod, unaryMethod } from './metho
 import { range } from './range-calls.js';
 import { LongReads } from './reads/long-reads.js';
 import type { ReadObserver } from './reads/read-observer.js';
+import { WriteTurns } from './write-turns.js';
 
 export interface KvServiceOptions {
   readonly member: LocalMember;
@@ -58,6 +60,8 @@ export interface KvServiceOptions {
   /** Maximum size of a request, in bytes. Also the target size of a RangeStream message. */
   readonly maxRequestBytes: number;
   readonly observer: ReadObserver;
+  /** Shared with the other services that write. Default: used by this service alone. */
+  readonly writes?: WriteTurns;
 }
 
 /** The service etcdserverpb.KV. */
@@ -68,6 +72,7 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
   const options: KvParts = {
     ...settings,
     reads,
+    writes: settings.writes ?? new WriteTurns(member),
     waitingGets: new SharedWait(),
     put: {
       kind: 'put',
@@ -79,17 +84,7 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
           : encodePutResponse(member.encodeHeader(revision), previous);
       },
     },
-    txn: {
-      kind: 'txn',
-      caller: ANONYMOUS,
-      respond: (result) => {
-        const { revision, results } = result as TxnResult;
-        const header = member.encodeHeader(revision);
-        return isLargeResult(results)
-          ? reads.encode(encodeTxnInSteps(header, result as TxnResult))
-          : encodeTxnResult(header, result as TxnResult);
-      },
-    },
+    txns: new WeakMap(),
   };
   return [
     hotMethod(definitions.range.path, range, options),
@@ -106,10 +101,12 @@ export function kvService(settings: KvServiceOptions): RpcMethod[] {
 /** Dependencies of the handlers. */
 interface KvParts extends KvServiceOptions {
   readonly reads: LongReads;
+  readonly writes: WriteTurns;
   readonly waitingGets: SharedWait;
-  /** Settings for proposing and answering the puts and transactions of anonymous callers. */
+  /** Settings for proposing and answering the puts of anonymous callers. */
   readonly put: KnownRequest;
-  readonly txn: KnownRequest;
+  /** The same for transactions, whose large responses are charged to a client. */
+  readonly txns: WeakMap<ClientAccount, KnownRequest>;
 }
 
 type HotHandler = (
@@ -146,8 +143,32 @@ function proposePut(
   return proposeWrite(parts, parts.put, request, payload, context);
 }
 
-/** Proposes one of the common write requests and returns its response. */
+/** Proposes one of the common write requests in its client's turn, and returns its response. */
 function proposeWrite(
+  parts: KvParts,
+  known: KnownRequest,
+  request: unknown,
+  payload: Uint8Array,
+  context: CallContext,
+): PromiseLike<ResponseMessage> {
+  return parts.writes.admits(context, payload.length)
+    ? proposeNow(parts, known, request, payload, context)
+    : proposeLater(parts, known, request, payload, context);
+}
+
+/** A function of its own, because the closure would make its caller allocate for every write. */
+function proposeLater(
+  parts: KvParts,
+  known: KnownRequest,
+  request: unknown,
+  payload: Uint8Array,
+  context: CallContext,
+): PromiseLike<ResponseMessage> {
+  const propose = () => proposeNow(parts, known, request, payload, context);
+  return parts.writes.run(context, payload.length, propose);
+}
+
+function proposeNow(
   { member, callers }: KvParts,
   known: KnownRequest,
   request: unknown,
@@ -164,17 +185,21 @@ function proposeWrite(
 }
 
 async function deleteRange(
-  { member, callers, reads }: KvParts,
+  { member, callers, reads, writes }: KvParts,
   bytes: Buffer,
   context: CallContext,
 ): Promise<ResponseMessage> {
   const { message: request, bytes: payload } = decodeRequest(decodeDelete, bytes);
   checkDeleteRangeRequest(request);
   const caller = callers.enabled ? await callers.of(context) : ANONYMOUS;
-  const result = await member.propose('deleteRange', request, payload, caller);
+  const propose = () => member.propose('deleteRange', request, payload, caller);
+  const { length } = payload;
+  const result = await (writes.admits(context, length)
+    ? propose()
+    : writes.run(context, length, propose));
   const header = member.encodeHeader(result.revision);
   return isLargeResult([{ kind: 'deleteRange', value: result }])
-    ? reads.encode(encodeDeleteInSteps(header, result))
+    ? reads.encode(accountOf(context), encodeDeleteInSteps(header, result))
     : encodeDeleteRangeResponse(header, result.deleted, result.previous);
 }
 
@@ -196,7 +221,27 @@ function executeTxn(
   checkTxnRequest(request, parts.maxTxnOps);
   return isReadOnlyTxn(request)
     ? waitingReadOnlyTxn(parts, request, context, bytes)
-    : proposeWrite(parts, parts.txn, request, payload, context);
+    : proposeWrite(parts, knownTxn(parts, accountOf(context)), request, payload, context);
+}
+
+function knownTxn(parts: KvParts, account: ClientAccount): KnownRequest {
+  return parts.txns.get(account) ?? newKnownTxn(parts, account);
+}
+
+function newKnownTxn({ member, reads, txns }: KvParts, account: ClientAccount): KnownRequest {
+  const known: KnownRequest = {
+    kind: 'txn',
+    caller: ANONYMOUS,
+    respond: (result) => {
+      const { revision, results } = result as TxnResult;
+      const header = member.encodeHeader(revision);
+      return isLargeResult(results)
+        ? reads.encode(account, encodeTxnInSteps(header, result as TxnResult))
+        : encodeTxnResult(header, result as TxnResult);
+    },
+  };
+  txns.set(account, known);
+  return known;
 }
 
 async function waitingReadOnlyTxn(
@@ -230,14 +275,15 @@ async function readOnlyTxn(
   const authorize = (): void => {
     if (callers.enabled) member.authorizer.requireTxn(caller, request);
   };
-  const answer = reads.turns.run(() => {
+  const account = accountOf(context);
+  const answer = reads.turns.run(account, () => {
     const begun = observer.requestTime();
     authorize();
     const result = executeReadOnlyTxnAtOnce(member.store.reader, request);
     if (result === undefined) return undefined;
     const encoded = encodeTxnResult(member.encodeHeader(result.revision), result);
-    reads.turns.spend(result.results.length, encoded.length);
-    const accounted = reads.account(encoded);
+    reads.turns.spend(account, result.results.length, encoded.length);
+    const accounted = reads.charge(account, encoded);
     if (accounted === undefined) return undefined;
     const ended = observer.now();
     if (observer.finished('ReadonlyTxn', agreed, ended, arrived)) {
@@ -307,19 +353,22 @@ async function rangeStream(
   const caller = callers.enabled ? await callers.of(stream.context) : ANONYMOUS;
   member.authorizer.requireRead(caller, request.key, request.rangeEnd);
   const { signal } = stream.context;
-  const pinned = await reads.pin(signal, (reader, pace) => pinRangeInSteps(reader, request, pace));
+  const account = accountOf(stream.context);
+  const pinned = await reads.pin(stream.context, (reader, pace) =>
+    pinRangeInSteps(reader, request, pace),
+  );
   const chunks = new RangeStream(member.store, request, maxRequestBytes, pinned);
   for (;;) {
-    const chunk = await reads.turns.run(() => {
+    const chunk = await reads.turns.run(account, () => {
       const begun = observer.begin(false);
       const next = chunks.next();
       if (next !== undefined) {
         observer.found(begun, false);
         member.store.reader.countRead(1);
+        reads.turns.spend(account, next.keyValues.length, bytesFieldsSize(next.keyValues));
       }
       return next;
     });
-    reads.turns.spend(chunk?.keyValues.length ?? 0, bytesFieldsSize(chunk?.keyValues ?? []));
     if (chunk === undefined) break;
     if (signal.aborted) return;
     member.authorizer.requireUnchanged(caller);

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes.js';
 import { LEASE_GRANT_COST } from '../../member/alarm/quota.js';
 import type { LocalMember } from '../../member/local-member.js';
+import { accountOf } from '../../protocol/grpc/clients/client-account.js';
 import type { RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
@@ -16,6 +17,7 @@ import type { Callers } from './callers.js';
 import { inParts, listMethod } from './list-method.js';
 import { decodeRequest, drained, unaryMethod } from './methods.js';
 import { ReadTurns } from './reads/read-turns.js';
+import { WriteTurns } from './write-turns.js';
 
 /**
  * Maximum number of queued keep-alive requests of one stream. A client sends one request per lease
@@ -24,7 +26,11 @@ import { ReadTurns } from './reads/read-turns.js';
 const MAX_QUEUED_KEEP_ALIVES = 100_000;
 
 /** The service etcdserverpb.Lease. */
-export function leaseService(member: LocalMember, callers: Callers): RpcMethod[] {
+export function leaseService(
+  member: LocalMember,
+  callers: Callers,
+  writes = new WriteTurns(member),
+): RpcMethod[] {
   const { lease: definitions } = SERVICES;
   const turns = new ReadTurns(member.clock);
   return [
@@ -34,7 +40,11 @@ export function leaseService(member: LocalMember, callers: Callers): RpcMethod[]
       const ID = request.ID === 0n ? member.newLeaseId() : request.ID;
       const grant = { ID, TTL: request.TTL };
       const payload = LeaseGrantRequest.encode(grant).finish();
-      const result = await member.propose('leaseGrant', grant, payload, caller);
+      const propose = () => member.propose('leaseGrant', grant, payload, caller);
+      const { length } = payload;
+      const result = await (writes.admits(context, length)
+        ? propose()
+        : writes.run(context, length, propose));
       return { header: member.header(), ID, TTL: result.ttlSeconds, error: '' };
     }),
     unaryMethod(definitions.leaseRevoke, async (request, context) => {
@@ -64,7 +74,7 @@ export function leaseService(member: LocalMember, callers: Callers): RpcMethod[]
     }),
     listMethod(definitions.leaseLeases, turns, async (_request, context) => {
       member.authorizer.requireAllLeasesRead(await callers.known(context));
-      const all = await turns.finish(member.lessor.listInSteps());
+      const all = await turns.finish(accountOf(context), member.lessor.listInSteps());
       const first: Partial<LeaseLeasesResponse> = { header: member.header() };
       return inParts(first, all, (some) => ({
         leases: some.map(({ id }) => ({ ID: id })),

@@ -1,9 +1,11 @@
 import { asBuffer } from '../../base/bytes.js';
 import type { Steps } from '../../base/steps.js';
-import { type CallContext, LargeMessage, type RpcMethod } from '../../protocol/grpc/transport.js';
+import { accountOf } from '../../protocol/grpc/clients/client-account.js';
+import type { CallContext, RpcMethod } from '../../protocol/grpc/transport.js';
 import type { RpcDefinition } from '../../protocol/proto/rpc-definition.js';
 import type { MessageCodec } from '../../protocol/proto/wire/message.js';
 import { decodeRequest } from './methods.js';
+import { chargedMessage } from './reads/long-reads.js';
 import type { ReadTurns } from './reads/read-turns.js';
 
 /** Maximum number of items in one part of a response. */
@@ -26,11 +28,12 @@ export function listMethod<Request, Response>(
     async handle(bytes, context) {
       const decoded = decodeRequest((input) => request.decode(input), bytes);
       const parts = await handle(decoded, context);
-      const pieces = await turns.finish(encodeParts(response, parts));
+      const account = accountOf(context);
+      const pieces = await turns.finish(account, encodeParts(response, parts));
       const [first] = pieces;
       if (pieces.length === 1 && first !== undefined) return first;
       const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-      return new LargeMessage(pieces, length, () => {});
+      return chargedMessage(account, pieces, length);
     },
   };
 }

@@ -39,11 +39,12 @@ export class LocalCalls {
     const method = this.#methods.get(path);
     if (method?.kind !== 'unary') throw new Error(`no local method ${path}`);
     if (signal?.aborted) throw etcdError('ContextCanceled');
-    const { metadata, peer, commonName, deadlineMillis } = client;
+    const { metadata, peer, account, commonName, deadlineMillis } = client;
     const context: CallContext = {
       method: path,
       metadata,
       peer,
+      account,
       commonName,
       deadlineMillis,
       signal: signal ?? NEVER_ABORTED,
@@ -73,12 +74,13 @@ export class LocalCalls {
     const method = this.#methods.get(path);
     if (method === undefined || method.kind === 'unary') throw new Error(`no local method ${path}`);
     if (signal?.aborted) return;
-    const { metadata, peer, commonName, deadlineMillis } = client;
+    const { metadata, peer, account, commonName, deadlineMillis } = client;
     const stream = new LocalStream(
       {
         method: path,
         metadata,
         peer,
+        account,
         commonName,
         deadlineMillis,
         identified: (username) => client.identified?.(username),

@@ -2,6 +2,8 @@ import type { CallContext, ServerStream } from '../../protocol/grpc/transport.js
 
 /** Number of queued responses at which `send` returns false, so that the service pauses. */
 const QUEUE_HIGH = 16;
+/** Size of the unread responses at which `send` returns false, bytes. */
+const QUEUE_HIGH_BYTES = 128 * 1024;
 
 /**
  * A stream whose client runs in this process. Iterate over it to read the responses. The iteration
@@ -18,6 +20,7 @@ export class LocalStream implements ServerStream {
   #onHalfClose: () => void = () => {};
   #onDrain: () => void = () => {};
   #queue: Uint8Array[] = [];
+  #unreadBytes = 0;
   #full = false;
   #closed = false;
   #error: unknown;
@@ -61,7 +64,8 @@ export class LocalStream implements ServerStream {
     const message = rest === undefined ? first : Buffer.concat([first, rest]);
     if (this.#closed) return false;
     this.#queue.push(message);
-    this.#full ||= this.#queue.length >= QUEUE_HIGH;
+    this.#hold(message.length);
+    this.#full ||= this.#queue.length >= QUEUE_HIGH || this.#unreadBytes >= QUEUE_HIGH_BYTES;
     this.#wake();
     return !this.#full;
   }
@@ -82,12 +86,20 @@ export class LocalStream implements ServerStream {
     this.#wake();
   }
 
+  #hold(bytes: number): void {
+    this.#unreadBytes += bytes;
+    this.context.account?.holdBuffered(bytes);
+  }
+
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     try {
       for (;;) {
         const batch = this.#queue;
         this.#queue = [];
-        yield* batch;
+        for (const message of batch) {
+          yield message;
+          this.#hold(-message.length);
+        }
         if (this.#queue.length > 0) continue;
         if (this.#closed) break;
         if (this.#full) {
@@ -101,6 +113,7 @@ export class LocalStream implements ServerStream {
       }
     } finally {
       this.close();
+      this.#hold(-this.#unreadBytes);
     }
     if (this.#error !== undefined) throw this.#error;
   }

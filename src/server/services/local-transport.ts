@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type { MethodObserver, RpcCheck, RpcObserver } from '../../protocol/grpc/rpc-observer.js';
 import {
   type CallMetadata,
@@ -27,6 +28,7 @@ export interface LocalClient {
   readonly metadata: CallMetadata;
   /** Remote address as `host:port`. */
   readonly peer: string;
+  readonly account: ClientAccount;
   /** Time until the deadline, in ms. Undefined if there is no deadline. */
   readonly timeoutMillis: number | undefined;
   /** Aborted when the client disconnects. */
@@ -116,6 +118,7 @@ export class LocalTransport {
     checkSize(request, this.#options.maxReceiveBytes);
     observer.received(request.length);
     const started = recorder?.started() ?? 0;
+    call.account.beginRequest(request.length);
     try {
       for (const check of this.#options.checks) check(call);
       const response = await handle(request, call);
@@ -124,6 +127,8 @@ export class LocalTransport {
     } catch (error) {
       recorder?.refused(call, request, started, error);
       throw error;
+    } finally {
+      call.account.endRequest(request.length);
     }
   }
 }
@@ -141,6 +146,7 @@ class LocalCall implements IdentifiedCall {
   readonly method: string;
   readonly metadata: CallMetadata;
   readonly peer: string;
+  readonly account: ClientAccount;
   readonly deadlineMillis: number | undefined;
   username = '';
   readonly #abort = new AbortController();
@@ -153,6 +159,7 @@ class LocalCall implements IdentifiedCall {
     this.method = method;
     this.metadata = client.metadata;
     this.peer = client.peer;
+    this.account = client.account;
     this.#client = client.signal;
     if (client.signal.aborted) this.#onGone();
     else client.signal.addEventListener('abort', this.#onGone, { once: true });
@@ -205,8 +212,8 @@ class ObservedStream extends LocalStream {
   #handled = false;
 
   constructor(call: LocalCall, observer: MethodObserver, maxReceiveBytes: number) {
-    const { method, metadata, peer, deadlineMillis } = call;
-    super({ method, metadata, peer, deadlineMillis }, undefined);
+    const { method, metadata, peer, account, deadlineMillis } = call;
+    super({ method, metadata, peer, account, deadlineMillis }, undefined);
     this.#observer = observer;
     this.#call = call;
     this.#maxReceiveBytes = maxReceiveBytes;

@@ -11,6 +11,7 @@ import { keysIn, readRangeInSteps } from '../../member/apply/kv/range-steps.js';
 import { checkRangeRequest } from '../../member/apply/kv/validate.js';
 import { ANONYMOUS, type Caller } from '../../member/auth/caller.js';
 import type { LocalMember } from '../../member/local-member.js';
+import { accountOf } from '../../protocol/grpc/clients/client-account.js';
 import type { CallContext, ResponseMessage } from '../../protocol/grpc/transport.js';
 import { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
@@ -56,7 +57,9 @@ export function range(
   const arrived = observer.requestTime();
   // The only field that can follow the key in a plain request is `serializable`.
   if (keyEnd < bytes.length) {
-    return plainGet(parts, bytes, keyEnd, arrived, arrived) ?? anyRange(parts, bytes, context);
+    return (
+      plainGet(parts, context, bytes, keyEnd, arrived, arrived) ?? anyRange(parts, bytes, context)
+    );
   }
   const get = new LinearizableGet(parts, bytes, context, arrived);
   parts.waitingGets.add(member.linearizableRead(), get);
@@ -95,13 +98,13 @@ class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
     const parts = this.#parts;
     const bytes = this.#bytes;
     const arrived = this.#arrived;
+    const context = this.#context;
     const agreed = parts.observer.requestTime();
     // Authentication may have been enabled in the meantime.
     const response = parts.callers.enabled
       ? undefined
-      : plainGet(parts, bytes, bytes.length, arrived, agreed);
+      : plainGet(parts, context, bytes, bytes.length, arrived, agreed);
     if (response !== undefined) return response;
-    const context = this.#context;
     return agreedRange(parts, { request: decode(bytes), bytes, context, arrived, agreed });
   }
 }
@@ -112,19 +115,22 @@ class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
  */
 function plainGet(
   { member, reads, observer }: RangeParts,
+  context: CallContext,
   bytes: Buffer,
   keyEnd: number,
   arrived: number,
   agreed: number,
 ): ResponseMessage | undefined {
+  const account = accountOf(context);
+  if (reads.turns.isOverForKey(account)) return undefined;
   const { reader } = member.store;
   const begun = observer.begin(true);
   const { revision } = reader;
   const header = member.encodeHeader(revision);
   const response = encodeNewestRow(reader, bytes, PLAIN_KEY_START, keyEnd, header);
   if (response === undefined) return undefined;
-  reads.turns.spend(1, response.length);
-  const accounted = reads.account(response);
+  reads.turns.spend(account, 1, response.length);
+  const accounted = reads.charge(account, response);
   if (accounted === undefined) return undefined;
   reader.countRead(1);
   const ended = observer.found(begun, true);
@@ -167,12 +173,14 @@ async function agreedRange(parts: RangeParts, call: RangeCall): Promise<Response
   const { request, context } = call;
   try {
     const caller = callers.enabled ? await callers.of(context) : ANONYMOUS;
-    // A request for one key is executed at once. A request for a range of keys waits for a later
-    // turn of the event loop if other reads have used up this turn's time budget.
-    const response =
-      request.rangeEnd.length === 0 || !reads.turns.isOver
-        ? rangeAtOnce(parts, call, caller)
-        : await reads.turns.run(() => rangeAtOnce(parts, call, caller));
+    // The request waits for a later turn of the event loop if other reads have used up this turn's
+    // time budget.
+    const account = accountOf(context);
+    const { turns } = reads;
+    const mustWait = request.rangeEnd.length === 0 ? turns.isOverForKey(account) : turns.isOver;
+    const response = mustWait
+      ? await turns.run(account, () => rangeAtOnce(parts, call, caller))
+      : rangeAtOnce(parts, call, caller);
     return response ?? (await longRange(parts, call, caller));
   } catch (error) {
     observer.failed('Range', call.arrived, call.bytes, error);
@@ -186,7 +194,7 @@ async function agreedRange(parts: RangeParts, call: RangeCall): Promise<Response
  */
 function rangeAtOnce(
   { member, callers, reads, observer }: RangeParts,
-  { request, bytes, arrived, agreed }: RangeCall,
+  { request, bytes, context, arrived, agreed }: RangeCall,
   caller: Caller,
 ): ResponseMessage | undefined {
   // The permissions cannot change between this check and the read, because both run in the same
@@ -203,8 +211,9 @@ function rangeAtOnce(
       : encodeRange(member, request);
   if (found === undefined) return undefined;
   const { response, rows } = found;
-  reads.turns.spend(found.fetched, response.length);
-  const accounted = reads.account(response);
+  const account = accountOf(context);
+  reads.turns.spend(account, found.fetched, response.length);
+  const accounted = reads.charge(account, response);
   if (accounted === undefined) return undefined;
   reader.countRead(1);
   const ended = observer.found(begun, isKey);

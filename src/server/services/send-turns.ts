@@ -1,3 +1,4 @@
+import { FairQueue } from '../../base/fair-queue.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 
 /**
@@ -10,17 +11,22 @@ const SENDER_UNITS = 6;
 
 /** A stream with responses to send. */
 export interface Sender {
+  /** The client of the stream. */
+  readonly account: object;
+  /** Whether the sender is waiting for its turn. Only {@link SendTurns} changes this. */
+  isScheduled: boolean;
   /** Sends responses for up to about `units` units of work. Returns the number of units used. */
   send(units: number): number;
 }
 
 /**
  * Schedules the sending of responses at the end of a turn of the event loop, so that everything
- * caused by one batch of writes is sent together. Large amounts are spread over several turns.
+ * caused by one batch of writes is sent together. Large amounts are spread over several turns, in
+ * which the clients take turns by cost.
  */
 export class SendTurns {
   readonly #clock: Pick<Clock, 'defer'>;
-  readonly #waiting = new Set<Sender>();
+  readonly #waiting = new FairQueue<Sender>();
   #isScheduled = false;
 
   constructor(clock: Pick<Clock, 'defer'>) {
@@ -29,23 +35,22 @@ export class SendTurns {
 
   /** Schedules a sender that has something to send. */
   add(sender: Sender): void {
-    this.#waiting.add(sender);
+    if (sender.isScheduled) return;
+    sender.isScheduled = true;
+    this.#waiting.push(sender.account, sender);
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#clock.defer(() => this.#run());
   }
 
-  remove(sender: Sender): void {
-    this.#waiting.delete(sender);
-  }
-
   #run(): void {
-    let left = TURN_UNITS;
-    // A sender that is added again during the loop moves to the end.
-    for (const sender of this.#waiting) {
-      if (left <= 0) break;
-      this.#waiting.delete(sender);
-      left -= SENDER_UNITS + sender.send(left);
+    for (let left = TURN_UNITS; left > 0; ) {
+      const sender = this.#waiting.shift();
+      if (sender === undefined) break;
+      sender.isScheduled = false;
+      const units = SENDER_UNITS + sender.send(left);
+      this.#waiting.charge(units);
+      left -= units;
     }
     this.#isScheduled = this.#waiting.size > 0;
     if (this.#isScheduled) this.#clock.defer(() => this.#run());

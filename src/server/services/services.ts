@@ -21,6 +21,7 @@ import type { OpenStreams } from './open-streams.js';
 import type { ReadObserver } from './reads/read-observer.js';
 import { ServingStatus } from './serving-status.js';
 import { type WatchSendMetrics, watchService } from './watch-service.js';
+import { WriteTurns } from './write-turns.js';
 
 /** A gRPC message may exceed the maximum request size by this many bytes. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
@@ -61,8 +62,10 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
   const logger = options.logger.at('services/maintenance-service.ts');
   const serving = new ServingStatus(logger);
   const suspended = options.suspendsOnDefragment === true ? serving : undefined;
+  const writes = new WriteTurns(member);
+  const observer = options.readObserver;
   const own = streams.track([
-    ...kvService({ member, callers, maxTxnOps, maxRequestBytes, observer: options.readObserver }),
+    ...kvService({ member, callers, maxTxnOps, writes, maxRequestBytes, observer }),
     ...watchService({
       hub: watches,
       callers,
@@ -74,7 +77,7 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
       fragmentLimitBytes: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
       metrics: options.watchMetrics,
     }),
-    ...leaseService(member, callers),
+    ...leaseService(member, callers, writes),
     ...clusterService({ member, membership: options.membership, callers }),
     ...maintenanceService(member, callers, logger, suspended),
     ...authService({ ...options, callers }),

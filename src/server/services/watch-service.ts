@@ -9,6 +9,7 @@ import type { WatchHub } from '../../member/watch/watch-hub.js';
 import type { WatchMessage, WatchStream } from '../../member/watch/watch-stream.js';
 import type { Watcher } from '../../member/watch/watcher.js';
 import type { WatcherOptions } from '../../member/watch/watcher-options.js';
+import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type { RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
 import {
   EtcdError,
@@ -94,6 +95,8 @@ const FIRST_KEY = Buffer.of(0);
 
 /** One client stream: handles its requests, and sends the events of its watchers. */
 class WatchSession implements Sender {
+  readonly account: ClientAccount;
+  isScheduled = false;
   readonly #options: WatchServiceOptions;
   readonly #turns: SendTurns;
   readonly #shared: SharedResponses;
@@ -123,7 +126,8 @@ class WatchSession implements Sender {
     this.#turns = turns;
     this.#shared = shared;
     this.#stream = stream;
-    this.#watches = options.hub.newStream(() => turns.add(this));
+    this.account = accountOf(stream.context);
+    this.#watches = options.hub.newStream(() => turns.add(this), this.account);
     // Lengthen each interval by up to a tenth at random, so that streams do not all send at once.
     const interval = options.progressIntervalMillis * (1 + options.random.float() / 10);
     this.#progress = options.clock.setPeriodic(interval, () => this.#tickProgress());
@@ -139,7 +143,6 @@ class WatchSession implements Sender {
     });
     this.#stream.onClose(() => {
       this.#progress.cancel();
-      this.#turns.remove(this);
       this.#fragments = undefined;
       this.#watches.close();
     });
@@ -253,7 +256,9 @@ class WatchSession implements Sender {
     this.#sentLists = 0;
     this.#sentEvents = 0;
     const used = this.#send(units);
-    const seconds = (clock.monotonicMillis() - started) / 1000;
+    const millis = clock.monotonicMillis() - started;
+    this.account.busyMillis += millis;
+    const seconds = millis / 1000;
     const each = seconds / (this.#sentControls + this.#sentLists);
     if (this.#sentControls > 0) metrics.sendControlSeconds.observe(each, this.#sentControls);
     if (this.#sentLists > 0) {
@@ -340,7 +345,7 @@ class WatchSession implements Sender {
   /** @param rest second part of the response, which may be shared with other watchers */
   #write(response: Buffer, rest?: Buffer): number {
     if (!this.#stream.send(response, rest)) this.#writable = false;
-    return 1 + response.length / BYTES_PER_UNIT;
+    return 1 + (response.length + (rest?.length ?? 0)) / BYTES_PER_UNIT;
   }
 }
 

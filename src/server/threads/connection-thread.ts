@@ -1,10 +1,12 @@
 import type { Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/logger.js';
+import type { Clients } from '../../protocol/grpc/clients/clients.js';
 import type { ServedMethod } from '../../protocol/grpc/http2/http2-call.js';
 import { CallDispatcher } from '../../protocol/grpc/threads/call-dispatcher.js';
-import { RecordWriter, readRecords } from '../../protocol/grpc/threads/records.js';
+import { RecordWriter } from '../../protocol/grpc/threads/records.js';
 import type { RpcTransportOptions } from '../../protocol/grpc/transport-options.js';
+import { remoteAddressOf } from '../../protocol/net/address.js';
 import type { ConnectionRoom } from '../http/connection-room.js';
 import { HttpConnection } from './http-connection.js';
 import type {
@@ -21,6 +23,7 @@ export interface ConnectionThreadOptions {
   readonly program: URL;
   readonly settings: Omit<ConnectionThreadSettings, 'readBytes'>;
   readonly rpc: RpcTransportOptions;
+  readonly clients: Clients;
   readonly methods: readonly ServedMethod[];
   readonly logger: Logger;
   readonly room: ConnectionRoom | undefined;
@@ -38,9 +41,8 @@ export class ConnectionThread {
   readonly #records: RecordWriter;
   readonly #dispatcher: CallDispatcher;
   readonly #readBytes = new Int32Array(new SharedArrayBuffer(4));
-  /** For each open connection, the function that removes it from the connection count in `room`. */
+  /** For each open connection, the function to call when it has ended. */
   readonly #connections = new Map<number, () => void>();
-  #lastId = 0;
   #onClosed: () => void = () => {};
 
   constructor(options: ConnectionThreadOptions) {
@@ -66,8 +68,15 @@ export class ConnectionThread {
    * @param descriptor a duplicate of the socket's descriptor
    */
   accept(socket: Socket, descriptor: number, isSecure: boolean): void {
-    this.#lastId++;
-    const id = this.#lastId;
+    const { clients, room } = this.#options;
+    const destroy = (): void => this.#tell({ kind: 'break', id });
+    const account = clients.open({
+      address: remoteAddressOf(socket),
+      movedBytes: () => 0,
+      destroy,
+    });
+    const { id } = account;
+    this.#dispatcher.addClient(account);
     const head: Buffer | null = socket.read();
     this.#tell({
       kind: 'connection',
@@ -76,8 +85,12 @@ export class ConnectionThread {
       head: head === null ? undefined : new Uint8Array(head),
       isSecure,
     });
-    const stand = { destroy: () => this.#tell({ kind: 'break', id }) };
-    this.#connections.set(id, this.#options.room?.handOver(socket, stand) ?? (() => {}));
+    const leaveRoom = room?.handOver(socket, { destroy });
+    this.#connections.set(id, () => {
+      leaveRoom?.();
+      this.#dispatcher.removeClient(account);
+      clients.close(account);
+    });
     socket.destroy();
   }
 
@@ -102,7 +115,7 @@ export class ConnectionThread {
   #receive(message: FromConnectionThread): void {
     if (message instanceof ArrayBuffer) {
       const { byteLength } = message;
-      readRecords(message, this.#dispatcher);
+      this.#dispatcher.read(message);
       Atomics.add(this.#readBytes, 0, byteLength);
       Atomics.notify(this.#readBytes, 0);
       return;

@@ -8,6 +8,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CallForwarder } from '../../protocol/grpc/threads/call-forwarder.js';
 import { ForwardingTransport } from '../../protocol/grpc/threads/forwarding-transport.js';
 import { RecordWriter, readRecords } from '../../protocol/grpc/threads/records.js';
+import { UsageReports } from '../../protocol/grpc/threads/usage-reports.js';
 import type { Http2Listener } from '../../protocol/grpc/transport-options.js';
 import { remoteAddressOf } from '../../protocol/net/address.js';
 import { readWhole } from '../../protocol/tls/server/listener-tls.js';
@@ -76,14 +77,21 @@ const transport = new ForwardingTransport(
 );
 /** The connections, keyed by the id that the main thread assigned. */
 const sockets = new Map<number, Socket>();
-/** The subset of `sockets` whose TLS handshake is in progress. */
-const undecided = new Set<Socket>();
+/** The subset of `sockets` whose TLS handshake is in progress, with their ids. */
+const undecided = new Map<Socket, number>();
+const reports = new UsageReports(records, nodeClock);
 let isClosing = false;
 
+function serve(socket: Socket, id: number): void {
+  reports.add(transport.clients.of(socket, id));
+  transport.accept(socket);
+}
+
 function acceptSecure(socket: TLSSocket, raw: Socket): void {
+  const id = undecided.get(raw);
   undecided.delete(raw);
-  if (isClosing) socket.destroy();
-  else if (socket.alpnProtocol === 'h2') transport.accept(socket);
+  if (isClosing || id === undefined) socket.destroy();
+  else if (socket.alpnProtocol === 'h2') serve(socket, id);
   else if (servesHttp) forwardConnection(socket, tell);
   // `destroySoon` sends the last message of a TLS 1.2 handshake before it closes the socket.
   else socket.destroySoon();
@@ -120,15 +128,17 @@ function accept(
   socket.once('close', () => {
     undecided.delete(socket);
     sockets.delete(id);
+    // The main thread must still know the client when it reads the client's last requests.
+    records.flush();
     tell({ kind: 'gone', id });
     tellIfClosed();
   });
   if (head !== undefined) socket.unshift(Buffer.from(head));
   if (!isSecure) {
-    transport.accept(socket);
+    serve(socket, id);
     return;
   }
-  undecided.add(socket);
+  undecided.set(socket, id);
   acceptor?.accept(socket);
 }
 
@@ -145,7 +155,7 @@ function tellIfClosed(): void {
 /** Waits up to `graceMillis` for open calls and requests, then closes all connections. */
 async function close(graceMillis: number): Promise<void> {
   isClosing = true;
-  for (const socket of undecided) socket.destroy();
+  for (const socket of undecided.keys()) socket.destroy();
   tellIfClosed();
   nodeClock.setTimer(graceMillis, () => {
     for (const socket of sockets.values()) socket.destroy();

@@ -9,6 +9,8 @@ export interface ConnectionThreadSettings {
   readonly methods: readonly ForwardedMethod[];
   readonly maxReceiveBytes: number;
   readonly maxConcurrentStreams: number;
+  /** The memory of all clients of the server, in bytes. */
+  readonly budgetBytes: number;
   readonly keepAlive: KeepAliveOptions;
   /** Undefined if clients do not use TLS. */
   readonly tls: ThreadTls | undefined;

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { DuplicateSocket } from '../../base/platform/network/duplicate-socket.js';
+import { Clients } from '../../protocol/grpc/clients/clients.js';
 import { servedMethods } from '../../protocol/grpc/threads/call-dispatcher.js';
 import type { RpcTransport } from '../../protocol/grpc/transport.js';
 import {
@@ -41,7 +42,9 @@ export class ThreadedTransport implements RpcTransport {
     this.#options = options;
     const { program, logger, room, serveHttp, tls } = options;
     const methods = servedMethods(options);
+    const clients = options.clients ?? new Clients({ clock: options.clock });
     const settings = {
+      budgetBytes: clients.budget.capacity,
       methods: methods.map(({ method: { path, kind } }) => ({ path, kind })),
       maxReceiveBytes: options.maxReceiveBytes ?? DEFAULT_MAX_RECEIVE_BYTES,
       maxConcurrentStreams: options.maxConcurrentStreams ?? DEFAULT_MAX_STREAMS,
@@ -50,7 +53,7 @@ export class ThreadedTransport implements RpcTransport {
       servesHttp: serveHttp !== undefined,
       poolBytes: Buffer.poolSize,
     };
-    const shared = { program, settings, rpc: options, methods, logger, room, serveHttp };
+    const shared = { program, settings, rpc: options, clients, methods, logger, room, serveHttp };
     for (let count = 0; count < options.threads; count++) {
       this.#threads.push(new ConnectionThread(shared));
     }

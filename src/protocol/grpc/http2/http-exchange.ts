@@ -7,7 +7,6 @@ import { encodeHeader } from '../framing/hpack.js';
 import type { CountedBody } from '../transport-options.js';
 import type { CallConnection } from './http2-call.js';
 import { Http2Stream } from './http2-stream.js';
-import { MAX_HELD_BYTES } from './limits.js';
 import { CONNECTION_HEADERS, type RequestHead } from './request-head.js';
 
 /** Once this many body bytes are unread, the client's flow-control window is not refilled. */
@@ -157,7 +156,7 @@ export class HttpExchange extends Http2Stream {
 
   receive(bytes: Buffer, start: number, end: number): void {
     if (this.request.destroyed) return;
-    if (this.#connection.heldBytes + end - start > MAX_HELD_BYTES) {
+    if (this.#connection.heldBytes + end - start > this.#connection.maxHeldBytes) {
       this.request.destroy(new Error('too many incomplete requests on one connection'));
       return;
     }

@@ -1,6 +1,7 @@
 import { copyOf } from '../../../base/bytes.js';
 import type { Clock, Timer } from '../../../base/platform/time/clock.js';
 import { etcdError, GrpcCode, RpcError, type RpcStatus, statusOf } from '../../proto/errors.js';
+import type { ClientAccount } from '../clients/client-account.js';
 import {
   checkPrefix,
   GZIP,
@@ -18,7 +19,6 @@ import {
   type RpcMethod,
 } from '../transport.js';
 import { Http2Stream } from './http2-stream.js';
-import { MAX_HELD_BYTES } from './limits.js';
 import { checkEncoding, MessageAssembler } from './message-assembler.js';
 import { MessageCompressor } from './message-compressor.js';
 import type { RequestHead } from './request-head.js';
@@ -53,6 +53,9 @@ export interface CallConnection {
   readonly local: string;
   /** Common name of the client's verified certificate. */
   readonly commonName: string | undefined;
+  readonly account: ClientAccount;
+  /** Maximum memory of the connection, in bytes. */
+  readonly maxHeldBytes: number;
   readonly writer: ResponseWriter;
   openCalls: number;
   /** Memory used by incomplete requests, in bytes. */
@@ -132,6 +135,10 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
 
   get peer(): string {
     return this.connection.peer;
+  }
+
+  get account(): ClientAccount {
+    return this.connection.account;
   }
 
   get local(): string {
@@ -368,7 +375,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
       const before = assembler.heldBytes;
       position = assembler.push(bytes, position, end);
       connection.heldBytes += assembler.heldBytes - before;
-      if (connection.heldBytes > MAX_HELD_BYTES) throw tooManyParts();
+      if (connection.heldBytes > connection.maxHeldBytes) throw tooManyParts(connection);
       if (!assembler.isComplete) return;
       // Subtract before `take`, which throws if the message cannot be decompressed.
       connection.heldBytes -= assembler.heldBytes;
@@ -416,7 +423,8 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   }
 }
 
-function tooManyParts(): RpcError {
+function tooManyParts({ account }: CallConnection): RpcError {
+  account.refusals++;
   const text = 'etcdkit: too many incomplete requests on one connection';
   return new RpcError(GrpcCode.ResourceExhausted, text);
 }

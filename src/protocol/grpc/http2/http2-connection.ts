@@ -1,7 +1,9 @@
 import type { Socket } from 'node:net';
 import type { Timer } from '../../../base/platform/time/clock.js';
-import { localAddressOf, remoteAddressOf } from '../../net/address.js';
+import { localAddressOf } from '../../net/address.js';
 import { verifiedCommonName } from '../../tls/server/verified-common-name.js';
+import type { ClientAccount } from '../clients/client-account.js';
+import { ConnectionMemory } from '../clients/connection-memory.js';
 import {
   DEFAULT_WINDOW_BYTES,
   FLAG_END_STREAM,
@@ -31,12 +33,14 @@ import {
   LATE_BODY_MILLIS,
   LINGER_MILLIS,
   SOCKET_CHOKED_BYTES,
+  STREAM_BYTES,
   STREAM_WINDOW_BYTES,
 } from './limits.js';
 import { Outgoing } from './outgoing.js';
 import { RequestOpener } from './request-opener.js';
 import { ResponseWriter } from './response-writer.js';
 import { ServerPings } from './server-pings.js';
+import { SocketInput } from './socket-input.js';
 import { StreamTable } from './stream-table.js';
 import type { TransportCore } from './transport-core.js';
 
@@ -47,11 +51,15 @@ import type { TransportCore } from './transport-core.js';
 export class Http2Connection implements FrameSink, CallConnection {
   readonly peer: string;
   readonly commonName: string | undefined;
+  readonly account: ClientAccount;
+  readonly maxHeldBytes: number;
   readonly writer: ResponseWriter;
   openCalls = 0;
   heldBytes = 0;
   readonly #core: TransportCore;
   readonly #socket: Socket;
+  readonly #input: SocketInput;
+  readonly #memory: ConnectionMemory;
   readonly #outgoing: Outgoing;
   readonly #control: ControlWriter;
   readonly #controlReader: ControlReader;
@@ -69,7 +77,6 @@ export class Http2Connection implements FrameSink, CallConnection {
   #receiveWindow = CONNECTION_WINDOW_BYTES;
   #isLeaving = false;
   #isOver = false;
-  #isChoked = false;
   #linger: Timer | undefined;
 
   constructor(socket: Socket, core: TransportCore, pings: PingPolicy) {
@@ -77,7 +84,10 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#core = core;
     const http = core.httpOf(socket);
     this.#guard = new FloodGuard(core.clock, pings);
-    this.peer = remoteAddressOf(socket);
+    this.account = core.clients.of(socket);
+    this.#memory = new ConnectionMemory(this.account);
+    this.maxHeldBytes = core.maxHeldBytes;
+    this.peer = this.account.address;
     this.commonName = verifiedCommonName(socket);
     this.#outgoing = new Outgoing(socket, () => this.#endTurn());
     this.writer = new ResponseWriter(
@@ -115,7 +125,9 @@ export class Http2Connection implements FrameSink, CallConnection {
     });
     this.#control.settings(core.maxConcurrentStreams);
     this.#control.windowUpdate(0, CONNECTION_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
-    this.#listen();
+    this.#input = new SocketInput(socket, this.account, core.turns, (chunk) => this.#read(chunk));
+    socket.on('drain', () => this.#onDrain());
+    socket.once('close', () => this.#onClose());
   }
 
   get local(): string {
@@ -194,19 +206,6 @@ export class Http2Connection implements FrameSink, CallConnection {
     }
   }
 
-  #listen(): void {
-    const socket = this.#socket;
-    // Close when the client ends its side; a half-open connection would never close.
-    socket.allowHalfOpen = false;
-    socket.on('data', (chunk: Buffer) => this.#read(chunk));
-    socket.on('drain', () => this.#onDrain());
-    socket.on('end', () => socket.destroy());
-    // Do not log here. The owner of the listener logs socket errors.
-    socket.on('error', () => socket.destroy());
-    socket.once('close', () => this.#onClose());
-    socket.resume();
-  }
-
   #read(chunk: Buffer): void {
     if (this.#isOver) return;
     this.#serverPings.heard();
@@ -218,15 +217,11 @@ export class Http2Connection implements FrameSink, CallConnection {
       this.#fail(error);
     }
     this.#endTurn();
-    if (this.#outgoing.waitingBytes < SOCKET_CHOKED_BYTES || this.#isOver) return;
-    // Stop reading requests from a client that does not read its responses.
-    this.#isChoked = true;
-    this.#socket.pause();
+    if (this.#outgoing.waitingBytes >= SOCKET_CHOKED_BYTES && !this.#isOver) this.#input.choke();
   }
 
   #onDrain(): void {
-    if (this.#isChoked) this.#socket.resume();
-    this.#isChoked = false;
+    this.#input.unchoke();
     this.#endTurn();
   }
 
@@ -239,7 +234,11 @@ export class Http2Connection implements FrameSink, CallConnection {
       this.#closeEnded();
       this.#outgoing.flush();
     } while (this.writer.canPump && !this.#isOver);
-    if (!this.#isLeaving || this.#isOver || this.#streams.size > 0) return;
+    if (this.#isOver) return;
+    const queuedBytes = this.writer.heldBytes + this.#socket.writableLength;
+    const requestBytes = this.heldBytes + this.#opener.waitingBytes;
+    this.#memory.set(queuedBytes + requestBytes, this.#streams.size * STREAM_BYTES);
+    if (!this.#isLeaving || this.#streams.size > 0) return;
     // A slow client may still be reading its last response, so the linger time starts only when
     // everything is sent. If the client never reads the response, `Http2Transport.close` destroys
     // the connection after the grace period.
@@ -435,5 +434,6 @@ export class Http2Connection implements FrameSink, CallConnection {
     const streams = this.#streams.all();
     this.#streams.clear();
     for (const stream of streams) stream.close();
+    this.#memory.set(0);
   }
 }

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { GrpcCode } from '../../proto/errors.js';
+import { Clients } from '../clients/clients.js';
 import { PingPolicy } from '../ping-policy.js';
 import { silentRpcObserver } from '../rpc-observer.js';
 import type { RpcTransport } from '../transport.js';
@@ -17,6 +18,8 @@ import {
 import { unknownMethod } from '../unknown-method.js';
 import type { CallConnection, CallEnvironment, Http2Call, ServedMethod } from './http2-call.js';
 import { Http2Connection } from './http2-connection.js';
+import { InputTurns } from './input-turns.js';
+import { maxHeldBytes } from './limits.js';
 import type { Refusal, RequestHead } from './request-head.js';
 import { StreamingCall } from './streaming-call.js';
 import type { TransportCore } from './transport-core.js';
@@ -29,6 +32,9 @@ import { UnaryCall } from './unary-call.js';
  */
 export class Http2Transport implements RpcTransport, TransportCore {
   readonly clock: Clock;
+  readonly clients: Clients;
+  readonly turns: InputTurns;
+  readonly maxHeldBytes: number;
   readonly keepAlive: KeepAliveOptions;
   readonly maxConcurrentStreams: number;
   readonly #methods = new Map<string, ServedMethod>();
@@ -39,8 +45,12 @@ export class Http2Transport implements RpcTransport, TransportCore {
   #isClosing = false;
   readonly #whenEmpty: (() => void)[] = [];
 
-  constructor(options: RpcTransportOptions) {
+  /** @param budgetBytes the memory of all clients, if another thread keeps the budget */
+  constructor(options: RpcTransportOptions, budgetBytes?: number) {
     this.clock = options.clock;
+    this.clients = options.clients ?? new Clients({ clock: options.clock });
+    this.turns = new InputTurns(options.clock);
+    this.maxHeldBytes = maxHeldBytes(budgetBytes ?? this.clients.budget.capacity);
     this.#http = options.http;
     this.keepAlive = options.keepAlive ?? DEFAULT_KEEP_ALIVE;
     this.maxConcurrentStreams = options.maxConcurrentStreams ?? DEFAULT_MAX_STREAMS;

@@ -17,6 +17,12 @@ export const MAX_CONTINUATIONS = 64;
 export const STREAM_BYTES = 2048;
 /** Maximum total memory for open streams, incomplete requests and queued responses, in bytes. */
 export const MAX_HELD_BYTES: number = 512 * 1024 * 1024;
+
+/** Returns what replaces {@link MAX_HELD_BYTES} if all clients share `budgetBytes` of memory. */
+export function maxHeldBytes(budgetBytes: number): number {
+  return Math.min(MAX_HELD_BYTES, budgetBytes / 2);
+}
+
 /**
  * Maximum number of queued requests per connection. Requests are queued until the client has read
  * enough of its responses. Further requests are refused with REFUSED_STREAM, after which clients

@@ -5,7 +5,7 @@ import type { Http2Listener } from '../transport-options.js';
 import type { ControlWriter } from './control-writer.js';
 import { HttpExchange } from './http-exchange.js';
 import type { CallConnection } from './http2-call.js';
-import { MAX_HELD_BYTES, STREAM_BYTES } from './limits.js';
+import { STREAM_BYTES } from './limits.js';
 import type { RequestHead } from './request-head.js';
 import { refusalHeaders } from './response-headers.js';
 import type { ResponseWriter } from './response-writer.js';
@@ -50,10 +50,12 @@ export class RequestOpener {
     if (!head.isRequest || (endStream && head.contentLength > 0)) {
       this.#control.reset(streamId, Http2Code.ProtocolError);
     } else if (!this.#hasRoom) {
+      this.#connection.account.refusals++;
       this.#control.reset(streamId, Http2Code.RefusedStream);
     } else if (!this.#isFullOfResponses) {
       this.#start(streamId, endStream, head);
     } else if (this.#waiting.isFull) {
+      this.#connection.account.refusals++;
       this.#control.reset(streamId, Http2Code.RefusedStream);
     } else {
       const request = this.#waiting.add(streamId, head, this.#writer.initialWindow);
@@ -63,20 +65,24 @@ export class RequestOpener {
     }
   }
 
+  /** Total size of the bodies of queued requests. */
+  get waitingBytes(): number {
+    return this.#waiting.bytes;
+  }
+
   /** Memory used by open streams and incomplete requests, in bytes. */
   get #requestBytes(): number {
     return this.#connection.heldBytes + this.#streams.size * STREAM_BYTES;
   }
 
   get #hasRoom(): boolean {
-    return (
-      this.#streams.size < this.#core.maxConcurrentStreams && this.#requestBytes < MAX_HELD_BYTES
-    );
+    const { maxConcurrentStreams, maxHeldBytes } = this.#core;
+    return this.#streams.size < maxConcurrentStreams && this.#requestBytes < maxHeldBytes;
   }
 
   /** Whether the client must read some of its responses before further requests start. */
   get #isFullOfResponses(): boolean {
-    return this.#requestBytes + this.#writer.heldBytes >= MAX_HELD_BYTES;
+    return this.#requestBytes + this.#writer.heldBytes >= this.#core.maxHeldBytes;
   }
 
   /** Starts queued requests for which there is room again. */

@@ -22,6 +22,7 @@ export class UnaryCall extends Http2Call implements Receiver<ResponseMessage> {
   #received = false;
   /** The request message; stored only if the method has a recorder. */
   #request: Buffer = EMPTY_BYTES;
+  #requestBytes = 0;
   #started = 0;
 
   // List the parameters explicitly, because rest parameters would allocate arrays for each call.
@@ -51,6 +52,8 @@ export class UnaryCall extends Http2Call implements Receiver<ResponseMessage> {
   protected deliver(message: Buffer): void {
     this.#received = true;
     this.observer.received(message.length);
+    this.#requestBytes = message.length;
+    this.connection.account.beginRequest(message.length);
     const { handle, recorder } = this.#method;
     if (recorder !== undefined) {
       this.#request = message;
@@ -68,11 +71,13 @@ export class UnaryCall extends Http2Call implements Receiver<ResponseMessage> {
   }
 
   resolve(response: ResponseMessage): void {
+    this.connection.account.endRequest(this.#requestBytes);
     this.#method.recorder?.answered(this, this.#request, this.#started, response);
     this.sendReply(response);
   }
 
   reject(error: unknown): void {
+    this.connection.account.endRequest(this.#requestBytes);
     this.#method.recorder?.refused(this, this.#request, this.#started, error);
     this.fail(error);
   }

@@ -1,4 +1,6 @@
 import type { GrpcCode } from '../../proto/errors.js';
+import { accountOf, type ClientAccount } from '../clients/client-account.js';
+import { ConnectionMemory } from '../clients/connection-memory.js';
 import type { ServedMethod } from '../http2/http2-call.js';
 import { FieldMetadata } from '../http2/request-head.js';
 import { silentRpcObserver } from '../rpc-observer.js';
@@ -11,6 +13,7 @@ import {
   RecordKind,
   type RecordReceiver,
   type RecordWriter,
+  readRecords,
 } from './records.js';
 import {
   RemoteCall,
@@ -32,6 +35,13 @@ export function servedMethods(
   }));
 }
 
+/** A client whose connection the other thread serves. */
+interface RemoteClient {
+  readonly account: ClientAccount;
+  /** The memory that the connection holds on that thread. */
+  readonly memory: ConnectionMemory;
+}
+
 /** Runs on the main thread and executes the calls that one connection thread forwards. */
 export class CallDispatcher implements RecordReceiver {
   readonly #methods: readonly ServedMethod[];
@@ -40,6 +50,10 @@ export class CallDispatcher implements RecordReceiver {
   readonly #metadata: CallMetadata[] = [];
   /** The open calls, indexed by call number. */
   readonly #calls: (RemoteCall | undefined)[] = [];
+  readonly #clients = new Map<number, RemoteClient>();
+  /** The client whose records are being read, and since when, in monotonic milliseconds. */
+  #busyWith: ClientAccount | undefined;
+  #busySince = 0;
 
   constructor(
     options: RpcTransportOptions,
@@ -59,6 +73,22 @@ export class CallDispatcher implements RecordReceiver {
     };
   }
 
+  /** Adds the client of a connection that the other thread knows by the id of `account`. */
+  addClient(account: ClientAccount): void {
+    this.#clients.set(account.id, { account, memory: new ConnectionMemory(account) });
+  }
+
+  removeClient({ id }: ClientAccount): void {
+    this.#clients.get(id)?.memory.set(0);
+    this.#clients.delete(id);
+  }
+
+  /** Handles a buffer of records. */
+  read(batch: ArrayBuffer): void {
+    readRecords(batch, this);
+    this.#workFor(undefined);
+  }
+
   receive(
     kind: number,
     detail: number,
@@ -71,9 +101,18 @@ export class CallDispatcher implements RecordReceiver {
     end: number,
   ): void {
     switch (kind) {
-      case RecordKind.Connection:
-        this.#connections[number] = JSON.parse(bytes.toString('utf8', start, end));
+      case RecordKind.Connection: {
+        const { id, ...connection } = JSON.parse(bytes.toString('utf8', start, end));
+        const account = accountOf(this.#clients.get(id) ?? {});
+        this.#connections[number] = { ...connection, account };
         return;
+      }
+      case RecordKind.Usage: {
+        const client = this.#clients.get(number);
+        client?.memory.set(first, second);
+        client?.account.moved(third);
+        return;
+      }
       case RecordKind.Headers:
         this.#metadata[number] = new FieldMetadata(JSON.parse(bytes.toString('utf8', start, end)));
         return;
@@ -81,6 +120,7 @@ export class CallDispatcher implements RecordReceiver {
         const request = this.#request(number, detail, first, second, third);
         const call = new RemoteUnary(request, this.#environment, keepPart(bytes, start, end));
         this.#calls[number] = call;
+        this.#workFor(call.account);
         call.run();
         return;
       }
@@ -90,6 +130,7 @@ export class CallDispatcher implements RecordReceiver {
           this.#environment,
         );
         this.#calls[number] = stream;
+        this.#workFor(stream.account);
         stream.run();
         return;
       }
@@ -120,10 +161,20 @@ export class CallDispatcher implements RecordReceiver {
     const stream = this.#calls[number];
     // The stream may have ended on this thread while the record was in transit.
     if (!(stream instanceof RemoteStream)) return;
+    this.#workFor(stream.account);
     if (kind === RecordKind.Message) stream.receive(keepPart(bytes, start, end));
     else if (kind === RecordKind.HalfClose) stream.halfClose();
     else if (kind === RecordKind.Written) stream.written(first);
     else throw new Error(`unknown record ${kind}`);
+  }
+
+  /** Charges the time since the last change of the client. Records of a client come in runs. */
+  #workFor(account: ClientAccount | undefined): void {
+    if (account === this.#busyWith) return;
+    const now = this.#environment.clock.monotonicMillis();
+    if (this.#busyWith !== undefined) this.#busyWith.busyMillis += now - this.#busySince;
+    this.#busyWith = account;
+    this.#busySince = now;
   }
 
   #request(

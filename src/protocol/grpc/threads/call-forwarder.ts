@@ -60,7 +60,8 @@ export class CallForwarder implements CallLink, RecordReceiver {
       RecordKind.Connection,
       CONNECTIONS,
       records,
-      ({ peer, local, commonName }) => JSON.stringify({ peer, local, commonName }),
+      ({ account: { id }, peer, local, commonName }) =>
+        JSON.stringify({ id, peer, local, commonName }),
     );
     this.headers = new KnownTexts(RecordKind.Headers, HEADERS, records, ({ fields }) =>
       JSON.stringify(fields.filter(({ name }) => !UNUSED_HEADERS.has(name))),

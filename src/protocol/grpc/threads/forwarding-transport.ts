@@ -21,6 +21,8 @@ export interface ForwardingOptions
   extends Omit<RpcTransportOptions, 'methods' | 'checks' | 'observer' | 'maxSendBytes'> {
   /** Must be in the same order as on the main thread, because calls refer to methods by index. */
   readonly methods: readonly ForwardedMethod[];
+  /** The memory of all clients of the server, in bytes. */
+  readonly budgetBytes: number;
 }
 
 function isElsewhere(): never {
@@ -41,7 +43,7 @@ export class ForwardingTransport extends Http2Transport {
   constructor(options: ForwardingOptions, forwarder: CallForwarder) {
     const { clock, maxReceiveBytes: maxBytes = DEFAULT_MAX_RECEIVE_BYTES } = options;
     const methods = options.methods.map((method) => ({ ...method, handle: isElsewhere }));
-    super({ ...options, methods });
+    super({ ...options, methods }, options.budgetBytes);
     this.#forwarder = forwarder;
     // The main thread runs the checks, and limits the size of responses.
     this.#environment = {

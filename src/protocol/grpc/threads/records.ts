@@ -46,6 +46,11 @@ export const RecordKind = {
   Written: 9,
   /** A large response was sent or dropped. The number is the id of the response. */
   Released: 10,
+  /**
+   * The memory of a connection, whose id takes the place of the call number. The numbers are its
+   * buffered bytes, the bytes of its open streams, and its traffic since the last such record.
+   */
+  Usage: 11,
 
   /** The following kinds go to a connection thread. The first is the response to a unary call. */
   Response: 20,

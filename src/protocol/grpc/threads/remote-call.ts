@@ -1,6 +1,7 @@
 import type { Receiver } from '../../../base/deferred.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { etcdError, GrpcCode, RpcError, statusOf } from '../../proto/errors.js';
+import type { ClientAccount } from '../clients/client-account.js';
 import type { ServedMethod } from '../http2/http2-call.js';
 import type { RpcCheck } from '../rpc-observer.js';
 import {
@@ -19,6 +20,7 @@ export interface RemoteConnection {
   readonly peer: string;
   readonly local: string;
   readonly commonName?: string | undefined;
+  readonly account: ClientAccount;
 }
 
 /** State shared by all calls from one connection thread. */
@@ -78,6 +80,10 @@ export class RemoteCall implements IdentifiedCall {
 
   get peer(): string {
     return this.#connection.peer;
+  }
+
+  get account(): ClientAccount {
+    return this.#connection.account;
   }
 
   get local(): string {
@@ -168,6 +174,7 @@ export class RemoteUnary extends RemoteCall implements Receiver<ResponseMessage>
     const { method, observer } = this.served;
     if (method.kind !== 'unary') throw new Error(`${method.path} is a stream`);
     observer.received(this.#request.length);
+    this.account.beginRequest(this.#request.length);
     this.#started = method.recorder?.started() ?? 0;
     let reply: ReturnType<UnaryHandler>;
     try {
@@ -181,6 +188,7 @@ export class RemoteUnary extends RemoteCall implements Receiver<ResponseMessage>
   }
 
   resolve(response: ResponseMessage): void {
+    this.account.endRequest(this.#request.length);
     const { method, observer } = this.served;
     if (method.kind === 'unary') {
       method.recorder?.answered(this, this.#request, this.#started, response);
@@ -210,6 +218,7 @@ export class RemoteUnary extends RemoteCall implements Receiver<ResponseMessage>
   }
 
   reject(error: unknown): void {
+    this.account.endRequest(this.#request.length);
     const { method } = this.served;
     if (method.kind === 'unary') {
       method.recorder?.refused(this, this.#request, this.#started, error);

@@ -1,6 +1,7 @@
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { Steps } from '../../../base/steps.js';
 import type { ReadPace } from '../../../member/apply/kv/range-steps.js';
+import { accountOf, type ClientAccount } from '../../../protocol/grpc/clients/client-account.js';
 import { type CallContext, LargeMessage } from '../../../protocol/grpc/transport.js';
 import type { SplitMessage } from '../../../protocol/proto/hot/range-builder.js';
 import type { MessagePieces } from '../../../protocol/proto/wire/message-pieces.js';
@@ -9,13 +10,23 @@ import type { MvccStore } from '../../../storage/mvcc/store.js';
 import { ReadTurns } from './read-turns.js';
 import { BEGIN_AGAIN, ResponseMemory, type ResponseShare } from './response-memory.js';
 
-/** Responses of at least this many bytes count towards the memory limit. */
+/** Responses of at least this many bytes count towards their client's memory. */
 const LARGE_BYTES = 64 * 1024;
 /** Memory is reserved in portions of this many bytes. */
 const PORTION_BYTES = 1024 * 1024;
 
 /** A read that takes several turns of the event loop. */
 export type LongRead = (reader: PinnedReader, pace: ReadPace) => Promise<MessagePieces>;
+
+/** Charges a response to its client without asking for room, because it cannot be built again. */
+export function chargedMessage(
+  account: ClientAccount,
+  pieces: readonly Buffer[],
+  length: number,
+): LargeMessage {
+  account.holdUnread(length);
+  return new LargeMessage(pieces, length, () => account.holdUnread(-length));
+}
 
 /** Runs reads of any size without blocking other requests, within limits of time and memory. */
 export class LongReads {
@@ -24,26 +35,35 @@ export class LongReads {
   readonly #memory: ResponseMemory;
   readonly #store: () => MvccStore;
 
-  constructor(clock: Clock, store: () => MvccStore, memory = new ResponseMemory(clock)) {
+  constructor(clock: Clock, store: () => MvccStore) {
     this.#clock = clock;
     this.#store = store;
-    this.#memory = memory;
+    this.#memory = new ResponseMemory(clock);
     this.turns = new ReadTurns(clock);
   }
 
   /**
-   * Counts a finished response towards the memory limit if it is large. Returns undefined if there
-   * is not enough memory now.
+   * Charges a finished response to its client if it is large. Returns undefined if the client has
+   * no room for it now.
    */
-  account(response: Buffer | SplitMessage): Buffer | LargeMessage | undefined {
+  charge(
+    account: ClientAccount,
+    response: Buffer | SplitMessage,
+  ): Buffer | LargeMessage | undefined {
     const { length } = response;
     const isSplit = !ArrayBuffer.isView(response);
     if (length < LARGE_BYTES) return isSplit ? Buffer.concat(response.pieces) : response;
-    return this.#hold(isSplit ? response : { pieces: [response], length, heldBytes: length });
+    return this.#hold(
+      account,
+      isSplit ? response : { pieces: [response], length, heldBytes: length },
+    );
   }
 
-  #hold({ pieces, length, heldBytes }: SplitMessage): LargeMessage | undefined {
-    const share = this.#memory.take(heldBytes);
+  #hold(
+    account: ClientAccount,
+    { pieces, length, heldBytes }: SplitMessage,
+  ): LargeMessage | undefined {
+    const share = this.#memory.take(account, heldBytes);
     return share && new LargeMessage(pieces, length, () => share.release());
   }
 
@@ -51,14 +71,15 @@ export class LongReads {
    * Runs a long read. The read is queued as long as too many large responses are being built. It
    * may be restarted, in which case it sees the state at the time of the restart.
    */
-  async run({ signal }: CallContext, read: LongRead): Promise<LargeMessage> {
+  async run(context: CallContext, read: LongRead): Promise<LargeMessage> {
+    const account = accountOf(context);
     for (let isAlone = false; ; ) {
-      const share = await this.#memory.begin(signal, isAlone);
+      const share = await this.#memory.begin(account, context.signal, isAlone);
       const reader = this.#store().pin();
       try {
         const response = await read(
           reader,
-          new Pace(this.#clock, this.turns, signal, reader, share),
+          new Pace(this.#clock, this.turns, context, reader, share),
         );
         share.finish();
         return new LargeMessage(response.take(), response.length, () => share.release());
@@ -73,20 +94,20 @@ export class LongReads {
   }
 
   /** Encodes a large response over several turns. Its contents are already in memory. */
-  async encode(steps: Steps<MessagePieces>): Promise<LargeMessage> {
-    const message = await this.turns.finish(steps);
-    return new LargeMessage(message.take(), message.length, () => {});
+  async encode(account: ClientAccount, steps: Steps<MessagePieces>): Promise<LargeMessage> {
+    const message = await this.turns.finish(account, steps);
+    return chargedMessage(account, message.take(), message.length);
   }
 
   /** Runs a long read that needs no memory for its result. */
   async pin<T>(
-    signal: AbortSignal,
+    context: CallContext,
     read: (reader: PinnedReader, pace: ReadPace) => Promise<T>,
   ): Promise<T> {
     for (;;) {
       const reader = this.#store().pin();
       try {
-        return await read(reader, new Pace(this.#clock, this.turns, signal, reader));
+        return await read(reader, new Pace(this.#clock, this.turns, context, reader));
       } catch (error) {
         if (error !== BEGIN_AGAIN) throw error;
       } finally {
@@ -99,7 +120,7 @@ export class LongReads {
 class Pace implements ReadPace {
   readonly #clock: Clock;
   readonly #turns: ReadTurns;
-  readonly #signal: AbortSignal;
+  readonly #context: CallContext;
   readonly #reader: PinnedReader;
   readonly #share: ResponseShare | undefined;
   /** Monotonic time at which the read must pause. */
@@ -110,13 +131,13 @@ class Pace implements ReadPace {
   constructor(
     clock: Clock,
     turns: ReadTurns,
-    signal: AbortSignal,
+    context: CallContext,
     reader: PinnedReader,
     share?: ResponseShare,
   ) {
     this.#clock = clock;
     this.#turns = turns;
-    this.#signal = signal;
+    this.#context = context;
     this.#reader = reader;
     this.#share = share;
   }
@@ -131,8 +152,8 @@ class Pace implements ReadPace {
     this.#portions = Math.max(this.#portions, Math.ceil(heldBytes / PORTION_BYTES));
     await this.#share?.growTo(this.#portions * PORTION_BYTES);
     if (this.#clock.monotonicMillis() < this.#end) return;
-    this.#end = await this.#turns.stretch();
-    this.#signal.throwIfAborted();
+    this.#end = await this.#turns.stretch(accountOf(this.#context));
+    this.#context.signal.throwIfAborted();
     // The state was replaced by a snapshot from the leader, so start again.
     if (!this.#reader.isCurrent) throw BEGIN_AGAIN;
   }

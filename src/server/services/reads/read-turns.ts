@@ -1,5 +1,7 @@
+import { FairQueue } from '../../../base/fair-queue.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { Steps } from '../../../base/steps.js';
+import type { ClientAccount } from '../../../protocol/grpc/clients/client-account.js';
 
 /** Time for which a long read may block the event loop, ms. */
 const TURN_MILLIS = 5;
@@ -7,17 +9,19 @@ const TURN_MILLIS = 5;
 const TURN_KEYS = 5000;
 /** Copying this many bytes takes as long as looking up one key. */
 const BYTES_PER_KEY = 2048;
+/** Reads of one key take turns only if their client has this many bytes left to read. */
+const UNREAD_BYTES = 1024 * 1024;
 
 /**
  * Divides each turn of the event loop between reads and other work. When the reads of a turn have
- * used their share, further reads wait, in order, for another turn. The number of waiting reads is
- * limited by the number of open calls.
+ * used their share, further reads wait for another turn, and their clients take turns by cost. The
+ * number of waiting reads is limited by the number of open calls.
  */
 export class ReadTurns {
   readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   #keys = 0;
   #isOver = false;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new FairQueue<() => void>();
 
   constructor(clock: Pick<Clock, 'defer' | 'monotonicMillis'>) {
     this.#clock = clock;
@@ -28,14 +32,19 @@ export class ReadTurns {
     return this.#isOver;
   }
 
+  /** Whether a read of a single key has to wait. That is so only in a flood of large values. */
+  isOverForKey(account: ClientAccount): boolean {
+    return this.#isOver && account.unreadBytes >= UNREAD_BYTES;
+  }
+
   /**
    * Runs `read` at once if this turn has time left for reads, otherwise in a later turn. `read`
    * must report its cost with {@link spend}.
    */
-  run<T>(read: () => T): T | Promise<T> {
+  run<T>(account: ClientAccount, read: () => T): T | Promise<T> {
     if (!this.#isOver) return read();
     return new Promise<T>((resolve, reject) => {
-      this.#waiting.push(() => {
+      this.#waiting.push(account, () => {
         try {
           resolve(read());
         } catch (error) {
@@ -49,8 +58,10 @@ export class ReadTurns {
    * Adds the cost of a read. The cost is estimated, because reading the clock would cost as much as
    * a small read.
    */
-  spend(keys: number, bytes: number): void {
-    this.#keys += keys + bytes / BYTES_PER_KEY;
+  spend(account: ClientAccount, keys: number, bytes: number): void {
+    const cost = keys + bytes / BYTES_PER_KEY;
+    account.busyMillis += cost * (TURN_MILLIS / TURN_KEYS);
+    this.#keys += cost;
     if (this.#keys < TURN_KEYS || this.#isOver) return;
     this.#isOver = true;
     this.#clock.defer(() => this.#renew());
@@ -60,16 +71,16 @@ export class ReadTurns {
    * Waits for a turn that has time left for reads, and reserves it for one long read. Other reads
    * then wait for a later turn. Returns the monotonic time at which the long read must pause.
    */
-  async stretch(): Promise<number> {
-    await this.run(() => this.spend(TURN_KEYS, 0));
+  async stretch(account: ClientAccount): Promise<number> {
+    await this.run(account, () => this.spend(account, TURN_KEYS, 0));
     return this.#clock.monotonicMillis() + TURN_MILLIS;
   }
 
   /** Runs the first step at once, and the remaining steps over several turns. */
-  async finish<T>(steps: Steps<T>): Promise<T> {
+  async finish<T>(account: ClientAccount, steps: Steps<T>): Promise<T> {
     let step = steps.next();
     while (step.done !== true) {
-      const end = await this.stretch();
+      const end = await this.stretch(account);
       do step = steps.next();
       while (step.done !== true && this.#clock.monotonicMillis() < end);
     }
@@ -82,7 +93,10 @@ export class ReadTurns {
     while (!this.#isOver) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
+      const before = this.#keys;
       next();
+      // A read that failed has reported no cost.
+      this.#waiting.charge(Math.max(this.#keys - before, 1));
     }
   }
 }

@@ -7,6 +7,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
 import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import { accountOf } from '../../../../src/protocol/grpc/clients/client-account.js';
 import { FLAG_ACK, FrameType, Setting } from '../../../../src/protocol/grpc/framing/frames.js';
 import { HttpExchange } from '../../../../src/protocol/grpc/http2/http-exchange.js';
 import type { CallConnection } from '../../../../src/protocol/grpc/http2/http2-call.js';
@@ -67,6 +68,8 @@ describe('memory', () => {
       peer: '127.0.0.1:1',
       local: '@',
       commonName: undefined,
+      account: accountOf({}),
+      maxHeldBytes: MAX_HELD_BYTES,
       writer: new ResponseWriter(outgoing, new PingPolicy(0), () => undefined),
       openCalls: 0,
       heldBytes: 0,
@@ -152,6 +155,8 @@ describe('unread request bodies', () => {
       peer: '127.0.0.1:1',
       local: '@',
       commonName: undefined,
+      account: accountOf({}),
+      maxHeldBytes: MAX_HELD_BYTES,
       writer: new ResponseWriter(
         new Outgoing(client.socket as Socket, () => undefined),
         new PingPolicy(0),

@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ReadTurns } from '../../../../src/server/services/reads/read-turns.js';
+import { accountsOf } from '../../../support/accounts.js';
+
+const [client, other] = accountsOf();
 
 /** A clock that stands still, with turns that the test controls. */
 class WorkClock {
@@ -27,8 +30,8 @@ describe('turns of reads', () => {
     const turns = new ReadTurns(clock);
     const done: number[] = [];
     const read = (number: number) =>
-      turns.run(() => {
-        turns.spend(1500, 1024 * 1024);
+      turns.run(client, () => {
+        turns.spend(client, 1500, 1024 * 1024);
         done.push(number);
         return number;
       });
@@ -41,12 +44,29 @@ describe('turns of reads', () => {
     expect(await Promise.all(results)).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
   });
 
+  it('go to a modest client before the waiting reads of a busy one', async () => {
+    const clock = new WorkClock();
+    const turns = new ReadTurns(clock);
+    const done: string[] = [];
+    const read = (account: typeof client, name: string, keys: number) =>
+      turns.run(account, () => {
+        turns.spend(account, keys, 0);
+        done.push(name);
+      });
+    const reads = Array.from({ length: 5 }, () => read(client, 'large', 5000));
+    clock.turn();
+    reads.push(read(other, 'small', 1), read(other, 'small', 1));
+    for (let turn = 0; turn < 3; turn++) clock.turn();
+    await Promise.all(reads);
+    expect(done).toEqual(['large', 'large', 'small', 'small', 'large', 'large', 'large']);
+  });
+
   it('serve one long read each', async () => {
     const clock = new WorkClock();
     const turns = new ReadTurns(clock);
     const started: string[] = [];
     const long = async (name: string): Promise<void> => {
-      await turns.stretch();
+      await turns.stretch(client);
       started.push(name);
     };
     const all = [long('a'), long('b'), long('c')];
@@ -62,11 +82,11 @@ describe('turns of reads', () => {
     const clock = new WorkClock();
     const turns = new ReadTurns(clock);
     const fail = (): never => {
-      turns.spend(5000, 0);
+      turns.spend(client, 5000, 0);
       throw new Error('no such revision');
     };
-    expect(() => turns.run(fail)).toThrow('no such revision');
-    const later = turns.run(fail) as Promise<never>;
+    expect(() => turns.run(client, fail)).toThrow('no such revision');
+    const later = turns.run(client, fail) as Promise<never>;
     clock.turn();
     await expect(later).rejects.toThrow('no such revision');
   });

@@ -1,0 +1,48 @@
+import { describe, expect, it } from 'vitest';
+import {
+  INPUT_TURN_MILLIS,
+  type InputReader,
+  InputTurns,
+} from '../../../../src/protocol/grpc/http2/input-turns.js';
+import { accountsOf } from '../../../support/accounts.js';
+
+describe('the input of connections', () => {
+  it('is read at once until the turn is used up, and then a modest client goes first', () => {
+    let now = 0;
+    const deferred: (() => void)[] = [];
+    const turns = new InputTurns({
+      monotonicMillis: () => now,
+      defer: (run) => deferred.push(run),
+    });
+    const served: string[] = [];
+    const paused = new Set<string>();
+    const reader = (name: string, millis: number): InputReader => ({
+      account: accountsOf()[0],
+      read: () => {
+        now += millis;
+        served.push(name);
+      },
+      pause: () => paused.add(name),
+      resume: () => paused.delete(name),
+    });
+    const chunk = Buffer.alloc(1);
+    const floods = new Map(['a', 'b', 'c'].map((name) => [name, reader(name, INPUT_TURN_MILLIS)]));
+    /** Runs a turn of the event loop. Returns whose input was read. */
+    const turn = (): string[] => {
+      for (const [name, flood] of floods) if (!paused.has(name)) turns.receive(flood, chunk);
+      for (const run of deferred.splice(0)) run();
+      return served.splice(0);
+    };
+    expect(turn()).toEqual(['a', 'b']);
+    const rounds = Array.from({ length: 29 }, turn);
+    expect(rounds.every((names) => names.length === 1)).toBe(true);
+    for (const name of floods.keys()) {
+      expect(rounds.flat().filter((each) => each === name).length).toBeGreaterThanOrEqual(9);
+    }
+    const modest = reader('modest', 0.25);
+    turns.receive(modest, chunk);
+    expect([...turn(), ...turn(), ...turn()]).toContain('modest');
+    expect(paused.has('modest')).toBe(false);
+    expect(modest.account.busyMillis).toBe(0.25);
+  });
+});
