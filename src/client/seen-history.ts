@@ -12,13 +12,15 @@ import { RollbackError } from './errors.js';
 /** A read of all keys of a range. `kvs` may be partial, but must include the key changed last. */
 export type RangeRead = Pick<RangeResponse, 'header' | 'count'> & {
   readonly kvs: readonly KeyValue[];
+  /** The last change in the range, for a reader that has not kept its key in `kvs`. */
+  readonly lastChange?: Change | undefined;
 };
 
 /** Reads from the cluster. */
 export type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
 
 /** A change, without references to the large response that it came in. */
-interface Change {
+export interface Change {
   readonly key: Buffer;
   readonly revision: number;
   /** Undefined for a deletion. */
@@ -47,7 +49,7 @@ export class SeenHistory {
     this.add(read.header, []);
     this.#read = { revision: read.header.revision, count: read.count };
     const newest = newestOf(read.kvs);
-    if (newest !== undefined) this.#lastChange = changeOf(newest, false);
+    this.#lastChange = read.lastChange ?? (newest && changeOf(newest, false));
   }
 
   get isEmpty(): boolean {
@@ -149,7 +151,7 @@ export function newestOf(kvs: readonly KeyValue[]): KeyValue | undefined {
   return newest;
 }
 
-function changeOf(kv: KeyValue, isDelete: boolean): Change {
+export function changeOf(kv: KeyValue, isDelete: boolean): Change {
   const checksum = isDelete ? undefined : checksumOf(kv);
   return { key: Buffer.from(kv.key), revision: kv.modRevision, checksum };
 }

@@ -5,10 +5,13 @@ import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
 import { Mirror } from '../cli/cluster/mirror.js';
+import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
+import type { MirrorClients } from '../cli/cluster/tracked-mirror.js';
 import { userOptions } from '../cli/connection/client-config.js';
 import { ConnectionNotices } from '../cli/connection/connection-notices.js';
 import type { TlsOptions } from '../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
 import { RollbackError } from '../client/errors.js';
 
 const FLAGS = {
@@ -25,6 +28,7 @@ const FLAGS = {
   }),
   'dest-user': valueFlag('string', '', 'like --user, for the destination'),
   'dest-password': valueFlag('string', '', 'like --password, for the destination'),
+  ...TRACKING_FLAGS,
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -34,12 +38,17 @@ const COUNT_MILLIS = 30_000;
 
 /**
  * `make-mirror`: copies keys to another cluster until it fails or is interrupted (etcd:
- * etcdctl/ctlv3/command/make_mirror_command.go). It has no deadline.
+ * etcdctl/ctlv3/command/make_mirror_command.go). It has no deadline. etcdkit's own flags select
+ * the mirror of `tools/mirror` instead of etcd's.
  */
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override summary = 'Copies keys to another cluster and keeps them up to date';
   static override usage = 'make-mirror [options] <destination>';
-  static override examples = ['<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/'];
+  static override examples = [
+    '<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/',
+    '# An exact copy that can be interrupted\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --checkpoint /mirrors/app --with-leases --delete-extra',
+    '# List the keys that differ\n<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/ --with-leases --verify',
+  ];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
@@ -48,6 +57,27 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
       input.positionals,
       'make-mirror takes one destination argument',
     );
+    if (!isTracked(flags)) return this.#connected(endpoint, flags, (run) => this.#copy(run, flags));
+    checkTrackingFlags(flags, input);
+    const prefixes = prefixesOf(flags);
+    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const { runTrackedMirror } = await import('../cli/cluster/tracked-mirror.js');
+    const output = { terminal: this.terminal, isJson, write: (text: string) => this.write(text) };
+    let isEqual = true;
+    await this.#connected(endpoint, flags, async (clients) => {
+      isEqual = await runTrackedMirror({ ...clients, ...prefixes, ...output, flags });
+    }).catch((error: unknown) => {
+      throw flags.verify ? diffTrouble(error) : error;
+    });
+    if (!isEqual) throw new CommandFailure(EXIT_DIFFERENT);
+  }
+
+  /** Runs `work` with clients of both clusters. */
+  async #connected(
+    endpoint: string,
+    flags: Values,
+    work: (clients: MirrorClients) => Promise<void>,
+  ): Promise<void> {
     // etcdctl prompts for the destination's password before the source's password.
     const login = await userOptions(
       { user: flags['dest-user'], password: flags['dest-password'] },
@@ -58,33 +88,45 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       const destination = await session.foreignClient(endpoint, { tls, ...login });
       const source = await session.client();
-      const mirror = new Mirror({
-        source,
-        destination,
-        prefix: argumentBytes(flags.prefix),
-        destinationPrefix: argumentBytes(destinationPrefix(flags)),
-        maxTxnOps: Number(flags['max-txn-ops']),
-        clock: nodeClock,
-      });
       const notices = new ConnectionNotices(this.terminal, nodeClock, [source, destination]);
-      const counts = nodeClock.setPeriodic(COUNT_MILLIS, () =>
-        this.terminal.out(`${mirror.copied}\n`),
-      );
       try {
-        const start = flags.rev > 1 ? flags.rev : (await mirror.copyKeys()) + 1;
-        await mirror.copyChanges(start);
-      } catch (error) {
-        if (!(error instanceof RollbackError)) throw error;
-        throw new CommandFailure(ExitCode.Error, `cannot follow the source: ${error.message}`, {
-          cause: error,
-          hint: 'the destination may have changes that the source has lost; to mirror the source as it is now, delete the mirrored keys and start again without --rev',
-        });
+        await work({ source, destination, timeoutMillis: session.flags['command-timeout'] });
       } finally {
-        counts.cancel();
         notices.end();
       }
     });
   }
+
+  /** Copies as etcd's command does. */
+  async #copy({ source, destination }: MirrorClients, flags: Values): Promise<void> {
+    const mirror = new Mirror({
+      source,
+      destination,
+      ...prefixesOf(flags),
+      maxTxnOps: Number(flags['max-txn-ops']),
+      clock: nodeClock,
+    });
+    const counts = nodeClock.setPeriodic(COUNT_MILLIS, () =>
+      this.terminal.out(`${mirror.copied}\n`),
+    );
+    try {
+      const start = flags.rev > 1 ? flags.rev : (await mirror.copyKeys()) + 1;
+      await mirror.copyChanges(start);
+    } catch (error) {
+      if (!(error instanceof RollbackError)) throw error;
+      throw new CommandFailure(ExitCode.Error, `cannot follow the source: ${error.message}`, {
+        cause: error,
+        hint: 'the destination may have changes that the source has lost; to mirror the source as it is now, delete the mirrored keys and start again without --rev',
+      });
+    } finally {
+      counts.cancel();
+    }
+  }
+}
+
+function prefixesOf(flags: Values): { prefix: Buffer; destinationPrefix: Buffer } {
+  const prefix = argumentBytes(flags.prefix);
+  return { prefix, destinationPrefix: argumentBytes(destinationPrefix(flags)) };
 }
 
 /**

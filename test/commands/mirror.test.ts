@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
+import { operation } from '../../src/client/transactions.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { TestAuthority } from '../support/certificates.js';
 import { runBinary, startBinary } from '../support/run-binary.js';
@@ -86,6 +87,18 @@ describe('make-mirror', () => {
     expect(await contents('key')).toEqual({});
     child.kill('SIGINT');
     await done;
+  });
+
+  it('copies a revision that deletes a key and puts it again', async () => {
+    await from.put('~again', 'old');
+    const { child, done } = startBinary('etcdctl', argv('--prefix=~', '--dest-prefix=twice/'));
+    const has = (value: string) => async () => (await contents('twice/'))['twice/again'] === value;
+    await until('the key is copied', has('old'));
+    const rest = operation.deleteRange({ key: '~', rangeEnd: '\0' });
+    await from.kv.txn({ success: [rest, operation.put({ key: '~again', value: 'new' })] });
+    await until('the change is copied', has('new'));
+    child.kill('SIGINT');
+    expect((await done).exitCode).toBe('SIGINT');
   });
 
   it("ends with etcd's error if the source is compacted", async () => {

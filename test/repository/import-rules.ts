@@ -54,6 +54,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'tools/kubernetes': ['protocol/proto'],
   'tools/maintain': ['base/platform', 'protocol/proto', 'client'],
+  'tools/mirror': ['base/platform', 'protocol/proto', 'client', 'tools/sources'],
   'tools/offline': ['base/platform', 'protocol/proto', 'storage', 'tools/kubernetes'],
   'tools/sources': [
     'base/platform',
@@ -124,6 +125,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/conformance',
     'tools/kubernetes',
     'tools/maintain',
+    'tools/mirror',
     'tools/offline',
     'tools/sources',
     'server',

@@ -12,6 +12,12 @@ const ENDLESS: ReadonlySet<string> = new Set([
   'watch',
 ]);
 
+/** The flags with which one of these commands ends by itself. */
+const ENDING_FLAGS: Readonly<Record<string, RegExp>> = {
+  'lease:keep-alive': /^--once(=|$)/,
+  'make-mirror': /^--(once|verify)(=|$)/,
+};
+
 /** Commands that use the standard input and output of the whole process. */
 const OWNING_THE_PROCESS: ReadonlySet<string> = new Set(['batch', 'exec']);
 
@@ -21,7 +27,7 @@ const OWNING_THE_PROCESS: ReadonlySet<string> = new Set(['batch', 'exec']);
  */
 export function unsuitability(id: string, argv: readonly string[]): string | undefined {
   const words = id.replaceAll(':', ' ');
-  const ends = id === 'lease:keep-alive' && argv.some((word) => /^--once(=|$)/.test(word));
+  const ends = argv.some((word) => ENDING_FLAGS[id]?.test(word));
   const repeats = id === 'backup:run' && argv.some((word) => /^--schedule(=|$)/.test(word));
   if ((ENDLESS.has(id) && !ends) || repeats) {
     return `${words} runs until it is interrupted, so it cannot be part of a batch; run it alone`;

@@ -1,5 +1,5 @@
 import { doublingMillis } from '../../base/backoff.js';
-import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Client } from '../../client/client.js';
 import { newestOf, type RangeRead } from '../../client/seen-history.js';
@@ -7,6 +7,7 @@ import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 import type { RequestOp } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { DeleteRangeRequest, PutRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { KeyMap } from '../../tools/mirror/key-map.js';
 import {
   keyPages,
   type PageRequest,
@@ -40,18 +41,14 @@ export interface MirrorOptions {
  */
 export class Mirror {
   readonly #options: MirrorOptions;
-  readonly #range: { readonly key: Buffer; readonly rangeEnd: Buffer };
+  readonly #keys: KeyMap;
   #copied = 0;
   /** What {@link copyKeys} has read. Of the keys, only the one changed last is kept. */
   #read: RangeRead | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
-    const { prefix } = options;
-    this.#range =
-      prefix.length === 0
-        ? { key: FROM_KEY_END, rangeEnd: FROM_KEY_END }
-        : { key: prefix, rangeEnd: prefixEnd(prefix) };
+    this.#keys = new KeyMap(options.prefix, options.destinationPrefix);
   }
 
   /** Number of keys and changes written so far. */
@@ -71,7 +68,7 @@ export class Mirror {
       return pageOfResponse(request, response);
     };
     let revision = 0;
-    for await (const found of keyPages({ page }, { range: this.#range })) {
+    for await (const found of keyPages({ page }, { range: this.#keys.range })) {
       ({ revision } = found);
       await this.#putAll(found.keyValues);
     }
@@ -85,7 +82,7 @@ export class Mirror {
    */
   async copyChanges(startRevision: number): Promise<never> {
     const { source } = this.#options;
-    const watcher = source.watch.watch({ ...this.#range, startRevision, after: this.#read });
+    const watcher = source.watch.watch({ ...this.#keys.range, startRevision, after: this.#read });
     for await (const { events, error } of watcher) {
       if (error !== undefined) throw error;
       await this.#apply(events);
@@ -98,7 +95,7 @@ export class Mirror {
     const rest = kvs.values();
     const putRest = async (): Promise<void> => {
       for (const { key, value } of rest) {
-        const request = { key: this.#destinationKey(key), value };
+        const request = { key: this.#keys.destinationKey(key), value };
         await this.#repeated(() => this.#options.destination.kv.put(request));
         this.#copied++;
       }
@@ -108,20 +105,21 @@ export class Mirror {
 
   async #apply(events: readonly Event[]): Promise<void> {
     const { maxTxnOps } = this.#options;
-    let operations: RequestOp[] = [];
+    // A revision may delete a key and put it again, but the destination would refuse both at once.
+    const operations = new Map<KeyText, RequestOp>();
     let revision = 0;
     const commit = async (): Promise<void> => {
-      if (operations.length === 0) return;
-      const success = operations;
+      if (operations.size === 0) return;
+      const success = [...operations.values()];
       await this.#repeated(() => this.#options.destination.kv.txn({ success }));
-      this.#copied += operations.length;
-      operations = [];
+      this.#copied += operations.size;
+      operations.clear();
     };
     for (const { type, kv } of events) {
       if (kv === undefined) continue;
-      if (kv.modRevision !== revision || operations.length === maxTxnOps) await commit();
+      if (kv.modRevision !== revision || operations.size === maxTxnOps) await commit();
       revision = kv.modRevision;
-      operations.push(this.#operation(type, kv));
+      operations.set(keyText(kv.key), this.#operation(type, kv));
     }
     await commit();
   }
@@ -149,16 +147,11 @@ export class Mirror {
   }
 
   #operation(type: Event_EventType, kv: KeyValue): RequestOp {
-    const key = this.#destinationKey(kv.key);
+    const key = this.#keys.destinationKey(kv.key);
     if (type === Event_EventType.DELETE) {
       const value = DeleteRangeRequest.create({ key });
       return { request: { $case: 'requestDeleteRange', value } };
     }
     return { request: { $case: 'requestPut', value: PutRequest.create({ key, value: kv.value }) } };
-  }
-
-  #destinationKey(key: Buffer): Buffer {
-    const { prefix, destinationPrefix } = this.#options;
-    return Buffer.concat([destinationPrefix, key.subarray(prefix.length)]);
   }
 }

@@ -1,0 +1,45 @@
+import { boolFlag, type Flags, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { EMPTY_HINT } from '../args/empty-values.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { badArguments } from '../exit.js';
+
+/** The flags that etcdkit adds to `make-mirror`. */
+export const TRACKING_FLAGS = {
+  checkpoint: valueFlag(
+    'string',
+    '',
+    'key in the destination that records how far the mirror has come, so that it can resume',
+    { mayBeEmpty: false },
+  ),
+  'with-leases': boolFlag('copy the leases of the keys, and renew them while the source has them'),
+  'delete-extra': boolFlag('delete keys under the prefix that only the destination has'),
+  once: boolFlag('end when the destination has caught up'),
+  verify: boolFlag('only list the keys that differ; with --once, do so after copying'),
+};
+
+export type TrackingFlags = FlagValues<typeof TRACKING_FLAGS>;
+
+/** Whether one of etcdkit's flags is set. Without them the command is etcd's. */
+export function isTracked(flags: TrackingFlags): boolean {
+  const { checkpoint, once, verify } = flags;
+  return checkpoint !== '' || once || verify || flags['with-leases'] || flags['delete-extra'];
+}
+
+/** @throws CommandFailure if the flags cannot be used together */
+export function checkTrackingFlags(
+  flags: TrackingFlags,
+  { given, givenEmpty }: Pick<ParsedArguments<Flags>, 'given' | 'givenEmpty'>,
+): void {
+  if (given.has('rev')) {
+    throw badArguments(
+      '--rev excludes --checkpoint, --with-leases, --delete-extra, --once and --verify',
+      {
+        hint: 'leave it out: with these flags, keys that the destination has are not written again',
+      },
+    );
+  }
+  const empty = [...givenEmpty].find((name) => name === 'prefix' || name === 'dest-prefix');
+  if (flags['delete-extra'] && empty !== undefined) {
+    throw badArguments(`--${empty} must not be empty with --delete-extra`, { hint: EMPTY_HINT });
+  }
+}

@@ -1,0 +1,22 @@
+import { describe, it, onTestFinished } from 'vitest';
+import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { expectEqualAfterKills } from '../tools/mirror/killed-mirror.js';
+import { server } from '../tools/mirror/scene.js';
+
+const KILLS = Number(process.env.ETCDKIT_MIRROR_KILLS ?? 3);
+
+async function real() {
+  const etcd = await startRealEtcd();
+  onTestFinished(() => etcd.stop());
+  return etcd;
+}
+
+describe.skipIf(!hasRealEtcd)(
+  `a mirror that is killed ${KILLS} times under load ends equal to its source`,
+  { timeout: 60_000 * (2 + KILLS) },
+  () => {
+    it('out of a real etcd', async () =>
+      expectEqualAfterKills(await real(), await server(), KILLS));
+    it('into a real etcd', async () => expectEqualAfterKills(await server(), await real(), KILLS));
+  },
+);
