@@ -1,6 +1,5 @@
 import type { Logger } from '../base/logger.js';
 import type { Timer } from '../base/platform/time/clock.js';
-import { ETCD_VERSION } from '../base/version.js';
 import { isEtcdError } from '../protocol/proto/errors.js';
 import { DowngradeInfoSetRequest } from '../protocol/proto/gen/membershippb/membership.js';
 import type { BackgroundJob } from './background-job.js';
@@ -10,6 +9,7 @@ import {
   isDowngraded,
   LOWEST_CLUSTER_VERSION,
   nextClusterVersion,
+  reportedRelease,
 } from './membership/cluster-version.js';
 import { type EntryForm, entryForm, versionEntry } from './membership/entry-form.js';
 
@@ -35,6 +35,8 @@ export interface VersionMonitorOptions {
   readonly logger: Logger;
   /** Interval at which the leader checks whether a downgrade is complete, in ms, or 0 for never. */
   readonly downgradeCheckMillis: number;
+  /** The version, `major.minor`, above which this member does not let the cluster rise. */
+  readonly maxClusterVersion?: string | undefined;
 }
 
 /** Sets the cluster version to the oldest member's version, and ends a completed downgrade. */
@@ -51,6 +53,12 @@ export class VersionMonitor implements BackgroundJob {
 
   constructor(options: VersionMonitorOptions) {
     this.#options = options;
+  }
+
+  /** The release that this member reports to its peers. */
+  get release(): string {
+    const { maxClusterVersion, member } = this.#options;
+    return reportedRelease(maxClusterVersion, member.cluster.version);
   }
 
   start(): void {
@@ -97,7 +105,7 @@ export class VersionMonitor implements BackgroundJob {
     const { member, logger } = this.#options;
     const target = member.cluster.downgradeTarget;
     if (!member.isLeader || target === undefined) return;
-    if (!isDowngraded([ETCD_VERSION, ...(await this.#askAll())], target)) return;
+    if (!isDowngraded([this.release, ...(await this.#askAll())], target)) return;
     logger.info('the cluster has been downgraded', { 'cluster-version': target });
     const request = { enabled: false, ver: '' };
     const payload = DowngradeInfoSetRequest.encode(request).finish();
@@ -119,7 +127,7 @@ export class VersionMonitor implements BackgroundJob {
    */
   #formFor(releases: readonly (string | undefined)[]): EntryForm {
     const { version } = this.#options.member.cluster;
-    return entryForm(version, [...releases, ...this.#lastReleases.values()]);
+    return entryForm(version, [this.release, ...releases, ...this.#lastReleases.values()]);
   }
 
   async #update(): Promise<void> {
@@ -130,7 +138,7 @@ export class VersionMonitor implements BackgroundJob {
     if (!member.isLeader) return;
     let next: string | undefined;
     try {
-      next = nextClusterVersion(version, [ETCD_VERSION, ...releases], downgradeTarget);
+      next = nextClusterVersion(version, [this.release, ...releases], downgradeTarget);
     } catch (error) {
       if (!(error instanceof DowngradeTargetError)) throw error;
       logger.error('Failed to monitor cluster version', { error: error.message });

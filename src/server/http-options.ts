@@ -10,10 +10,18 @@ import { refreshGauges } from './metrics/part-metrics.js';
 import { refreshProcessMetrics } from './metrics/process-metrics.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
 
-/** Returns the versions that a member reports to clients and peers. */
-export function versionSource(member: LocalMember): VersionSource {
+/**
+ * Returns the versions that a member reports.
+ * @param own determines the release that peers are told; clients are told the real one
+ */
+export function versionSource(
+  member: LocalMember,
+  own: { readonly release: string } = { release: ETCD_VERSION },
+): VersionSource {
   return {
-    serverVersion: ETCD_VERSION,
+    get serverVersion() {
+      return own.release;
+    },
     clusterVersion: () => member.cluster.version,
     storageVersion: () => member.storageVersion || undefined,
   };

@@ -5,7 +5,7 @@ import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { PeerCalls } from '../member/ports/peer-calls.js';
 import type { CreatePeerTransport } from '../member/ports/peer-transport.js';
-import { replyError, replyNotFound } from '../protocol/net/responses.js';
+import { reply, replyError, replyNotFound } from '../protocol/net/responses.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
@@ -20,6 +20,7 @@ import {
   type PeerEndpointSource,
   type PeerHandler,
 } from './peers/peer-endpoints.js';
+import { CLUSTER_ID_HEADER, PEER_PATHS } from './peers/peer-paths.js';
 import type { ServerPlatform } from './platform.js';
 import type { Callers } from './services/callers.js';
 
@@ -47,6 +48,11 @@ export interface ServedMember {
 /** Connects to peers and serves their requests. */
 export class PeerSide {
   readonly calls: PeerCalls;
+  /**
+   * Whether a member that does not run yet tells its peers that it has no data: its member list is
+   * empty, and its cluster id is 0.
+   */
+  saysItHasNoData = false;
   readonly #options: PeerSideOptions;
   readonly #agents: PeerAgents;
   readonly #transport: PeerTransportHolder;
@@ -99,8 +105,16 @@ export class PeerSide {
   /** Handles all requests on the peer listeners. */
   readonly handle: RequestListener = (request: IncomingMessage, response: ServerResponse) => {
     if (this.#transport.handle(request, response)) return;
-    if (this.#endpoints === undefined) replyError(response, 503, 'the member is not running');
-    else if (!this.#endpoints(request, response)) replyNotFound(response);
+    if (this.#endpoints !== undefined) {
+      if (!this.#endpoints(request, response)) replyNotFound(response);
+    } else if (this.saysItHasNoData && request.url === PEER_PATHS.members) {
+      reply(response, 200, '[]\n', {
+        'Content-Type': 'application/json',
+        [CLUSTER_ID_HEADER]: '0',
+      });
+    } else {
+      replyError(response, 503, 'the member is not running');
+    }
   };
 
   /** Starts to serve requests from peers. Before this call they are refused with status 503. */

@@ -16,6 +16,7 @@ import {
   type ReadConfigFile,
 } from './config/parse-server-config.js';
 import type { ServerConfig } from './config/server-config.js';
+import { JoinError } from './join/join-error.js';
 import { earlyLogger, openServerLog, replayLogs } from './logging/server-logger.js';
 import { type EtcdServer, startServer } from './server.js';
 
@@ -122,7 +123,8 @@ async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Pro
     return { kind: 'exit', code: 1 };
   }
   const signalled = new Promise<StopSignal>((resolve) => host.onStopSignal(resolve));
-  notify(host, logger, 'READY=1');
+  // A script that replaces one member after the other can thus wait for the service manager.
+  void server.joined.then(() => notify(host, logger, 'READY=1'));
   host.onServing?.(server.clientAddresses);
   const end = await Promise.race([
     signalled.then((signal) => ({ signal })),
@@ -163,6 +165,10 @@ function explainStart(error: unknown, config: ServerConfig, logger: Logger): voi
     logger.fatal('discovery failed', {
       error: `data directory ${config.dataDir} is in use by another server; stop it, or choose another --data-dir`,
     });
+    return;
+  }
+  if (error instanceof JoinError) {
+    logger.fatal('cannot join the cluster', { error: error.message });
     return;
   }
   if (error instanceof DiscoveryError) {

@@ -33,8 +33,9 @@ import { defaultThreads } from './config/default-threads.js';
 import type { ServerConfig } from './config/server-config.js';
 import { ConnectionRoom } from './http/connection-room.js';
 import { versionSource } from './http-options.js';
+import { Joining } from './joining.js';
 import { isSecure, prepareTls, watchedFiles } from './listeners.js';
-import { initialCluster, memberSettings } from './member-config.js';
+import { memberSettings } from './member-config.js';
 import { DescriptorWatch } from './metrics/descriptor-watch.js';
 import { monitorEventLoop } from './metrics/event-loop-monitor.js';
 import { partMetrics, promotionMetrics } from './metrics/part-metrics.js';
@@ -90,6 +91,8 @@ export interface EtcdServer {
   readonly clientAddresses: readonly string[];
   /** The bound address for each of `--listen-metrics-urls`, in the same format. */
   readonly metricsAddresses: readonly string[];
+  /** Resolves when `--join` has done its work, or has long been unable to remove the old member. */
+  readonly joined: Promise<void>;
   /** The watchers that clients have created. */
   readonly watches: WatchHub;
   /**
@@ -168,8 +171,11 @@ async function start(setup: Setup): Promise<EtcdServer> {
     await peerSide.close();
     await ports.closePeers();
   });
-  const opened = await openOwnMember(setup, directories, tokens, peerSide);
+  const joining = await Joining.open({ ...setup, directories, peerSide });
+  const opened = await openOwnMember(setup, directories, tokens, peerSide, joining);
   const { member } = opened;
+  const maxClusterVersion = await joining.holdVersion(member);
+  const versions = new VersionMonitor({ ...config, member, logger, maxClusterVersion });
   if (opened.isRestart && config.features.InitialCorruptCheck) await checkKeys(member, logger);
   shutdown.throwFailure();
 
@@ -183,15 +189,13 @@ async function start(setup: Setup): Promise<EtcdServer> {
   peerSide.serve({
     member,
     membership,
-    versions: versionSource(member),
+    versions: versionSource(member, versions),
     callers: newCallers({ member, tokens, clock, trustsCertificates: false }),
   });
   member.start();
   // Stop leases from expiring in read-only mode, because an expired lease would delete its keys.
   if (setup.readOnlyReason !== undefined) member.leases.stop();
 
-  const { downgradeCheckMillis } = config;
-  const versions = new VersionMonitor({ member, logger, downgradeCheckMillis });
   const leaderStreams = new OpenStreams(requiresLeader);
   const jobs = [
     ...backgroundJobs({ config, platform, logger, member, directories, leaderStreams, versions }),
@@ -255,6 +259,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     member,
     clientAddresses: addresses.client,
     metricsAddresses: addresses.metrics,
+    joined: joining.finish(member),
     watches: opened.watches,
     stop: () => shutdown.stop(),
     kill: () => {
@@ -375,6 +380,7 @@ async function openOwnMember(
   directories: MemberDirectories,
   tokens: TokenProvider,
   peerSide: PeerSide,
+  joining: Joining,
 ): Promise<OpenedMember> {
   const { config, platform, logger, metrics, shutdown } = setup;
   const { fs, clock, random, passwordHasher } = platform;
@@ -384,7 +390,7 @@ async function openOwnMember(
     random,
     logger,
     directories,
-    initialCluster: initialCluster(config),
+    ...joining.bootstrap(),
     forceNewCluster: config.forceNewCluster,
     connectDiscovery: setup.connectDiscovery,
     settings: { ...memberSettings(config), onProposed: setup.tracing?.onProposed },

@@ -27,6 +27,8 @@ import type { PeerTransport } from '../ports/peer-transport.js';
  * applied.
  */
 const APPLY_TIMEOUT_MILLIS = 1000;
+/** How long a learner may take for the read that shows that it serves, in ms. */
+const LEARNER_READ_MILLIS = 2000;
 /** Pause before the request is sent to the leader again, in ms. */
 const FORWARD_RETRY_MILLIS = 50;
 /** Errors from the leader that end the request. After any other error the request is sent again. */
@@ -48,7 +50,7 @@ export interface AdministeredMember {
   readonly clock: Pick<Clock, 'monotonicMillis' | 'wallMillis' | 'setTimer'>;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, 'activeSince'>;
-  readonly calls: Pick<PeerCalls, 'promote'>;
+  readonly calls: Pick<PeerCalls, 'promote' | 'downgradeEnabled'>;
   readonly isLeader: boolean;
   readonly leaderId: bigint;
   readonly requestTimeoutMillis: number;
@@ -181,6 +183,7 @@ export class MembershipAdmin {
         refusalOfReadiness(member.raftStatus(), id) ??
         (isStrict ? refusalToPromoteMember(member.cluster.members()) : undefined);
       if (refusal !== undefined) throw refusal;
+      await this.#requireServing(id);
       const members = await member.changeMembership({
         type: ConfChangeType.AddNode,
         nodeId: id,
@@ -193,6 +196,21 @@ export class MembershipAdmin {
       metrics?.notPromoted(errorMessage(error));
       throw error;
     }
+  }
+
+  /**
+   * A learner acknowledges a snapshot when it has saved the file, and may then need minutes to
+   * import it. The question about a downgrade shows that it has finished: since etcd 3.5, members
+   * answer it only after a linearizable read.
+   * @throws EtcdError LearnerNotReady
+   */
+  async #requireServing(id: bigint): Promise<void> {
+    const { cluster, calls } = this.#member;
+    const learner = cluster.member(id);
+    if (learner?.isLearner !== true) return;
+    await calls.downgradeEnabled(learner.peerUrls, LEARNER_READ_MILLIS).catch(() => {
+      throw etcdError('LearnerNotReady');
+    });
   }
 
   /**

@@ -53,7 +53,7 @@ export function logOptions(options: OpenMemberOptions): LogOptions {
  * @throws DiscoveryError, or an Error with etcd's text
  */
 export async function newLog(options: OpenMemberOptions): Promise<LogSource> {
-  return sourceOf(options, await planOf(options));
+  return sourceOf(options, (await options.findCluster?.()) ?? (await planOf(options)));
 }
 
 /**

@@ -15,6 +15,7 @@ import type { MemberMetrics, MemberSettings } from '../member-parts.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
 import type { CreatePeerTransport } from '../ports/peer-transport.js';
 import type { WatchMetrics } from '../watch/watch-hub.js';
+import type { MemberPlan } from './bootstrap-options.js';
 import type { MemberDirectories } from './directories.js';
 import type { HostResolver } from './host-resolver.js';
 import type { InitialCluster } from './new-member.js';
@@ -48,6 +49,11 @@ export interface OpenMemberOptions {
   readonly logger: Logger;
   readonly directories: MemberDirectories;
   readonly initialCluster: InitialCluster;
+  /**
+   * Called if there is no log. Returns the identity of a member that has added itself to a running
+   * cluster, or undefined if `initialCluster` applies.
+   */
+  readonly findCluster?: (() => Promise<MemberPlan | undefined>) | undefined;
   /** Whether a member that ran before becomes the only member of its cluster. */
   readonly forceNewCluster?: boolean | undefined;
   /** Default: the system's resolver. */

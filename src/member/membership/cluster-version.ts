@@ -32,6 +32,28 @@ export function versionText({ major, minor }: Release): string {
 }
 
 /**
+ * Returns the release that this member reports to its peers. Every leader, etcd included, keeps the
+ * cluster version at the oldest reported release, so a member holds that version by reporting an
+ * older release than it runs. A limit cannot lower the cluster version.
+ * @param limit `major.minor`; undefined: no limit
+ */
+export function reportedRelease(
+  limit: string | undefined,
+  clusterVersion: string | undefined,
+): string {
+  const held = limit === undefined ? undefined : parseRelease(`${limit}.0`);
+  if (held === undefined) return ETCD_VERSION;
+  const running = parseRelease(clusterVersion) ?? held;
+  const release = compareReleases(running, held) > 0 ? running : held;
+  return isOlderThanOwn(release) ? versionText(release) : ETCD_VERSION;
+}
+
+/** Whether a release is older than the one that this server implements. */
+export function isOlderThanOwn(release: Release): boolean {
+  return compareReleases(release, parseRelease(ETCD_VERSION) ?? release) < 0;
+}
+
+/**
  * Thrown if the target of a downgrade is not one minor version below both the cluster version and
  * the lowest release among the members.
  */

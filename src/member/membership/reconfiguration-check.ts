@@ -88,6 +88,6 @@ function connectedCount(view: MembershipView, members: readonly Member[]): numbe
   }).length;
 }
 
-function quorum(voters: number): number {
+export function quorum(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

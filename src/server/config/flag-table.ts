@@ -1,5 +1,6 @@
 import { boolFlag, type Flag, type Flags } from '../../base/flags/declaration.js';
 import { CLUSTERING, MEMBER } from './cluster-flags.js';
+import { JOINING } from './join-flags.js';
 import { FEATURES, IGNORED, OBSERVING, OTHER, SECURITY } from './service-flags.js';
 import { ANYTHING } from './value-types.js';
 
@@ -12,6 +13,7 @@ const IGNORED_FLAG: Flag = {
 export const SECTIONS: Readonly<Record<string, Flags>> = {
   Member: MEMBER,
   Clustering: CLUSTERING,
+  'Joining a running cluster': JOINING,
   Security: SECURITY,
   'Logging, monitoring and tracing': OBSERVING,
   Features: FEATURES,
@@ -20,6 +22,7 @@ export const SECTIONS: Readonly<Record<string, Flags>> = {
 
 export type ServerFlags = typeof MEMBER &
   typeof CLUSTERING &
+  typeof JOINING &
   typeof SECURITY &
   typeof OBSERVING &
   typeof FEATURES &

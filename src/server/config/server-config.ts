@@ -18,6 +18,7 @@ import {
   parseFeatureGates,
   resolveFeatureGates,
 } from './feature-gates.js';
+import { type JoinConfig, parseJoin } from './join-config.js';
 import { type LogRotation, parseLogRotation } from './log-rotation.js';
 import type { FlagName, Settings } from './settings.js';
 import { clientTls, peerTls } from './tls-settings.js';
@@ -99,6 +100,10 @@ export interface ServerConfig
   readonly initialClusterToken: string;
   /** Where to find the members if they are not given by `--initial-cluster`. */
   readonly discovery: ClusterDiscovery | undefined;
+  /** Undefined without `--join`. */
+  readonly join: JoinConfig | undefined;
+  /** `major.minor`; undefined if the flag is not set. */
+  readonly maxClusterVersion: string | undefined;
   readonly strictReconfigCheck: boolean;
   readonly forceNewCluster: boolean;
 
@@ -271,6 +276,8 @@ function cluster(settings: Settings) {
         ? ('existing' as const)
         : ('new' as const),
     discovery: discovery(settings),
+    join: parseJoin(settings),
+    maxClusterVersion: settings.get('max-cluster-version') || undefined,
   };
 }
 

@@ -26,6 +26,7 @@ interface Situation {
   /** Maps a member id to its match index in the leader's log. */
   match?: Record<string, number>;
   promoteAtLeader?: AdministeredMember['calls']['promote'];
+  readAtLearner?: AdministeredMember['calls']['downgradeEnabled'];
 }
 
 describe('MembershipAdmin', () => {
@@ -40,6 +41,7 @@ describe('MembershipAdmin', () => {
     isStrict = true,
     match = { 1: 100, 2: 100, 3: 100, 9: 100 },
     promoteAtLeader = () => Promise.reject(new Error('the leader must not be asked')),
+    readAtLearner = async () => false,
   }: Situation = {}) {
     const clock = new ManualClock(1_700_000_000_999);
     clock.advance(60_000);
@@ -53,7 +55,7 @@ describe('MembershipAdmin', () => {
       clock,
       cluster: made.cluster,
       transport: { activeSince: (id: bigint) => (connected.includes(id) ? 0 : undefined) },
-      calls: { promote: promoteAtLeader },
+      calls: { promote: promoteAtLeader, downgradeEnabled: readAtLearner },
       leaderId: leader,
       isLeader: leader === 1n,
       whenApplied: (_timeoutMillis: number): Promise<void> => Promise.resolve(),
@@ -143,6 +145,13 @@ describe('MembershipAdmin', () => {
         outcome === 'ok' ? ['{"id":9,"peerURLs":null,"isPromote":true}'] : [],
       );
       expect(counted).toEqual([outcome === 'ok' ? 'promoted' : outcome]);
+    });
+
+    it('refuses to promote a learner that has the whole log but cannot read yet', async () => {
+      const readAtLearner = () => Promise.reject(new Error('timed out'));
+      const { admin, changes } = setUp({ readAtLearner });
+      expect(await failure(admin.promote(9n, undefined, NEVER))).toContain('in sync with leader');
+      expect(changes).toEqual([]);
     });
 
     it("refuses to promote a member that Raft doesn't know", async () => {
