@@ -68,17 +68,17 @@ export class Joining {
 
   /** Returns the limit of the cluster version, and updates the stored one. */
   async holdVersion({ cluster }: LocalMember): Promise<string | undefined> {
-    const { join, maxClusterVersion } = this.#options.config;
+    const { config } = this.#options;
     let { record } = this.#file;
-    if (record === undefined && join !== undefined) {
+    if (record === undefined && config.join !== undefined) {
       // The directory comes from elsewhere, for example from the etcd that ran here.
       record = { max_cluster_version: limitAt(parseRelease(cluster.version)), finished: true };
     }
     if (record !== undefined) {
-      const isReplaced = maxClusterVersion !== undefined;
+      const isReplaced = config.maxClusterVersion !== undefined;
       await this.#file.write(isReplaced ? { ...record, max_cluster_version: undefined } : record);
     }
-    const limit = maxClusterVersion ?? record?.max_cluster_version;
+    const limit = config.maxClusterVersion ?? record?.max_cluster_version;
     if (limit !== undefined && limitAt(parseRelease(`${limit}.0`)) !== undefined) {
       this.#logger.info(
         'this member holds the cluster version; to raise it, set a higher --max-cluster-version on all members',
@@ -140,6 +140,7 @@ export class Joining {
 
   async #enter(join: JoinConfig): Promise<MemberPlan | undefined> {
     const { config, platform, directories, peerSide } = this.#options;
+    if (config.forceNewCluster) throw new JoinError('--force-new-cluster needs a member with data');
     if (this.#file.record?.finished === true) {
       throw new JoinError(
         `a member has run in ${directories.data}, but there is no log in ${directories.wal}; correct --wal-dir, or empty the data directory`,

@@ -29,6 +29,8 @@ const VALUES: Readonly<Record<string, string>> = {
   'election-timeout': '1010',
   'initial-cluster': 'default=http://localhost:2380,other=http://localhost:2381',
   'discovery-fallback': 'exit',
+  join: '127.0.0.1:7',
+  'join-user': 'other:password',
   'tls-min-version': 'TLS1.3',
   'tls-max-version': 'TLS1.2',
   'log-outputs': 'stdout',
@@ -41,6 +43,13 @@ const VALUES: Readonly<Record<string, string>> = {
   'auto-compaction-retention': '5',
 };
 
+const WITH_JOIN = [
+  '--join=127.0.0.1:7',
+  '--join-cert=cert',
+  '--join-key=key',
+  '--join-user=root:password',
+  '--initial-cluster=default=http://localhost:2380',
+];
 const WITH_DISCOVERY = ['--discovery-token=token', '--discovery-endpoints=http://127.0.0.1:7'];
 
 /** Maps a flag to the other flags that it needs in order to be valid or to have an effect. */
@@ -52,6 +61,7 @@ const TOGETHER_WITH: Readonly<Record<string, readonly string[]>> = {
   'auto-compaction-mode': ['--auto-compaction-retention=5'],
   'discovery-srv-name': ['--discovery-srv=example.com'],
   ...withContext(/^discovery-(?!srv|fallback)/, WITH_DISCOVERY),
+  ...withContext(/^(join-|replace$)/, WITH_JOIN),
   ...withContext(/^backup-(?!to)/, ['--backup-to=backups']),
   ...withContext(/^distributed-tracing-/, ['--enable-distributed-tracing']),
 };

@@ -12,8 +12,7 @@ const IGNORED_FLAG: Flag = {
 /** The flags of the server under the headings of the help text. */
 export const SECTIONS: Readonly<Record<string, Flags>> = {
   Member: MEMBER,
-  Clustering: CLUSTERING,
-  'Joining a running cluster': JOINING,
+  Clustering: { ...CLUSTERING, ...JOINING },
   Security: SECURITY,
   'Logging, monitoring and tracing': OBSERVING,
   Features: FEATURES,

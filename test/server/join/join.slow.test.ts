@@ -37,7 +37,7 @@ describe('serve --join', () => {
     ]) {
       b.log = '';
       b.stopsAt = step;
-      b.start(...flags);
+      void b.start(...flags);
       await b.untilLogged(step);
       await b.stop();
     }
@@ -74,6 +74,7 @@ describe('serve --join', () => {
     const d = await Host.create('d');
     const refusal = (...flags: string[]) => expect(d.start(joinFlag(a), ...flags)).rejects;
     await refusal('--replace=x').toThrow('--replace x names no member; the cluster has');
+    await refusal('--force-new-cluster').toThrow('needs a member with data');
     await refusal('--name=b').toThrow('already has the member b');
     await refusal(joinFlag(a, other)).toThrow('are different clusters');
     await refusal('--join-cacert=/no/such/file').toThrow('/no/such/file');
@@ -199,10 +200,10 @@ describe('serve --join-or-create', () => {
     // A majority has lost its disks, and the only member with data is down, and then comes back.
     await c.stop();
     for (const host of [a, b]) await host.loseDisk();
-    for (const host of [a, b]) start(host);
+    for (const host of [a, b]) void start(host);
     for (const host of [a, b])
       await host.untilLogged('no new cluster is formed: c does not answer');
-    start(c);
+    void start(c);
     for (const host of [a, b]) await host.untilLogged('no new cluster is formed: c has data');
     expect(a.log + b.log).not.toContain('starting an etcd server');
 
