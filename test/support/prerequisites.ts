@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
+import { canRunContainers } from './container-tools.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { hasRealEtcd, isRealSince, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
@@ -22,6 +23,7 @@ const OPTIONAL_PROGRAMS = [
   'fish',
   'jq',
   'ssh-keygen',
+  'systemd-analyze',
   'tmux',
   'zip',
   'zsh',
@@ -55,6 +57,9 @@ function missingServers(): string[] {
     notes.push(
       `tests with a real Kubernetes: there is no ${missingKubernetesPrograms[0]}. conda-forge has kubernetes-server, kubernetes-client and kubernetes-helm; name their directory in ETCDKIT_KUBERNETES_BIN_DIR`,
     );
+  }
+  if (!canRunContainers()) {
+    notes.push('tests of the archive and the image: they need buildah, ip, and root with mounts');
   }
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   return notes;

@@ -1,0 +1,8 @@
+import { spawnSync } from 'node:child_process';
+
+const succeeds = (program: string, ...argv: string[]): boolean =>
+  spawnSync(program, argv, { stdio: 'ignore' }).status === 0;
+
+/** Whether buildah and `ip` are installed, and this process may create namespaces and mounts. */
+export const canRunContainers = (): boolean =>
+  succeeds('buildah', '--version') && succeeds('unshare', '--mount', '--net', 'ip', 'link');
