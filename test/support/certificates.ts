@@ -15,7 +15,7 @@ import {
   issueCertificate,
   KeyUsage,
   positiveInteger,
-  SIGNATURE_ALGORITHM,
+  signatureAlgorithmOf,
   signatureOf,
   x509Name,
 } from '../../src/protocol/tls/x509/certificate-builder.js';
@@ -122,7 +122,7 @@ export class TestAuthority {
     );
     const tbsCertList = new TBSCertList({
       version: Version.v2,
-      signature: SIGNATURE_ALGORITHM,
+      signature: signatureAlgorithmOf(this.#key),
       issuer: x509Name({ commonName: this.#name }),
       thisUpdate,
       nextUpdate: new Time(Date.now() + 24 * HOUR_MILLIS),
@@ -130,7 +130,7 @@ export class TestAuthority {
     });
     const list = new CertificateList({
       tbsCertList,
-      signatureAlgorithm: SIGNATURE_ALGORITHM,
+      signatureAlgorithm: signatureAlgorithmOf(this.#key),
       signature: signatureOf(tbsCertList, this.#key),
     });
     writeFileSync(path, Buffer.from(AsnConvert.serialize(list)));

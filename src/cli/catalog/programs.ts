@@ -132,7 +132,7 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     section: 'Utility commands',
   },
   cert: {
-    summary: 'Examines TLS certificates',
+    summary: 'Examines and renews TLS certificates',
     usage: 'cert <subcommand>',
     section: 'Utility commands',
   },
@@ -140,6 +140,11 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     summary: 'Measures a cluster under a test load',
     usage: 'check <subcommand>',
     section: 'Utility commands',
+  },
+  cluster: {
+    summary: 'Sets up a cluster',
+    usage: 'cluster <subcommand>',
+    section: 'Server commands',
   },
   data: {
     summary: 'Shows what takes up space',

@@ -47,6 +47,14 @@ export function loadKeyPair(certificatePem: Buffer, keyPem: Buffer): UsableKeyPa
   };
 }
 
+/**
+ * Loads the first private key of a PEM text.
+ * @throws Error with Go's text
+ */
+export function loadPrivateKey(pem: Buffer): KeyObject {
+  return privateKey(keyBlock(pem));
+}
+
 function certificateBlocks(pem: Buffer): [PemBlock, ...PemBlock[]] {
   const blocks = pemBlocks(pem);
   const [first, ...others] = blocks.filter(({ label }) => label === 'CERTIFICATE');

@@ -127,6 +127,8 @@ export const TABLE: readonly Row[] = [
   files('backup run', '--to=IN/backups'),
   files('batch', 'IN/puts.txt'),
   files('cert inspect', 'IN/server.crt'),
+  files('cert renew', 'IN/server.crt'),
+  files('cluster init', 'a=127.0.0.1 --to=IN/backups/cluster'),
   files('data du', 'IN/data'),
   files('db verify', 'IN/snapshot.db'),
   files('diff', 'IN/snapshot.db IN/data'),

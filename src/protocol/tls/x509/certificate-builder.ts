@@ -1,6 +1,7 @@
-import { type KeyObject, sign } from 'node:crypto';
+import { createHash, type KeyObject, sign } from 'node:crypto';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
+import type { Certificate } from './certificate.js';
 import { parseIp } from './ip-address.js';
 
 /** Bits of the key usage extension (RFC 5280, section 4.2.1.3). */
@@ -22,16 +23,26 @@ export interface DistinguishedName {
   readonly commonName?: string;
 }
 
-/** The contents of a certificate. */
-export interface CertificateRequest {
-  readonly subject: DistinguishedName;
-  readonly publicKey: KeyObject;
-  /** The issuer. For a self-signed certificate, pass the certificate's own subject and key. */
-  readonly issuer: { readonly name: DistinguishedName; readonly key: KeyObject };
+/** A certificate authority: its certificate and its private key. */
+export interface Authority {
+  readonly certificate: Certificate;
+  readonly key: KeyObject;
+}
+
+/** The fields that change when a certificate is renewed. */
+export interface CertificateTerm {
   /** The serial number: positive, big-endian and at most 20 bytes long. */
   readonly serial: Uint8Array;
   readonly notBeforeMillis: number;
   readonly notAfterMillis: number;
+}
+
+/** The contents of a certificate. */
+export interface CertificateRequest extends CertificateTerm {
+  readonly subject: DistinguishedName;
+  readonly publicKey: KeyObject;
+  /** The issuer. For a self-signed certificate, pass the certificate's own subject and key. */
+  readonly issuer: Authority | { readonly name: DistinguishedName; readonly key: KeyObject };
   readonly isCa: boolean;
   /** Combination of {@link KeyUsage} bits. */
   readonly keyUsage: number;
@@ -40,43 +51,113 @@ export interface CertificateRequest {
   readonly names: readonly string[];
 }
 
-/** ECDSA with SHA-512, which {@link signatureOf} uses. */
-export const SIGNATURE_ALGORITHM = new x509.AlgorithmIdentifier({
-  algorithm: '1.2.840.10045.4.3.4',
-});
+interface SignatureScheme {
+  readonly id: string;
+  readonly hash: string | null;
+}
+
+/** By the curve or the type of the key. Some TLS libraries accept only the hash of a curve's size. */
+const SCHEMES: Readonly<Record<string, SignatureScheme>> = {
+  prime256v1: { id: '1.2.840.10045.4.3.2', hash: 'sha256' },
+  secp384r1: { id: '1.2.840.10045.4.3.3', hash: 'sha384' },
+  secp521r1: { id: '1.2.840.10045.4.3.4', hash: 'sha512' },
+  rsa: { id: '1.2.840.113549.1.1.11', hash: 'sha256' },
+  ed25519: { id: '1.3.101.112', hash: null },
+};
+
+const KEY_ID_BYTES = 20;
 
 /**
  * Issues an X.509 version 3 certificate, in DER.
- * @param request the issuer's key must be an elliptic-curve key
+ * @throws Error if the issuer's key is of an unsupported type
  */
 export function issueCertificate(request: CertificateRequest): Buffer {
+  const { issuer } = request;
+  const subjectPublicKeyInfo = AsnConvert.parse(
+    request.publicKey.export({ type: 'spki', format: 'der' }),
+    x509.SubjectPublicKeyInfo,
+  );
+  const all = extensions(request);
+  if (request.isCa) all.push(subjectKeyId(subjectPublicKeyInfo));
+  const contents = { subject: x509Name(request.subject), subjectPublicKeyInfo };
+  return signed(contents, all, issuer, request);
+}
+
+/**
+ * Issues a certificate again, in DER: the same subject, key and extensions for a new term.
+ * @throws Error if the issuer's key is of an unsupported type
+ */
+export function reissueCertificate(
+  { raw }: Certificate,
+  issuer: Authority,
+  term: CertificateTerm,
+): Buffer {
+  const { tbsCertificate } = AsnConvert.parse(raw, x509.Certificate);
+  const { subject, subjectPublicKeyInfo, extensions = [] } = tbsCertificate;
+  // This extension may name the serial number of an earlier certificate of the issuer.
+  const kept = [...extensions].filter(({ extnID }) => extnID !== x509.id_ce_authorityKeyIdentifier);
+  return signed({ subject, subjectPublicKeyInfo }, kept, issuer, term);
+}
+
+function signed(
+  contents: Pick<x509.TBSCertificate, 'subject' | 'subjectPublicKeyInfo'>,
+  extensions: readonly x509.Extension[],
+  issuer: CertificateRequest['issuer'],
+  term: CertificateTerm,
+): Buffer {
+  const signatureAlgorithm = signatureAlgorithmOf(issuer.key);
+  const isNamed = 'name' in issuer;
+  const all = [...extensions, ...(isNamed ? [] : authorityKeyId(issuer.certificate))];
   const tbsCertificate = new x509.TBSCertificate({
+    ...contents,
     version: x509.Version.v3,
-    serialNumber: positiveInteger(request.serial),
-    signature: SIGNATURE_ALGORITHM,
-    issuer: x509Name(request.issuer.name),
+    serialNumber: positiveInteger(term.serial),
+    signature: signatureAlgorithm,
+    issuer: isNamed
+      ? x509Name(issuer.name)
+      : AsnConvert.parse(issuer.certificate.rawSubject, x509.Name),
     validity: new x509.Validity({
-      notBefore: new Date(request.notBeforeMillis),
-      notAfter: new Date(request.notAfterMillis),
+      notBefore: new Date(term.notBeforeMillis),
+      notAfter: new Date(term.notAfterMillis),
     }),
-    subject: x509Name(request.subject),
-    subjectPublicKeyInfo: AsnConvert.parse(
-      request.publicKey.export({ type: 'spki', format: 'der' }),
-      x509.SubjectPublicKeyInfo,
-    ),
-    extensions: new x509.Extensions(extensions(request)),
+    ...(all.length > 0 && { extensions: new x509.Extensions(all) }),
   });
-  const certificate = new x509.Certificate({
-    tbsCertificate,
-    signatureAlgorithm: SIGNATURE_ALGORITHM,
-    signatureValue: signatureOf(tbsCertificate, request.issuer.key),
-  });
+  const signatureValue = signatureOf(tbsCertificate, issuer.key);
+  const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
   return Buffer.from(AsnConvert.serialize(certificate));
+}
+
+function schemeOf(key: KeyObject): SignatureScheme {
+  const type = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? '';
+  const scheme = SCHEMES[type];
+  if (scheme === undefined) throw new Error(`cannot sign with a key of the type ${type}`);
+  return scheme;
+}
+
+/** Returns the algorithm that {@link signatureOf} uses with this key. */
+export function signatureAlgorithmOf(key: KeyObject): x509.AlgorithmIdentifier {
+  const parameters = key.asymmetricKeyType === 'rsa' ? { parameters: null } : {};
+  return new x509.AlgorithmIdentifier({ algorithm: schemeOf(key).id, ...parameters });
 }
 
 /** Signs the body of a certificate or revocation list. */
 export function signatureOf(body: object, key: KeyObject): ArrayBuffer {
-  return Uint8Array.from(sign('sha512', Buffer.from(AsnConvert.serialize(body)), key)).buffer;
+  const bytes = Buffer.from(AsnConvert.serialize(body));
+  return Uint8Array.from(sign(schemeOf(key).hash, bytes, key)).buffer;
+}
+
+/** The first method of RFC 7093, section 2. */
+function subjectKeyId({ subjectPublicKey }: x509.SubjectPublicKeyInfo): x509.Extension {
+  const hash = createHash('sha256').update(Buffer.from(subjectPublicKey)).digest();
+  const id = new x509.SubjectKeyIdentifier(Uint8Array.from(hash.subarray(0, KEY_ID_BYTES)));
+  return extension(x509.id_ce_subjectKeyIdentifier, false, id);
+}
+
+function authorityKeyId({ subjectKeyId }: Certificate): x509.Extension[] {
+  if (subjectKeyId.length === 0) return [];
+  const keyIdentifier = new x509.KeyIdentifier(Uint8Array.from(subjectKeyId));
+  const id = new x509.AuthorityKeyIdentifier({ keyIdentifier });
+  return [extension(x509.id_ce_authorityKeyIdentifier, false, id)];
 }
 
 /** Returns the shortest form of a big-endian number in which the sign bit is 0. */

@@ -1,0 +1,141 @@
+import { join, resolve } from 'node:path';
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { isPrintable, quoteGo } from '../../base/go-format.js';
+import { shellWord } from '../../base/shell-word.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cert/issuing-flags.js';
+import { badArguments } from '../../cli/exit.js';
+import { columns } from '../../cli/printers/columns.js';
+import { checkedHost, plannedMembers } from '../../cli/setup/planned-members.js';
+import {
+  clientUrl,
+  type Installation,
+  isStateDirectory,
+  peerUrl,
+} from '../../cli/setup/settings-files.js';
+
+const FLAGS = {
+  to: valueFlag('string', '', 'new or empty directory for the files'),
+  'config-dir': valueFlag(
+    'string',
+    '/etc/etcd',
+    "directory on each member's machine into which its directory will be copied",
+  ),
+  'data-dir': valueFlag(
+    'string',
+    '/var/lib/etcd',
+    'directory in which each member has a data directory with its name',
+  ),
+  program: valueFlag(
+    'string',
+    '/usr/local/bin/etcd',
+    'path of the etcd or etcdkit that the systemd units start',
+  ),
+  'service-user': valueFlag('string', 'etcd', 'user as whom the systemd units run'),
+  'extra-names': valueFlag(
+    'strings',
+    '',
+    'further host names and addresses under which clients reach the members',
+  ),
+  ...ISSUING_FLAGS,
+  'authority-days': valueFlag('int', '3650', 'days for which new authorities are valid'),
+};
+
+/** `cluster init`, which only etcdkit has: writes all that the members of a new cluster need. */
+export default class ClusterInit extends BaseCommand<typeof FLAGS> {
+  static override summary = 'Writes the configuration and certificates of a new cluster';
+  static override description =
+    `Writes for each member a configuration file, a systemd unit and certificates for mutual TLS with clients and peers, and for the administrator a certificate and a file of ETCDCTL_* variables. The files work with etcdkit and with etcd 3.4 or later. Nothing is started or overwritten.
+The ports are 2379 and 2380 unless given. Without --authority-cert, new authorities are made for clients and for peers.`;
+  static override usage =
+    'cluster init <name>=<host>[:<client port>:<peer port>]... --to <directory>';
+  static override examples = [
+    '<%= config.bin %> cluster init a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 --to my-cluster',
+    '<%= config.bin %> cluster init a=etcd.example.com --to my-cluster --authority-cert ca.crt --authority-key ca.key',
+  ];
+  static override section: Section = 'Server commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, given } = input;
+    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const members = plannedMembers(input.positionals);
+    const directory = flags.to;
+    if (directory === '') throw badArguments('cluster init needs a directory for the files: --to');
+    if (!isPrintable(resolve(directory))) throw badArguments('--to has unprintable characters');
+    if (given.has('user')) throw badArguments('the user of the systemd units is --service-user');
+    const issuing = issuingOptions(input);
+    if (issuing.authority !== undefined && given.has('authority-days')) {
+      throw badArguments('--authority-days is for a new authority, not for --authority-cert');
+    }
+    const installation = installationOf(flags);
+    const plan = {
+      ...issuing,
+      members,
+      installation,
+      directory,
+      extraNames: flags['extra-names'].map(checkedHost),
+      authorityDays: checkedDays('authority-days', flags['authority-days']),
+      nowMillis: Date.now(),
+    };
+    const { clusterFiles } = await import('../../cli/setup/cluster-files.js');
+    const { writeNewDirectory } = await import('../../cli/setup/new-directory.js');
+    const { files, notAfterMillis, warnings } = await clusterFiles(plan);
+    await writeNewDirectory(directory, files);
+    for (const warning of warnings) this.terminal.error(`Warning: ${warning}\n`);
+
+    const rows = members.map((member) => ({
+      name: member.name,
+      client_url: clientUrl(member),
+      peer_url: peerUrl(member),
+      directory: join(directory, 'members', member.name),
+    }));
+    const variables = resolve(directory, 'admin', 'etcdctl.env');
+    const notAfter = new Date(notAfterMillis).toISOString();
+    if (isJson) {
+      const result = { members: rows, environment_file: variables, not_after: notAfter };
+      return this.write(`${JSON.stringify(result)}\n`);
+    }
+    const { configDir, dataDir, user } = installation;
+    const steps = [
+      `copy its files to ${join(configDir, 'NAME')}, owned by the user ${user}`,
+      ...(isStateDirectory(installation)
+        ? []
+        : [`create ${join(dataDir, 'NAME')}, owned by the user ${user}`]),
+      `copy etcd.service to /etc/systemd/system, and run: systemctl enable --now --no-block etcd`,
+    ];
+    const heading = ['NAME', 'CLIENT URL', 'PEER URL', 'FILES'];
+    return this.write(
+      [
+        columns([heading, ...rows.map((row) => Object.values(row))]),
+        "On each member's machine:",
+        ...steps.map((step, at) => `  ${at + 1}. ${step}`),
+        `To use the cluster from here: . ${shellWord(variables)}`,
+        `The certificates expire on ${notAfter.slice(0, 10)}. Before then, run "etcdkit cert renew".\n`,
+      ].join('\n'),
+    );
+  }
+}
+
+/** @throws CommandFailure for a value that a systemd unit cannot hold */
+function installationOf(flags: FlagValues<typeof FLAGS>): Installation {
+  const path = (flag: 'config-dir' | 'data-dir' | 'program'): string => {
+    const absolute = resolve(flags[flag]);
+    if (isPrintable(absolute) && !/["'\\$]/.test(absolute)) return absolute;
+    throw badArguments(
+      `--${flag} ${quoteGo(absolute)} has a quotation mark, a backslash, a "$" or an unprintable character`,
+    );
+  };
+  if (!flags.program.includes('/')) throw badArguments('--program must be a path, not a name');
+  const user = flags['service-user'];
+  if (!/^\w[\w.-]*$/.test(user)) throw badArguments(`invalid --service-user ${quoteGo(user)}`);
+  return {
+    configDir: path('config-dir'),
+    dataDir: path('data-dir'),
+    program: path('program'),
+    user,
+  };
+}
