@@ -161,6 +161,13 @@ describe('serve --join', () => {
     expect(await memberNames(b.client({ tls, user: 'root', password: 'pw' }))).toEqual(['a', 'b']);
   });
 
+  it('holds the cluster version of a directory that already has data', async () => {
+    const [a] = await singleMember('--max-cluster-version=3.4');
+    await a.stop();
+    const { member } = await a.start(joinFlag(a), '--replace=a');
+    expect(member.cluster.version).toBe('3.4.0');
+  });
+
   it('holds the cluster version, even without the flag, until all members raise it', async () => {
     const [a] = await singleMember('--max-cluster-version=3.5');
     const b = await Host.create('b');

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: etcdkit
+description: A cluster of etcdkit members with TLS and scheduled backups
+type: application
+version: 0.1.0
+appVersion: "0.1.0"
