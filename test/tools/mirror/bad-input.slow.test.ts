@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AlarmAction, AlarmType, PermissionType } from '../../../src/client/messages.js';
 import { prefixRange } from '../../../src/client/request-fields.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
+import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { until } from '../../support/until.js';
 import { CHECKPOINT, linkTo, makeMirror, SAME_ID, server, startMirror } from './scene.js';
 
@@ -48,13 +49,13 @@ describe('a source that was restored or replaced', () => {
 
 it('says which side cannot be reached', async () => {
   const etcd = await server();
-  const dead = await linkTo(etcd);
-  dead.switchTo(undefined);
-  const quick = '--command-timeout=200ms';
-  const source = await makeMirror(dead, etcd, '--once', quick);
+  const dead = { endpoint: await refusingEndpoint() };
+  const [source, destination] = await Promise.all([
+    makeMirror(dead, etcd, '--once', '--command-timeout=3s'),
+    makeMirror(etcd, dead, '--verify', '--command-timeout=3s'),
+  ]);
   expect(source).toEqual(failure('Error: the source does not answer'));
-  expect(source.stderr).toContain(dead.endpoint);
-  const destination = await makeMirror(etcd, dead, '--verify', '--command-timeout=1s');
+  expect(source.stderr).toContain(`${dead.endpoint}: connection refused`);
   expect(destination).toEqual(failure('Error: the destination does not answer', 2));
 });
 
