@@ -1,12 +1,15 @@
-import { BufferView } from './bytes.js';
+import { BufferView, dataViewOf } from './bytes.js';
 
 /** A large buffer that holds many small values. Its bytes are not initialized. */
 export class Slab {
   readonly bytes: Buffer;
+  /** A view of `bytes`. */
+  readonly words: DataView;
   readonly #memory: ArrayBufferLike;
 
   constructor(size: number) {
     this.bytes = Buffer.allocUnsafeSlow(size);
+    this.words = dataViewOf(this.bytes);
     this.#memory = this.bytes.buffer;
   }
 

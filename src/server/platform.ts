@@ -111,6 +111,7 @@ export const nodePlatform: ServerPlatform = {
       onMapped,
       // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
+      maintainsFile: true,
       onCheckProgress: checkProgress(request),
       clock: nodeClock,
       noSync: request.unsafeNoFsync,

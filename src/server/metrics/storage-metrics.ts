@@ -92,6 +92,10 @@ export function backendMetrics(registry: MetricRegistry) {
       'etcd_mvcc_db_open_read_transactions',
       'The number of currently open read transactions',
     ),
+    lastScrubSeconds: registry.gauge(
+      'etcdkit_database_last_scrub_timestamp_seconds',
+      'When the scrub last finished reading the database without finding damage.',
+    ),
   };
 }
 

@@ -59,6 +59,20 @@ export class BackendOpenError extends Error {
   }
 }
 
+/**
+ * Thrown if the stored data is not what was written. An open backend then fails like after a failed
+ * commit, and answers no more reads.
+ */
+export class BackendDamageError extends Error {
+  override readonly name: string = 'BackendDamageError';
+}
+
+/** Returns the damage that is an error or one of its causes; undefined if there is none. */
+export function damageIn(error: unknown): BackendDamageError | undefined {
+  if (error instanceof BackendDamageError) return error;
+  return error instanceof Error ? damageIn(error.cause) : undefined;
+}
+
 /** A key and its value. The receiver may keep the buffers but must not change their bytes. */
 export type Row = readonly [key: Buffer, value: Buffer];
 
@@ -90,13 +104,9 @@ export interface BackendSnapshot {
    */
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row>;
   /**
-   * Returns all rows of a bucket in ascending order. Only implemented where it is faster than
-   * {@link range}.
-   */
-  scan?(bucket: Bucket): Iterable<Row>;
-  /**
-   * Like {@link scan}, but calls `visit` for each row instead of creating objects. Each step of the
-   * iteration visits some rows. Returns undefined if the backend does not support this.
+   * Calls `visit` for all rows of a bucket in ascending order, without creating objects. Each step of
+   * the iteration visits some rows.
+   * Returns undefined if the backend does not support this.
    *
    * @param lengthsOnly whether `visit` needs only the length of each value, `end - valueAt`. The
    *   bytes of the value may then be missing.

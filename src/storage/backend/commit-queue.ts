@@ -1,6 +1,6 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import type { Slab } from '../../base/slab.js';
-import type { BackendSnapshot, Bucket } from './backend.js';
+import { BackendDamageError, type BackendSnapshot, type Bucket } from './backend.js';
 import type { BatchTimer } from './batch-timer.js';
 import type { DeferredRows } from './sorted-rows.js';
 import { WriteBuffer } from './write-buffer.js';
@@ -209,7 +209,7 @@ export class CommitQueue {
     this.#relief = undefined;
   }
 
-  /** Stops committing after a failure outside of a commit. */
+  /** Stops committing, unless an earlier failure has done that. */
   fail(error: Error): void {
     if (this.#fatal === undefined) this.#fail(error);
   }
@@ -269,7 +269,7 @@ export class CommitQueue {
         }
         this.#finish(batch);
       } catch (error) {
-        this.#fail(error as Error);
+        this.fail(error as Error);
         return;
       }
       batch = this.#sealed[0];
@@ -306,8 +306,9 @@ export class CommitQueue {
     try {
       waiter.resolve(this.#parts.openSnapshot());
     } catch (error) {
-      // Too many snapshots are open. Only this one fails; the backend continues.
+      // If too many snapshots are open, only this one fails.
       waiter.reject(error as Error);
+      if (error instanceof BackendDamageError) this.fail(error);
     }
   }
 

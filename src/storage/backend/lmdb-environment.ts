@@ -1,20 +1,37 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
-import { asBuffer, EMPTY_BYTES, type KeyText, keyText, writeKeyText } from '../../base/bytes.js';
+import {
+  asBuffer,
+  EMPTY_BYTES,
+  type KeyText,
+  keyBytes,
+  keyText,
+  writeKeyText,
+} from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
 import type { Gauge } from '../../base/metrics.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
 import { addressSpaceLimit, freeAddressSpace } from '../../base/platform/process/address-space.js';
-import { type BackendSize, BUCKETS, MAX_KEY_BYTES, mapBuckets, type RowBatch } from './backend.js';
+import {
+  BackendDamageError,
+  type BackendSize,
+  BUCKETS,
+  mapBuckets,
+  type RowBatch,
+} from './backend.js';
 import { ForeignReaders } from './foreign-readers.js';
-import { LastLeaf } from './last-leaf.js';
+import { encodeRecord, GUARD_TABLE, RECORD_KEY } from './format-record.js';
+import { LmdbFeeder, type PartDigest } from './lmdb-feeder.js';
 import { requireRoomToGrow } from './lmdb-map.js';
 import { type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
+import { LmdbTrees } from './lmdb-trees.js';
 import { copyBytes, type LmdbTables, LmdbView } from './lmdb-view.js';
-import { APPEND, feedRow, leaveToBatch } from './lmdb-writes.js';
+import { commitFailure, leaveToBatch } from './lmdb-writes.js';
+import { Digest, type Digests } from './row-checksum.js';
+import { wrongDigest } from './row-damage.js';
 import { SizeMeter } from './size-meter.js';
-import type { WriteBuffer } from './write-buffer.js';
+import { WriteBuffer } from './write-buffer.js';
 import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
 
 /**
@@ -55,14 +72,6 @@ const TABLE_OPTIONS: DatabaseOptions & Pick<RootDatabaseOptions, 'encoder' | 'ke
   keyEncoder,
 };
 
-/** Without `end`, lmdb-js would skip the keys that begin with a byte below 5, as revisions do. */
-const ALL_KEYS_DESCENDING = {
-  start: Buffer.alloc(MAX_KEY_BYTES, 0xff),
-  end: Buffer.alloc(1),
-  inclusiveEnd: true,
-  reverse: true,
-};
-
 /**
  * A key in the bucket `meta` that is written and removed within one transaction. etcd has no such
  * key there.
@@ -94,6 +103,8 @@ export interface LmdbEnvironmentOptions {
   /** Counts the open read transactions of all environments. */
   readonly readTransactions?: Gauge | undefined;
   readonly logger?: Logger | undefined;
+  /** Called before a read of a view throws because the file is damaged. */
+  readonly onDamage?: ((error: BackendDamageError) => void) | undefined;
 }
 
 /**
@@ -103,24 +114,18 @@ export interface LmdbEnvironmentOptions {
  * LMDB's two alternating meta pages protect the file in a crash.
  */
 export class LmdbEnvironment {
-  /** A view of the newest committed state. */
-  readonly current: LmdbView;
   readonly #root: LmdbRoot;
+  readonly #options: LmdbEnvironmentOptions;
   readonly #readers: ForeignReaders;
   readonly #hasAddressLimit = addressSpaceLimit() !== undefined;
-  /** Reads pages directly, for scans of whole tables. */
+  /** Reads pages directly. */
   readonly #file: SyncFile;
-  readonly #readTransactions: Gauge | undefined;
   readonly #tables: LmdbTables;
+  readonly #feeder: LmdbFeeder;
   readonly #snapshots = new Set<LmdbView>();
+  #current: LmdbView;
   #onLastSnapshotClosed: (() => void) | undefined;
   #rootClosed: Promise<void> | undefined;
-  /** An upper bound for the committed keys of the bucket `key`. */
-  #lastKey: KeyText;
-  /** The last leaf of the bucket `key`. If it is wrong, pages are only filled less well. */
-  #lastLeaf = new LastLeaf(0);
-  #isLastLeafKnown = false;
-  #meter = new SizeMeter();
   /** Whether the file's list of free pages is known to be non-empty. */
   #listsFreePages = false;
 
@@ -132,116 +137,116 @@ export class LmdbEnvironment {
   static async open(path: string, options: LmdbEnvironmentOptions): Promise<LmdbEnvironment> {
     let root: LmdbRoot | undefined;
     let file: SyncFile | undefined;
+    let environment: LmdbEnvironment | undefined;
     try {
       root = await openLmdb(path, { ...TABLE_OPTIONS, noSync: options.noSync });
       options.onMapped?.(path);
       // The descriptor stays valid when the file is renamed.
       file = SyncFile.open(path);
-      const environment = new LmdbEnvironment(root, file, options);
+      environment = new LmdbEnvironment(root, file, options);
       await environment.#dropUnfinishedBatch();
       await environment.#meterValues();
       return environment;
     } catch (error) {
+      environment?.current.close();
       file?.close();
       await root?.close();
       throw await openFailure(path, error);
     }
   }
 
-  constructor(
-    root: LmdbRoot,
-    file: SyncFile,
-    { readTransactions, logger }: LmdbEnvironmentOptions,
-  ) {
-    this.#readers = new ForeignReaders(root, logger);
+  private constructor(root: LmdbRoot, file: SyncFile, options: LmdbEnvironmentOptions) {
+    this.#readers = new ForeignReaders(root, options.logger);
     this.#root = root;
     this.#file = file;
-    this.#readTransactions = readTransactions;
+    this.#options = options;
+    const digests = digestsOf(root, file);
     this.#tables = mapBuckets((bucket) => root.openDB(bucket, TABLE_OPTIONS));
-    this.current = new LmdbView(this.#tables, undefined, () => {});
-    const [last] = this.#tables.key.getKeys({ ...ALL_KEYS_DESCENDING, limit: 1 });
-    this.#lastKey = last === undefined ? '' : keyText(last as Uint8Array);
+    this.#feeder = new LmdbFeeder(this.#tables, digests);
+    this.#current = this.#view();
+  }
+
+  /** A view of the newest commit as of the last {@link refresh}, which closes it. */
+  get current(): LmdbView {
+    return this.#current;
+  }
+
+  /** False if the file has format 1. */
+  get hasChecksums(): boolean {
+    return this.#feeder.digests !== undefined;
   }
 
   /**
    * Commits a batch and resolves when it is durable. The batch survives a crash either completely
    * or not at all. While the commit runs, reads of `current` may see some of its rows before the
-   * others.
+   * others. `current` must be up to date.
    */
   async write(batch: WriteBuffer): Promise<void> {
-    const { meta } = this.#tables;
+    const feeder = this.#feeder;
     this.#requireRoom(batch.bytes, batch.operations);
-    if (!this.#isLastLeafKnown) {
-      this.#lastLeaf = new LastLeaf(this.#rowPages()?.roomInLastLeaf('key') ?? 0);
-      this.#isLastLeafKnown = true;
-    }
-    const ahead = rowsAhead(batch, this.#lastKey);
+    feeder.findEnd(() => this.readPages());
+    const ahead = rowsAhead(batch, feeder.lastKey);
     const from = ahead?.key;
     // Yield first. The turn of the event loop that completes a large batch has already done a lot
     // of work, and it still has to answer a request.
     if (ahead !== undefined) await nextTurn();
     for (let isFirst = true; ahead?.key !== undefined; isFirst = false) {
       await this.#transact(() => {
-        if (isFirst) leaveToBatch(meta.put(WRITTEN_AHEAD_KEY, Buffer.from(from ?? '', 'latin1')));
+        if (isFirst) feeder.feed(aheadMarker(from));
         for (let rows = 0; rows < MAX_FED_ROWS && ahead.key !== undefined; rows++) {
-          this.#feedRevision(ahead.key, batch.view(ahead.value ?? null), true);
+          feeder.feedRevision(batch, ahead.key, ahead.value ?? null);
           ahead.advance();
         }
       });
+      this.refresh();
       await pause(PART_PAUSE_MILLIS);
     }
+    const batches = from === undefined ? [batch] : [batch, aheadMarker(undefined)];
+    for (const each of batches) feeder.forgetReplaced(each, this.#current);
     await this.#transact(() => {
-      this.#feed(batch, from);
-      if (from !== undefined) leaveToBatch(meta.remove(WRITTEN_AHEAD_KEY));
+      for (const each of batches) feeder.feed(each, from);
     });
-    this.#noteKey(batch.tables.key.lastKey ?? '');
-  }
-
-  #noteKey(key: KeyText): void {
-    if (key > this.#lastKey) this.#lastKey = key;
+    feeder.noteKey(batch.tables.key.lastKey ?? '');
   }
 
   /** Removes the rows of a batch that a crash interrupted, and then the batch's marker. */
   async #dropUnfinishedBatch(): Promise<void> {
-    const { key: table, meta } = this.#tables;
-    const start = meta.getBinaryFast(WRITTEN_AHEAD_KEY);
-    if (start === undefined) return;
-    const from = copyBytes(start);
-    for (let isDone = false; !isDone; this.refresh()) {
-      const keys = [...table.getKeys({ start: from, limit: MAX_FED_ROWS })];
-      isDone = keys.length === 0;
-      await this.#transact(() => {
-        for (const key of keys) leaveToBatch(table.remove(key));
-        if (isDone) leaveToBatch(meta.remove(WRITTEN_AHEAD_KEY));
-      });
+    const from = this.#current.get('meta', WRITTEN_AHEAD_KEY);
+    for (let isDone = from === undefined; from !== undefined && !isDone; this.refresh()) {
+      const rows = new WriteBuffer([]);
+      for (const [key] of this.#current.range('key', from, undefined, MAX_FED_ROWS)) {
+        rows.set('key', keyText(key), null);
+      }
+      isDone = rows.operations === 0;
+      await this.write(isDone ? aheadMarker(undefined) : rows);
     }
   }
 
   /**
-   * Commits rows in one transaction. The caller must ensure that the rows sort after all existing
-   * rows of their bucket, because LMDB silently drops rows that do not.
+   * Commits rows in one transaction, to a new file. The caller must ensure that the rows sort after
+   * all existing rows of their bucket, because LMDB silently drops rows that do not.
    */
   async append(batches: readonly RowBatch[]): Promise<void> {
     let bytes = 0;
-    for (const { bucket, rows } of batches) {
+    for (const { rows } of batches) {
       for (const [key, value] of rows) bytes += key.length + value.length;
-      const last = rows.at(-1);
-      if (bucket === 'key' && last !== undefined) this.#noteKey(keyText(last[0]));
     }
     this.#requireRoom(bytes, 0);
     await this.#transact(() => {
-      for (const { bucket, rows } of batches) {
-        const table = this.#tables[bucket];
-        for (const [key, value] of rows) leaveToBatch(table.put(key, value, APPEND));
-      }
+      for (const batch of batches) this.#feeder.append(batch);
     });
+    this.refresh();
   }
 
   /** `feed` must not throw, because lmdb-js would then commit the rows it has received so far. */
   async #transact(feed: () => void): Promise<void> {
     this.#readers.forgetEnded();
     if (!this.#listsFreePages) await this.#beginFreeList();
-    await this.#commit(feed);
+    await this.#commit(() => {
+      feed();
+      const { digests } = this.#feeder;
+      if (digests !== undefined) leaveToBatch(this.#root.put(RECORD_KEY, encodeRecord(digests)));
+    });
   }
 
   /**
@@ -268,20 +273,51 @@ export class LmdbEnvironment {
     try {
       await this.#root.batch(feed);
     } catch (error) {
-      // lmdb-js rejects with a generic error. That error's `commitError` is a promise that rejects
-      // with the real cause.
-      const cause: unknown = await (error as { commitError?: Promise<never> }).commitError?.catch(
-        (reason: unknown) => reason,
-      );
-      throw new Error(`commit failed: ${(cause as Error | undefined)?.message ?? String(error)}`, {
-        cause: cause ?? error,
-      });
+      throw await commitFailure(this.#file.path, error);
     }
   }
 
-  /** Makes reads of `current` see the newest commit. */
+  /**
+   * Makes `current` a view of the newest commit. No commit may be in progress.
+   *
+   * @throws BackendDamageError
+   */
   refresh(): void {
     this.#root.resetReadTxn();
+    const view = this.#view();
+    this.#current.close();
+    this.#current = view;
+  }
+
+  /**
+   * Returns a reader of the newest commit that has read nothing yet. No commit may be in progress.
+   *
+   * @throws BackendDamageError if that commit does not have the rows that were written
+   */
+  readPages(): LmdbRowPages {
+    const { digests, newestKey } = this.#feeder;
+    const trees = new LmdbTrees(this.#file);
+    const stored = trees.tables.digests;
+    const wrong = digests && BUCKETS.find((bucket) => !stored?.[bucket].equals(digests[bucket]));
+    if (wrong === undefined) return new LmdbRowPages(trees, newestKey);
+    throw new BackendDamageError(`${this.#file.path}: ${wrongDigest(wrong)}`);
+  }
+
+  /** Makes later commits update a digest, instead of the one from the last call. */
+  keepUpToDate(part: PartDigest | undefined): void {
+    this.#feeder.part = part;
+  }
+
+  #view(onClose?: () => void): LmdbView {
+    const pages = this.readPages();
+    return new LmdbView({
+      path: this.#file.path,
+      tables: this.#tables,
+      transaction: this.#root.useReadTransaction(),
+      pages,
+      onDamage: (error) => this.#options.onDamage?.(error),
+      onClose,
+    });
   }
 
   /**
@@ -294,38 +330,42 @@ export class LmdbEnvironment {
     if (this.#snapshots.size >= MAX_SNAPSHOTS) {
       throw new Error(`${MAX_SNAPSHOTS} snapshots of the backend are open already`);
     }
-    this.refresh();
-    const onClose = (): void => {
-      if (this.#snapshots.delete(view)) this.#readTransactions?.dec();
-      if (this.#snapshots.size === 0) {
-        this.#onLastSnapshotClosed?.();
-      }
-    };
-    const transaction = this.#root.useReadTransaction();
-    const view = new LmdbView(this.#tables, transaction, onClose, this.#rowPages());
+    this.#root.resetReadTxn();
+    const { readTransactions } = this.#options;
+    const view = this.#view(() => {
+      if (this.#snapshots.delete(view)) readTransactions?.dec();
+      if (this.#snapshots.size === 0) this.#onLastSnapshotClosed?.();
+    });
     this.#snapshots.add(view);
-    this.#readTransactions?.inc();
+    readTransactions?.inc();
     return view;
   }
 
   /** Returns the size at the last commit, as counted for the quota; see {@link SizeMeter}. */
   size(): BackendSize {
-    const size = this.#fileSize();
+    const size = this.fileSize();
     this.#readers.noteSize(size);
-    return this.#meter.measure(this.#tables.key.getStats() as TableStats, size);
+    return this.#feeder.meter.measure(this.#tables.key.getStats() as TableStats, size);
   }
 
   async #meterValues(): Promise<void> {
     const view = this.snapshot();
     try {
       const stats = this.#tables.key.getStats() as TableStats;
-      this.#meter = await SizeMeter.of(view, stats, this.#fileSize().allocated);
+      const { checksumBytes } = this.#feeder.meter;
+      this.#feeder.meter = await SizeMeter.of(
+        view,
+        stats,
+        this.fileSize().allocated,
+        checksumBytes,
+      );
     } finally {
       view.close();
     }
   }
 
-  #fileSize(): BackendSize {
+  /** Returns the size of the file's own pages. */
+  fileSize(): BackendSize {
     const stats = this.#root.getStats() as EnvironmentStats;
     // Count the two meta pages, the list of tables, the list of free pages, and the tables.
     let used = 2 + pagesOf(stats.root) + pagesOf(stats.free);
@@ -370,44 +410,6 @@ export class LmdbEnvironment {
     return this.#rootClosed;
   }
 
-  /**
-   * @param writtenFrom in the bucket `key`, the batch's rows at or after this key are skipped,
-   *   because they are already written
-   */
-  #feed(batch: WriteBuffer, writtenFrom: KeyText | undefined): void {
-    for (const bucket of BUCKETS) {
-      const table = this.#tables[bucket];
-      const end = bucket === 'key' ? writtenFrom : undefined;
-      for (const row = batch.tables[bucket].cursor(''); row.key !== undefined; row.advance()) {
-        if (end !== undefined && row.key >= end) break;
-        const value = batch.view(row.value ?? null);
-        if (bucket !== 'key') feedRow(table, row.key, value);
-        else this.#feedRevision(row.key, value, row.key > this.#lastKey);
-      }
-    }
-  }
-
-  /** @param isLast whether the key sorts after all keys that LMDB has in the bucket `key` */
-  #feedRevision(key: KeyText, value: Buffer | null, isLast: boolean): void {
-    const table = this.#tables.key;
-    if (value !== null) this.#meter.add(value.length);
-    if (value === null || !isLast) {
-      this.#isLastLeafKnown = false;
-      feedRow(table, key, value);
-      return;
-    }
-    // APPEND is slower, and matters only for the first row of a page.
-    const beginsPage = this.#lastLeaf.isFullFor(key.length, value.length);
-    this.#lastLeaf.add(key.length, value.length);
-    leaveToBatch(beginsPage ? table.put(key, value, APPEND) : table.put(key, value));
-  }
-
-  /** No commit may be in progress. */
-  #rowPages(): LmdbRowPages | undefined {
-    const { lastTxnId } = this.#root.getStats() as EnvironmentStats;
-    return LmdbRowPages.open(this.#file, lastTxnId);
-  }
-
   /** @throws Error if a limit on the address space leaves no room for these writes */
   #requireRoom(bytes: number, writes: number): void {
     if (!this.#hasAddressLimit) return;
@@ -416,6 +418,29 @@ export class LmdbEnvironment {
     const growth = 2 * bytes + writes * WRITE_OVERHEAD_BYTES;
     requireRoomToGrow(lastPageNumber * pageSize + growth, mapSize, freeAddressSpace);
   }
+}
+
+/** Returns the digests of a file; undefined for format 1. A file without rows gets format 2. */
+function digestsOf(root: LmdbRoot, file: SyncFile): Digests | undefined {
+  const { trees, digests } = new LmdbTrees(file).tables;
+  if (digests !== undefined || [...trees.values()].some(({ entries }) => entries > 0))
+    return digests;
+  const empty = mapBuckets(() => new Digest());
+  root.transactionSync(() => {
+    for (const bucket of BUCKETS) root.openDB(bucket, TABLE_OPTIONS);
+  });
+  root.transactionSync(() => {
+    root.openDB(GUARD_TABLE, { ...TABLE_OPTIONS, ...{ reverseKey: true } });
+    root.putSync(RECORD_KEY, encodeRecord(empty));
+  });
+  return empty;
+}
+
+/** Returns a batch that writes the marker of an unfinished batch, or without `from` removes it. */
+function aheadMarker(from: KeyText | undefined): WriteBuffer {
+  const batch = new WriteBuffer([]);
+  batch.set('meta', keyText(WRITTEN_AHEAD_KEY), from === undefined ? null : keyBytes(from));
+  return batch;
 }
 
 function pagesOf(stats: TableStats): number {

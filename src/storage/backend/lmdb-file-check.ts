@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import { errorMessage } from '../../base/errors.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError } from './backend.js';
+import { decodeTableList } from './format-record.js';
 import {
   checkLmdbLeaf,
   decodeLmdbBranch,
@@ -16,11 +17,13 @@ import {
   type LmdbTree,
   lmdbError,
   META_PAGES,
+  newestMeta,
   type OverflowValue,
   overflowPagesOf,
   PAGE_HEADER_BYTES,
   pageNumberOf,
-  transactionOf,
+  requireNotNewer,
+  requireTreePage,
 } from './lmdb-page.js';
 
 /*
@@ -31,6 +34,9 @@ import {
 /** Leaf pages are read in file order, this many at a time (1 MiB). */
 const WINDOW_PAGES = 256;
 
+/** Maximum number of pages by which a valid file is too short, besides its free pages. */
+const MAX_UNWRITTEN_PAGES = 1024;
+
 export interface LmdbCheckOptions {
   /** Check the leaf pages too. Default false. */
   readonly leaves?: boolean;
@@ -39,13 +45,13 @@ export interface LmdbCheckOptions {
 }
 
 /**
- * Checks an LMDB file without using LMDB. Checks both meta pages and all branch pages, and verifies
- * that every page in use lies within the file. This reads about one 4 KiB page per 140 pages of
+ * Checks an LMDB file without using LMDB. Checks both meta pages, all branch pages and the lists of
+ * free pages, and that every page in use lies within the file. This reads about one 4 KiB page per 140 pages of
  * data.
  *
  * With `leaves` it also checks all leaf pages and the first page of each value that has its own
- * pages, which takes about as long as reading the file once. Damage inside keys and values is found
- * only if it changes the order of the keys, because LMDB stores no checksums.
+ * pages, which takes about as long as reading the file once. It does not verify checksums; whoever
+ * reads a row does that.
  *
  * @returns false if the file does not exist or is empty
  * @throws BackendOpenError if the file is damaged or unreadable
@@ -84,6 +90,9 @@ class LmdbFileChecker {
   readonly #file: FileHandle;
   readonly #fileBytes: number;
   #used = new PageSet(0);
+  #free = new PageSet(0);
+  /** Number of free pages, including those beyond the end of the file. */
+  #freeCount = 0;
   /** Leaf pages still to be checked. */
   #leaves = new PageSet(0);
   /** The pages in `#leaves` that contain lists of free pages. */
@@ -108,22 +117,30 @@ class LmdbFileChecker {
   async check({ leaves = false, onProgress }: LmdbCheckOptions): Promise<void> {
     const first = await this.#readMeta(0);
     const second = await this.#readMeta(1);
-    const newest = second.transaction > first.transaction ? second : first;
+    const newest = newestMeta(this.#path, first, second);
     this.#lastPage = newest.lastPage;
     this.#transaction = newest.transaction;
     // `#use` rejects page numbers beyond the end of the file, so the sets need not cover them.
     const pages = Math.min(newest.lastPage + 1, Math.floor(this.#fileBytes / LMDB_PAGE_BYTES));
     this.#used = new PageSet(pages);
+    this.#free = new PageSet(pages);
     this.#leaves = new PageSet(pages);
     this.#freeLeaves = new PageSet(pages);
     // A valid file may end before its last page if only free pages are missing. To distinguish this
     // from truncation, the pages of large values must be checked too, and only the leaves refer to
     // them.
     this.#readsLeaves = leaves || (newest.lastPage + 1) * LMDB_PAGE_BYTES > this.#fileBytes;
+    if (newest.tables.flags !== 0) throw this.#damaged(0, 'the list of tables has flags');
     await this.#checkTree(newest.freePages, 'free pages');
     await this.#checkTree(newest.tables, 'tables');
     await this.#checkLeaves(onProgress);
     await this.#checkValues();
+    // LMDB would grow the file from its last page on, and the quota would count all pages.
+    if (newest.lastPage + 1 - pages > MAX_UNWRITTEN_PAGES + this.#freeCount) {
+      throw this.#damaged(0, `it ends long before its last page, ${newest.lastPage}`);
+    }
+    const taken = this.#free.firstIn(this.#used);
+    if (taken !== undefined) throw this.#damaged(taken, `page ${taken} is both free and in use`);
   }
 
   async #readMeta(number: number): Promise<LmdbMeta> {
@@ -144,26 +161,23 @@ class LmdbFileChecker {
   async #checkPage(number: number, level: number, kind: TreeKind): Promise<void> {
     this.#use(number, 1);
     if (level <= 1 && kind !== 'tables') {
-      if (this.#readsLeaves) this.#leaves.add(number);
-      if (this.#readsLeaves && kind === 'free pages') this.#freeLeaves.add(number);
+      if (this.#readsLeaves || kind === 'free pages') this.#leaves.add(number);
+      if (kind === 'free pages') this.#freeLeaves.add(number);
       return;
     }
     const page = await this.#read(number);
-    this.#requireTreePage(page, level > 1 ? 'branch' : 'leaf');
+    requireTreePage(page, level > 1 ? 'branch' : 'leaf', this.#transaction);
     if (level > 1) {
       for (const { child } of decodeLmdbBranch(page)) {
         await this.#checkPage(child, level - 1, kind);
       }
       return;
     }
-    for (const { kind: nodeKind, value, offset } of decodeLmdbLeaf(page)) {
-      if (nodeKind === 'overflow') this.#noteValue(value as OverflowValue);
-      else if (nodeKind === 'table') {
-        const tree = value as LmdbTree;
-        if (tree.flags !== 0)
-          throw lmdbError(page, offset, `a table has the unsupported flags ${tree.flags}`);
-        await this.#checkTree(tree, 'rows');
+    for (const tree of decodeTableList(page, decodeLmdbLeaf(page)).trees.values()) {
+      if (tree.flags !== 0) {
+        throw lmdbError(page, 0, `a table has the unsupported flags ${tree.flags}`);
       }
+      await this.#checkTree(tree, 'rows');
     }
   }
 
@@ -171,7 +185,7 @@ class LmdbFileChecker {
     let reported = 0;
     let rows = 0;
     for await (const page of this.#pagesOf(this.#leaves)) {
-      this.#requireTreePage(page, 'leaf');
+      requireTreePage(page, 'leaf', this.#transaction);
       const isFree = this.#freeLeaves.has(page.number);
       rows += checkLmdbLeaf(page, !isFree, (value) => this.#noteValue(value));
       if (isFree) await this.#checkFreePages(page);
@@ -196,9 +210,12 @@ class LmdbFileChecker {
         const start = first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES;
         list = await this.#file.read(start, Math.min(bytes, this.#fileBytes));
       }
-      if (!isFreePageList(list, this.#lastPage)) {
-        throw lmdbError(page, offset, 'a list of free pages is invalid');
-      }
+      const isValid = visitFreePages(list, this.#lastPage, (first, count) => {
+        this.#freeCount += count;
+        const end = Math.min(first + count, this.#free.pages);
+        for (let number = first; number < end; number++) this.#free.add(number);
+      });
+      if (!isValid) throw lmdbError(page, offset, 'a list of free pages is invalid');
     }
   }
 
@@ -213,39 +230,13 @@ class LmdbFileChecker {
         (flagsOf(bytes) & LmdbPageKind.overflow) !== 0 &&
         overflowPagesOf(bytes) === this.#values.get(number);
       if (!isRight) throw lmdbError(page, 0, `page ${number} is not the first page of a value`);
-      this.#requireNotNewer(page);
+      requireNotNewer(page, this.#transaction);
     }
   }
 
   #noteValue({ first, pages }: OverflowValue): void {
     this.#use(first, pages);
     if (this.#readsLeaves) this.#values.set(first, pages);
-  }
-
-  #requireTreePage(page: LmdbPage, name: 'branch' | 'leaf'): void {
-    const kinds = LmdbPageKind.branch | LmdbPageKind.leaf;
-    if (
-      pageNumberOf(page.bytes) !== page.number ||
-      (flagsOf(page.bytes) & kinds) !== LmdbPageKind[name]
-    ) {
-      throw lmdbError(page, 0, `page ${page.number} is not a ${name} page`);
-    }
-    this.#requireNotNewer(page);
-  }
-
-  /**
-   * Checks that a page is not newer than the last commit. LMDB would treat such a page as its own
-   * uncommitted copy and write to it.
-   */
-  #requireNotNewer(page: LmdbPage): void {
-    const transaction = transactionOf(page.bytes);
-    if (transaction <= this.#transaction) return;
-    const last = `the last one, ${this.#transaction}`;
-    throw lmdbError(
-      page,
-      8,
-      `page ${page.number} was written by transaction ${transaction}, after ${last}`,
-    );
   }
 
   /**
@@ -305,11 +296,16 @@ class LmdbFileChecker {
 }
 
 /**
- * Whether the bytes are a valid list of free pages: a count, then entries of 8 bytes each. An entry
+ * Calls `visit` for each run in a list of free pages, and returns whether the list is valid:
+ * a count, then entries of 8 bytes each. An entry
  * is a page number, zero, or a negative number of pages followed by the number of the first page of
  * that run.
  */
-function isFreePageList(list: Buffer, lastPage: number): boolean {
+function visitFreePages(
+  list: Buffer,
+  lastPage: number,
+  visit: (first: number, count: number) => void,
+): boolean {
   if (list.length < 8) return false;
   const count = Number(list.readBigInt64LE(0));
   if (count < 0 || (count + 1) * 8 > list.length) return false;
@@ -323,6 +319,7 @@ function isFreePageList(list: Buffer, lastPage: number): boolean {
       first = Number(list.readBigInt64LE(entry * 8));
     }
     if (first < META_PAGES || first + pages - 1 > lastPage) return false;
+    visit(first, pages);
   }
   return true;
 }
@@ -345,6 +342,13 @@ class PageSet {
 
   add(number: number): void {
     this.#bits[number >> 3] = (this.#bits[number >> 3] ?? 0) | (1 << (number & 7));
+  }
+
+  /** Returns the first page that is in both sets. */
+  firstIn(other: PageSet): number | undefined {
+    const byte = this.#bits.findIndex((bits, at) => (bits & (other.#bits[at] ?? 0)) !== 0);
+    if (byte < 0) return undefined;
+    return this.within(8 * byte, 8 * byte + 8).find((number) => other.has(number));
   }
 
   /** Returns the pages with `start` <= page < `end` in ascending order. */

@@ -1,12 +1,15 @@
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { FileWindows, KEPT_WINDOWS } from '../file-windows.js';
-import type { Row } from './backend.js';
+import { BUCKETS, type Bucket, type Row } from './backend.js';
+import { decodeTableList } from './format-record.js';
+import type { KeyBounds } from './lmdb-leaf.js';
 import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
   flagsOf,
   LMDB_PAGE_BYTES,
+  type LmdbFileError,
   type LmdbLeafNode,
   type LmdbMeta,
   type LmdbPage,
@@ -18,8 +21,12 @@ import {
   overflowPagesOf,
   PAGE_HEADER_BYTES,
   pageNumberOf,
+  requireNotNewer,
+  requireTreePage,
   transactionOf,
 } from './lmdb-page.js';
+import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
+import { wrongChecksum, wrongDigest } from './row-damage.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /** Longest value that is read, in bytes. etcd's own limits are much lower. */
@@ -30,10 +37,15 @@ const MAX_VALUE_BYTES = 1024 * 1024 * 1024;
  */
 const META_READS = 16;
 
+export interface LmdbFileTree extends LmdbTree {
+  /** Set if the values have checksums, which the reader verifies and removes. */
+  readonly checked?: { readonly bucket: Bucket; readonly digest: Digest } | undefined;
+}
+
 /** A named table of the file. */
 export interface LmdbFileTable {
   readonly name: Buffer;
-  readonly tree: LmdbTree;
+  readonly tree: LmdbFileTree;
 }
 
 /**
@@ -52,6 +64,8 @@ export interface LmdbWalkOptions {
    * memory. Default false.
    */
   readonly reuses?: boolean | undefined;
+  /** If set, a row with a wrong checksum is reported here instead of ending the iteration. */
+  readonly onDamagedRow?: ((error: LmdbFileError) => void) | undefined;
 }
 
 interface LmdbScan extends LmdbWalkOptions {
@@ -70,12 +84,6 @@ interface NewestMeta extends LmdbMeta {
 interface Leaf {
   readonly page: LmdbPage;
   readonly nodes: LmdbLeafNode[];
-}
-
-/** The range of keys that a subtree may contain: `from` <= key < `below`. */
-interface KeyBounds {
-  readonly from: Buffer | undefined;
-  readonly below: Buffer | undefined;
 }
 
 /**
@@ -135,29 +143,31 @@ export class LmdbFile {
   async *tables(options: LmdbWalkOptions = {}): AsyncGenerator<LmdbFileTable> {
     const scan = { ...options, windows: this.#windows };
     for await (const { page, nodes } of this.#leaves(this.meta.tables, scan)) {
-      for (const { key, value, kind, offset } of nodes) {
-        if (kind !== 'table') {
-          throw lmdbError(page, offset, `"${key.toString('latin1')}" is not a table`);
-        }
-        // lmdb-js includes the zero byte that terminates a C string in the name.
-        const name = key.at(-1) === 0 ? key.subarray(0, -1) : key;
-        yield { name, tree: value as LmdbTree };
+      const { trees, digests } = decodeTableList(page, nodes);
+      for (const [name, tree] of trees) {
+        const bucket = BUCKETS.find((each) => each === name);
+        const checked = bucket && digests && { bucket, digest: digests[bucket] };
+        yield { name: Buffer.from(name, 'latin1'), tree: { ...tree, checked } };
       }
     }
   }
 
   /** Iterates over the rows of a tree in key order, at most one leaf page at a time. */
-  async *rows(tree: LmdbTree, options: LmdbWalkOptions = {}): AsyncGenerator<Row[]> {
+  async *rows(tree: LmdbFileTree, options: LmdbWalkOptions = {}): AsyncGenerator<Row[]> {
     const reuses = options.reuses === true;
     const windows = reuses
       ? new FileWindows(this.#file, WINDOW_BYTES, { readsAhead: true, reuses })
       : this.#windows;
     const scan = { ...options, windows };
+    const seen = new Digest();
     try {
       for await (const { page, nodes } of this.#leaves(tree, scan)) {
         let rows: Row[] = [];
         for (const node of nodes) {
-          rows.push([node.key, await this.#valueOf(node, page, scan)]);
+          const stored = await this.#valueOf(node, page, scan);
+          const value = verified(tree, page, node, stored, options.onDamagedRow);
+          seen.add(checksumAt(stored, value.length));
+          rows.push([node.key, value]);
           // Each large value may use a different window, so yield before the first window is
           // reused.
           if (!reuses || node.kind === 'value' || rows.length < KEPT_WINDOWS) continue;
@@ -166,14 +176,19 @@ export class LmdbFile {
         }
         if (rows.length > 0) yield rows;
       }
+      if (tree.checked?.digest.equals(seen) === false) {
+        const root = { file: this.path, number: tree.root ?? 0 };
+        throw lmdbError(root, 0, wrongDigest(tree.checked.bucket));
+      }
     } finally {
       await windows.settled();
     }
   }
 
   /** Returns the value of a key, or undefined if the key does not exist. */
-  async get(tree: LmdbTree, key: Uint8Array): Promise<Buffer | undefined> {
+  async get(tree: LmdbFileTree, key: Uint8Array): Promise<Buffer | undefined> {
     if (tree.root === undefined) return undefined;
+    const scan = { windows: this.#windows };
     let page = await this.#page(tree.root, tree.depth);
     for (let level = tree.depth; level > 1; level--) {
       const nodes = decodeLmdbBranch(page);
@@ -181,8 +196,15 @@ export class LmdbFile {
       if (node === undefined) return undefined;
       page = await this.#page(node.child, level - 1);
     }
-    const found = decodeLmdbLeaf(page).find((node) => node.key.equals(key));
-    return found === undefined ? undefined : this.#valueOf(found, page, { windows: this.#windows });
+    const nodes = decodeLmdbLeaf(page);
+    const found = nodes.find((node) => node.key.equals(key));
+    if (found !== undefined)
+      return verified(tree, page, found, await this.#valueOf(found, page, scan));
+    // The row may be one whose key is damaged.
+    for (const node of tree.checked === undefined ? [] : nodes) {
+      verified(tree, page, node, await this.#valueOf(node, page, scan));
+    }
+    return undefined;
   }
 
   /**
@@ -255,13 +277,7 @@ export class LmdbFile {
   async #page(number: number, level: number, windows = this.#windows): Promise<LmdbPage> {
     this.#requireInFile(number, 1);
     const page = await this.#read(number, windows);
-    const kind = level > 1 ? LmdbPageKind.branch : LmdbPageKind.leaf;
-    const tree = LmdbPageKind.branch | LmdbPageKind.leaf;
-    if (pageNumberOf(page.bytes) !== number || (flagsOf(page.bytes) & tree) !== kind) {
-      const name = level > 1 ? 'branch' : 'leaf';
-      throw lmdbError(page, 0, `page ${number} is not a ${name} page`);
-    }
-    this.#requireNotNewer(page);
+    requireTreePage(page, level > 1 ? 'branch' : 'leaf', this.meta.transaction);
     return page;
   }
 
@@ -279,7 +295,7 @@ export class LmdbFile {
       (flagsOf(head.bytes) & LmdbPageKind.overflow) !== 0 &&
       overflowPagesOf(head.bytes) === pages;
     if (!isRight) throw lmdbError(head, 0, `page ${first} is not the first page of a value`);
-    this.#requireNotNewer(head);
+    requireNotNewer(head, this.meta.transaction);
     if (bytes > MAX_VALUE_BYTES)
       throw lmdbError(head, 0, `a value has ${bytes} bytes, more than ${MAX_VALUE_BYTES}`);
     if (pages === 1) return head.bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + bytes);
@@ -310,21 +326,28 @@ export class LmdbFile {
     throw lmdbError(meta, 152, `its last transaction is ${newest}, not ${transaction}`);
   }
 
-  #requireNotNewer(page: LmdbPage): void {
-    const transaction = transactionOf(page.bytes);
-    if (transaction <= this.meta.transaction) return;
-    throw lmdbError(
-      page,
-      8,
-      `page ${page.number} was written by transaction ${transaction}, after the last one, ${this.meta.transaction}`,
-    );
-  }
-
   #requireInFile(first: number, count: number): void {
     if (first >= META_PAGES && first + count - 1 <= this.meta.lastPage) return;
     const site = { file: this.path, number: 0 };
     throw lmdbError(site, 0, `it refers to page ${first}, which is outside of the file`);
   }
+}
+
+/** Returns the value of a row without its checksum. */
+function verified(
+  { checked }: LmdbFileTree,
+  page: LmdbPage,
+  { key, offset }: LmdbLeafNode,
+  stored: Buffer,
+  onDamagedRow?: LmdbWalkOptions['onDamagedRow'],
+): Buffer {
+  if (checked === undefined) return stored;
+  if (!isSoundRow(checked.bucket, key, stored)) {
+    const error = lmdbError(page, offset, wrongChecksum(checked.bucket, key, stored));
+    if (onDamagedRow === undefined) throw error;
+    onDamagedRow(error);
+  }
+  return withoutChecksum(stored);
 }
 
 /** Checks that the keys ascend and lie within `bounds`. */

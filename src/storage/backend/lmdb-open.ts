@@ -12,7 +12,7 @@ import { freeAddressSpace } from '../../base/platform/process/address-space.js';
 import { BackendOpenError } from './backend.js';
 import { diskRefusal } from './disk-refusal.js';
 import { ADDRESS_SPACE_ADVICE, mapBytesFor } from './lmdb-map.js';
-import { LMDB_PAGE_BYTES, LOCK_SUFFIX } from './lmdb-page.js';
+import { LMDB_PAGE_BYTES, LmdbFileError, LOCK_SUFFIX } from './lmdb-page.js';
 
 export type LmdbRoot = RootDatabase<Buffer, KeyText | Uint8Array>;
 
@@ -96,7 +96,7 @@ const FILE_SYSTEM_ADVICE =
 
 /** Advice for the errors of system calls that only LMDB makes. */
 const ADVICE: Readonly<Record<string, string>> = {
-  ENOMEM: `the file cannot be mapped into memory; unless its meta pages are damaged, ${ADDRESS_SPACE_ADVICE}`,
+  ENOMEM: `the file cannot be mapped into memory; ${ADDRESS_SPACE_ADVICE}`,
   ENODEV: FILE_SYSTEM_ADVICE,
   EINVAL: FILE_SYSTEM_ADVICE,
   ENOLCK: FILE_SYSTEM_ADVICE,
@@ -107,6 +107,9 @@ const ADVICE: Readonly<Record<string, string>> = {
 /** Turns an error from the opening of a file into one that says what the user can do. */
 export async function openFailure(path: string, error: unknown): Promise<BackendOpenError> {
   if (error instanceof BackendOpenError) return error;
+  if (error instanceof LmdbFileError) {
+    return new BackendOpenError(path, `${error.reason} (offset ${error.offset})`, { cause: error });
+  }
   // lmdb-js passes on the number of a system error as `code`. LMDB's own codes are negative.
   const number: unknown = isError(error) && 'code' in error ? error.code : undefined;
   if (typeof number !== 'number' || number <= 0) {

@@ -1,4 +1,4 @@
-import type { RowVisitor } from './backend.js';
+import { BackendDamageError } from './backend.js';
 
 /* The layout of LMDB's files: data format 2 on a 64-bit little-endian machine. */
 
@@ -29,7 +29,7 @@ export const PAGE_HEADER_BYTES = 24;
 /**
  * Node header: low and high half of a size or page number (2 bytes each), flags (2), key size (2).
  */
-const NODE_HEADER_BYTES = 8;
+export const NODE_HEADER_BYTES = 8;
 /** Number of bytes in a page that are available for node offsets and nodes. */
 const NODE_SPACE_BYTES = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES;
 const NODE_ON_OVERFLOW_PAGES = 0x01;
@@ -43,13 +43,13 @@ const TREE_RECORD_BYTES = 48;
  * Reference to a value that does not fit into a leaf: first page (8 bytes), transaction (8), number
  * of pages (8).
  */
-const OVERFLOW_RECORD_BYTES = 24;
+export const OVERFLOW_RECORD_BYTES = 24;
 /** Maximum number of levels of a tree. A deeper tree would not fit into the address space. */
 const MAX_TREE_DEPTH = 32;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 
 /** Thrown if an LMDB file is damaged or has an unsupported format. */
-export class LmdbFileError extends Error {
+export class LmdbFileError extends BackendDamageError {
   override readonly name = 'LmdbFileError';
   readonly file: string;
   /** Where the fault is, in bytes from the start of the file. */
@@ -152,6 +152,39 @@ export function decodeLmdbMeta(page: LmdbPage): LmdbMeta {
   };
 }
 
+/**
+ * Returns the meta page of the last commit.
+ *
+ * @throws LmdbFileError if LMDB, which finds that page by its transaction's number, would take the
+ *   other page
+ */
+export function newestMeta(file: string, first: LmdbMeta, second: LmdbMeta): LmdbMeta {
+  const number = second.transaction > first.transaction ? 1 : 0;
+  const newest = number === 1 ? second : first;
+  if (newest.transaction % META_PAGES === number) return newest;
+  throw lmdbError({ file, number }, 152, `meta page ${number} has a wrong transaction number`);
+}
+
+/** Checks the header of a page of a tree. `last` is the number of the last transaction. */
+export function requireTreePage(page: LmdbPage, name: 'branch' | 'leaf', last: number): void {
+  const kind = flagsOf(page.bytes) & (LmdbPageKind.branch | LmdbPageKind.leaf);
+  if (pageNumberOf(page.bytes) !== page.number || kind !== LmdbPageKind[name]) {
+    throw lmdbError(page, 0, `page ${page.number} is not a ${name} page`);
+  }
+  requireNotNewer(page, last);
+}
+
+/**
+ * Checks that a page is not newer than the last transaction. LMDB would treat such a page as its own
+ * uncommitted copy and write to it.
+ */
+export function requireNotNewer(page: LmdbPage, last: number): void {
+  const transaction = transactionOf(page.bytes);
+  if (transaction <= last) return;
+  const written = `page ${page.number} was written by transaction ${transaction}`;
+  throw lmdbError(page, 8, `${written}, after the last one, ${last}`);
+}
+
 /** The page number stored in the page header. */
 export function pageNumberOf(bytes: Buffer): number {
   return Number(bytes.readBigUInt64LE(0));
@@ -183,15 +216,6 @@ export function decodeLmdbBranch(page: LmdbPage): LmdbBranchNode[] {
   });
   requireNoGaps(page, nodes, ({ key }) => key.length);
   return nodes;
-}
-
-/**
- * Returns the child pages of a branch page without decoding its keys.
- *
- * @throws LmdbFileError
- */
-export function lmdbChildren(page: LmdbPage): number[] {
-  return nodeOffsets(page).map((offset) => childAt(page, offset));
 }
 
 function childAt({ bytes }: LmdbPage, offset: number): number {
@@ -264,42 +288,6 @@ export function checkLmdbLeaf(
   return offsets.length;
 }
 
-/**
- * Calls `visit` for each row of a leaf page without copying it. Checks less than
- * {@link decodeLmdbLeaf}, so use it only for files that were checked before.
- *
- * @param visitLarge called instead for a value that has pages of its own
- * @throws LmdbFileError if a row extends beyond its page
- */
-export function visitLmdbRows(
-  page: LmdbPage,
-  visit: RowVisitor,
-  visitLarge: (keyAt: number, keyEnd: number, value: OverflowValue) => void,
-): void {
-  const { bytes } = page;
-  const pointers = PAGE_HEADER_BYTES + wordAt(bytes, 20);
-  for (let pointer = PAGE_HEADER_BYTES; pointer < pointers; pointer += 2) {
-    const offset = PAGE_HEADER_BYTES + wordAt(bytes, pointer);
-    const keyAt = offset + NODE_HEADER_BYTES;
-    const keyEnd = keyAt + wordAt(bytes, offset + 6);
-    if (wordAt(bytes, offset + 4) !== 0) {
-      const { kind, value } = decodeLeafNode(page, offset);
-      if (kind !== 'overflow')
-        throw lmdbError(page, offset, 'a table within a table is not supported');
-      visitLarge(keyAt, keyEnd, value as OverflowValue);
-      continue;
-    }
-    const end = keyEnd + wordAt(bytes, offset) + wordAt(bytes, offset + 2) * 2 ** 16;
-    if (end > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
-    visit(bytes, keyAt, keyEnd, end);
-  }
-}
-
-/** Like `readUInt16LE`, but without its checks, which would double the time to visit a row. */
-function wordAt(bytes: Buffer, at: number): number {
-  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-}
-
 const BYTES_IN_LEAF: Readonly<
   Record<LmdbLeafNode['kind'], (value: LmdbLeafNode['value']) => number>
 > = {
@@ -337,7 +325,7 @@ export function lmdbError(
   return new LmdbFileError(file, number * LMDB_PAGE_BYTES + at, reason);
 }
 
-function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {
+export function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {
   const { bytes } = page;
   const key = keyAt(page, offset);
   const flags = bytes.readUInt16LE(offset + 4);
@@ -395,7 +383,7 @@ function nodeOffsets(page: LmdbPage): number[] {
 }
 
 /** Returns the bounds of the page's free space, counted from the end of the page header. */
-function boundsOf(page: LmdbPage): { lower: number; upper: number } {
+export function boundsOf(page: LmdbPage): { lower: number; upper: number } {
   const lower = page.bytes.readUInt16LE(20);
   const upper = page.bytes.readUInt16LE(22);
   if (lower > upper || upper > NODE_SPACE_BYTES || lower % 2 !== 0) {

@@ -1,176 +1,157 @@
-import type { SyncFile } from '../../base/platform/files/sync-file.js';
-import type { Row, RowVisitor } from './backend.js';
-import {
-  decodeLmdbLeaf,
-  decodeLmdbMeta,
-  LMDB_PAGE_BYTES,
-  type LmdbMeta,
-  type LmdbPage,
-  type LmdbTree,
-  lmdbChildren,
-  lmdbError,
-  META_PAGES,
-  type OverflowValue,
-  PAGE_HEADER_BYTES,
-  unusedBytesOf,
-  visitLmdbRows,
-} from './lmdb-page.js';
+import { dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
+import type { Bucket, Row, RowVisitor } from './backend.js';
+import type { LeafCursor } from './lmdb-leaf.js';
+import { type LmdbFileError, type LmdbTree, lmdbError, unusedBytesOf } from './lmdb-page.js';
+import type { LmdbTrees } from './lmdb-trees.js';
+import { CHECKSUM_BYTES, checksumAt, Digest, endsWithChecksum, seedOf } from './row-checksum.js';
+import { wrongChecksum, wrongDigest } from './row-damage.js';
+
+const EMPTY_TREE: LmdbTree = { flags: 0, depth: 0, root: undefined, entries: 0 };
+
+/** The end of the bucket `key`. */
+export interface KeyTableEnd {
+  /** Empty if there are no rows. */
+  readonly lastKey: KeyText;
+  /** The unused bytes in the last leaf page. */
+  readonly room: number;
+}
 
 /**
- * The file is read in windows of this many bytes, because neighbouring pages are usually read
- * together.
- */
-const WINDOW_BYTES = 64 * 1024;
-/** Maximum number of windows kept in memory. */
-const MAX_WINDOWS = 32;
-
-/**
- * Reads whole tables of an open LMDB file directly from its pages. This is several times as fast as
- * LMDB's cursors, which call native functions for each row. A read transaction must hold the state
- * that is read, so that LMDB does not overwrite its pages. Like LMDB's own reads, these reads block
- * on disk I/O.
+ * Reads the rows of one commit from its pages, and verifies each row before it passes it on. LMDB's
+ * cursors would skip rows or crash the process if a page is damaged, and they are several times
+ * slower. The methods throw LmdbFileError.
  */
 export class LmdbRowPages {
-  readonly #file: SyncFile;
-  readonly #meta: LmdbMeta;
-  /** The cached windows, keyed by their number in the file, oldest first. */
-  readonly #windows = new Map<number, Buffer>();
+  /** Length of the checksum at the end of each stored value: 0 in format 1. */
+  readonly checksumBytes: number;
+  readonly #trees: LmdbTrees;
+  readonly #newestKey: KeyText;
 
-  private constructor(file: SyncFile, meta: LmdbMeta) {
-    this.#file = file;
-    this.#meta = meta;
+  /** @param newestKey a key that the bucket `key` is known to contain; empty if none is known */
+  constructor(trees: LmdbTrees, newestKey: KeyText) {
+    this.#trees = trees;
+    this.#newestKey = newestKey;
+    this.checksumBytes = trees.tables.digests === undefined ? 0 : CHECKSUM_BYTES;
   }
 
   /**
-   * Returns undefined if neither meta page belongs to the transaction, because later commits have
-   * replaced them.
-   */
-  static open(file: SyncFile, transaction: number): LmdbRowPages | undefined {
-    const bytes = file.read(0, META_PAGES * LMDB_PAGE_BYTES);
-    for (let number = 0; number < META_PAGES; number++) {
-      const page = bytes.subarray(number * LMDB_PAGE_BYTES, (number + 1) * LMDB_PAGE_BYTES);
-      const meta = decodeLmdbMeta({ file: file.path, number, bytes: page });
-      if (meta.transaction === transaction) return new LmdbRowPages(file, meta);
-    }
-    return undefined;
-  }
-
-  /**
-   * Iterates over the rows of a table in key order. The rows are views of copied pages.
+   * Iterates over the rows with `start` <= key < `end`. The rows are views of copied pages. The two
+   * rows next to the range are verified too, because a damaged key may have moved them out of it.
    *
-   * @throws LmdbFileError
+   * @param seen gets the checksum of each row before the row is returned
    */
-  *rows(table: string): Generator<Row, void> {
-    for (const leaf of this.#leavesOf(table)) {
-      const rows: Row[] = [];
-      // Copy the page, because this reader and other readers of the same state reuse the windows.
-      const page = { ...leaf, bytes: Buffer.from(leaf.bytes) };
-      this.#show(page, false, (source, keyAt, valueAt, end) => {
-        rows.push([source.subarray(keyAt, valueAt), source.subarray(valueAt, end)]);
-      });
-      yield* rows;
+  *rows(
+    bucket: Bucket,
+    start: Uint8Array,
+    end?: Uint8Array,
+    seen = new Digest(),
+  ): Generator<Row, void> {
+    const { checksumBytes } = this;
+    let isWhole = true;
+    let lastKey: KeyText = '';
+    for (const leaf of this.#trees.leaves(this.#tree(bucket), start)) {
+      const first = leaf.rowsBelow(start);
+      if (first > 0) {
+        isWhole = false;
+        leaf.moveTo(first - 1);
+        this.#verified(bucket, leaf, undefined);
+      }
+      // Copy the page, because this reader and other readers of the same commit reuse its memory.
+      if (first < leaf.rows) leaf.detach();
+      const view = dataViewOf(leaf.page.bytes);
+      for (let row = first; row < leaf.rows; row++) {
+        leaf.moveTo(row);
+        const large = this.#verified(bucket, leaf, view);
+        if (end !== undefined && leaf.compareKey(end) >= 0) return;
+        const source = large ?? leaf.page.bytes;
+        const keyAt = large === undefined ? leaf.keyAt : 0;
+        const valueAt = keyAt + leaf.valueAt - leaf.keyAt;
+        const valueEnd = (large?.length ?? leaf.end) - checksumBytes;
+        seen.add(checksumAt(source, valueEnd));
+        yield [source.subarray(keyAt, valueAt), source.subarray(valueAt, valueEnd)];
+      }
+      if (leaf.isLast) lastKey = keyText(leaf.key());
     }
+    if (isWhole) this.requireAll(bucket, seen);
+    // If the disk lost the last write of the last leaf, only this shows it without a whole scan.
+    if (bucket === 'key' && lastKey < this.#newestKey) throw this.#incomplete(bucket);
   }
 
   /**
-   * Calls `visit` for the rows of a table in key order, one leaf page per step.
+   * Calls `visit` for the rows of a bucket in key order, one leaf page per step.
    *
-   * @param lengthsOnly if true, large values are not read, and `end` is where the value would end
-   * @throws LmdbFileError
+   * @param lengthsOnly if true, values are neither read nor verified, and `end` is where the value
+   *   would end
    */
-  *visit(table: string, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
-    for (const leaf of this.#leavesOf(table)) {
-      this.#show(leaf, lengthsOnly, visit);
+  *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
+    const seen = new Digest();
+    for (const leaf of this.#trees.leaves(this.#tree(bucket))) {
+      if (lengthsOnly) this.#showLengths(leaf, visit);
+      else this.#show(bucket, leaf, visit, seen);
       yield;
     }
+    if (!lengthsOnly) this.requireAll(bucket, seen);
   }
 
-  /** Returns the number of unused bytes in the last leaf page of a table, or 0 if it has none. */
-  roomInLastLeaf(table: string): number {
-    const tree = this.#table(table);
-    let number = tree?.root;
-    for (let level = tree?.depth ?? 0; level > 1 && number !== undefined; level--) {
-      number = [...lmdbChildren(this.#page(number))].at(-1);
+  /** Checks that `seen` is the digest of all rows of a bucket. */
+  requireAll(bucket: Bucket, seen: Digest): void {
+    const stored = this.#trees.tables.digests?.[bucket];
+    if (!(stored?.equals(seen) ?? seen.rows === this.#tree(bucket).entries)) {
+      throw this.#incomplete(bucket);
     }
-    return number === undefined ? 0 : unusedBytesOf(this.#page(number).bytes);
   }
 
-  #show(leaf: LmdbPage, lengthsOnly: boolean, visit: RowVisitor): void {
-    visitLmdbRows(leaf, visit, (keyAt, keyEnd, value) => {
-      if (lengthsOnly) visit(leaf.bytes, keyAt, keyEnd, keyEnd + value.bytes);
-      else this.#visitLarge(leaf.bytes.subarray(keyAt, keyEnd), value, visit);
-    });
+  keyTableEnd(): KeyTableEnd {
+    const leaf = this.#trees.lastLeaf(this.#tree('key'));
+    if (leaf === undefined) return { lastKey: '', room: 0 };
+    leaf.moveTo(leaf.rows - 1);
+    return { lastKey: keyText(leaf.key()), room: unusedBytesOf(leaf.page.bytes) };
   }
 
-  *#leavesOf(table: string): Generator<LmdbPage, void> {
-    const tree = this.#table(table);
-    if (tree !== undefined) yield* this.#leaves(tree);
-  }
-
-  #table(wanted: string): LmdbTree | undefined {
-    for (const leaf of this.#leaves(this.#meta.tables)) {
-      for (const { key, kind, value } of decodeLmdbLeaf(leaf)) {
-        // lmdb-js includes the zero byte that terminates a C string in the name.
-        const name = key.toString('latin1').replace(/\0$/, '');
-        if (kind === 'table' && name === wanted) return value as LmdbTree;
-      }
+  #show(bucket: Bucket, leaf: LeafCursor, visit: RowVisitor, seen: Digest): void {
+    const { checksumBytes } = this;
+    const { bytes } = leaf.page;
+    const view = dataViewOf(bytes);
+    for (let row = 0; row < leaf.rows; row++) {
+      leaf.moveTo(row);
+      const large = this.#verified(bucket, leaf, view);
+      const end = (large?.length ?? leaf.end) - checksumBytes;
+      seen.add(checksumAt(large ?? bytes, end));
+      if (large === undefined) visit(bytes, leaf.keyAt, leaf.valueAt, end);
+      else visit(large, 0, leaf.valueAt - leaf.keyAt, end);
     }
-    return undefined;
   }
 
-  *#leaves({ root, depth }: LmdbTree): Generator<LmdbPage> {
-    if (root !== undefined) yield* this.#subtree(root, depth);
-  }
-
-  *#subtree(number: number, level: number): Generator<LmdbPage> {
-    const page = this.#page(number);
-    if (level <= 1) {
-      yield page;
-      return;
+  #showLengths(leaf: LeafCursor, visit: RowVisitor): void {
+    for (let row = 0; row < leaf.rows; row++) {
+      leaf.moveTo(row);
+      const { keyAt, valueAt, large } = leaf;
+      const end = large === undefined ? leaf.end : valueAt + large.bytes;
+      visit(leaf.page.bytes, keyAt, valueAt, Math.max(valueAt, end - this.checksumBytes));
     }
-    for (const child of lmdbChildren(page)) yield* this.#subtree(child, level - 1);
   }
 
-  #visitLarge(key: Buffer, { first, bytes }: OverflowValue, visit: RowVisitor): void {
-    const row = Buffer.allocUnsafeSlow(key.length + bytes);
-    row.set(key);
-    const position = first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES;
-    const value = this.#file.readInto(row.subarray(key.length), position);
-    if (value.length < bytes) {
-      const page = { file: this.#file.path, number: first };
-      throw lmdbError(page, 0, `a value of ${bytes} bytes is cut off`);
-    }
-    visit(row, 0, key.length, row.length);
+  /** Verifies the cursor's row. If its value has pages of its own, returns key and stored value. */
+  #verified(bucket: Bucket, leaf: LeafCursor, view: DataView | undefined): Buffer | undefined {
+    const { keyAt, valueAt, end, page } = leaf;
+    const large = leaf.large && this.#trees.largeRow(leaf.key(), leaf.large);
+    if (this.checksumBytes === 0) return large;
+    const seed = seedOf(bucket, valueAt - keyAt);
+    const isSound =
+      large === undefined
+        ? endsWithChecksum(page.bytes, keyAt, end, seed, view)
+        : endsWithChecksum(large, 0, large.length, seed);
+    if (isSound) return large;
+    const value = large?.subarray(valueAt - keyAt) ?? page.bytes.subarray(valueAt, end);
+    throw lmdbError(page, keyAt, wrongChecksum(bucket, leaf.key(), value));
   }
 
-  #page(number: number): LmdbPage {
-    const offset = number * LMDB_PAGE_BYTES;
-    const at = offset % WINDOW_BYTES;
-    const bytes = this.#window((offset - at) / WINDOW_BYTES).subarray(at, at + LMDB_PAGE_BYTES);
-    const page = { file: this.#file.path, number, bytes };
-    if (bytes.length < LMDB_PAGE_BYTES) throw lmdbError(page, 0, `page ${number} is missing`);
-    return page;
+  #incomplete(bucket: Bucket): LmdbFileError {
+    const root = { file: this.#trees.path, number: this.#tree(bucket).root ?? 0 };
+    return lmdbError(root, 0, wrongDigest(bucket));
   }
 
-  #window(number: number): Buffer {
-    const known = this.#windows.get(number);
-    if (known !== undefined) return known;
-    const window = this.#file.readInto(this.#freeBuffer(), number * WINDOW_BYTES);
-    this.#windows.set(number, window);
-    return window;
-  }
-
-  /**
-   * Reuses the memory of the oldest window. Allocating each window anew would make garbage
-   * collection the largest cost.
-   */
-  #freeBuffer(): Buffer {
-    const [oldest] = this.#windows;
-    if (oldest === undefined || this.#windows.size < MAX_WINDOWS) {
-      return Buffer.allocUnsafeSlow(WINDOW_BYTES);
-    }
-    this.#windows.delete(oldest[0]);
-    // Return the whole buffer: the last window of the file is a view of only part of it.
-    return Buffer.from(oldest[1].buffer);
+  #tree(bucket: Bucket): LmdbTree {
+    return this.#trees.tables.trees.get(bucket) ?? EMPTY_TREE;
   }
 }

@@ -1,6 +1,9 @@
-import type { Database, RangeOptions, Transaction } from 'lmdb';
-import type { KeyText } from '../../base/bytes.js';
+import type { Database, Transaction } from 'lmdb';
+import { BufferView, dataViewOf, EMPTY_BYTES, type KeyText } from '../../base/bytes.js';
+import { crc32cRange } from '../../base/crc32c.js';
+import { errorMessage } from '../../base/errors.js';
 import {
+  BackendDamageError,
   type BackendSnapshot,
   type Bucket,
   isStorableKey,
@@ -8,51 +11,65 @@ import {
   type RowVisitor,
 } from './backend.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
+import { CHECKSUM_BYTES, checksumAt, keyChecksum } from './row-checksum.js';
+import { wrongChecksum } from './row-damage.js';
 
 /** A named LMDB database, with method options that lmdb-js supports but its types lack. */
 export type LmdbTable = Database<Buffer, KeyText | Uint8Array> & {
-  getBinaryFast(key: Uint8Array, options?: { transaction?: Transaction }): Buffer | undefined;
+  getBinaryFast(
+    key: KeyText | Uint8Array,
+    options?: { transaction?: Transaction },
+  ): Buffer | undefined;
   put(key: KeyText | Uint8Array, value: Buffer, options: { append: boolean }): Promise<boolean>;
 };
 export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 
-const LOWEST_KEY = Buffer.alloc(1);
+/** Shorter values are verified in lmdb-js's buffer, longer ones in their copy; each is faster. */
+const LONG_VALUE_BYTES = 512;
 
-/**
- * Reads from one LMDB environment. With a read transaction, the view sees that transaction's state.
- * Otherwise it sees the newest commit.
- */
+export interface LmdbViewParts {
+  readonly path: string;
+  readonly tables: LmdbTables;
+  /** The view ends this transaction when it is closed. */
+  readonly transaction: Transaction;
+  /** Reads the commit that the transaction holds. */
+  readonly pages: LmdbRowPages;
+  /** Called before a read throws because the file is damaged. */
+  readonly onDamage: (error: BackendDamageError) => void;
+  readonly onClose: (() => void) | undefined;
+}
+
+/** Reads one commit of an LMDB file: single rows through LMDB, and ranges from the pages. */
 export class LmdbView implements BackendSnapshot {
-  readonly #tables: LmdbTables;
-  readonly #pages: LmdbRowPages | undefined;
-  readonly #transaction: Transaction | undefined;
-  readonly #onClose: () => void;
-  /** Open iterators. LMDB crashes if a transaction ends before its cursors are closed. */
-  readonly #iterators = new Set<Iterator<unknown>>();
+  readonly #parts: LmdbViewParts;
+  readonly #reading: { readonly transaction: Transaction };
   #closed = false;
 
-  /** @param pages reads whole tables of the transaction's state */
-  constructor(
-    tables: LmdbTables,
-    transaction: Transaction | undefined,
-    onClose: () => void,
-    pages?: LmdbRowPages,
-  ) {
-    this.#tables = tables;
-    this.#pages = pages;
-    this.#transaction = transaction;
-    this.#onClose = onClose;
+  constructor(parts: LmdbViewParts) {
+    this.#parts = parts;
+    this.#reading = { transaction: parts.transaction };
   }
 
   get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
-    this.#requireOpen();
     if (!isStorableKey(key)) return undefined;
-    const table = this.#tables[bucket];
-    const bytes =
-      this.#transaction === undefined
-        ? table.getBinaryFast(key)
-        : table.getBinaryFast(key, { transaction: this.#transaction });
-    return bytes && copyBytes(bytes);
+    const stored = this.#stored(bucket, key);
+    if (stored === undefined) return this.#confirmAbsence(bucket, key);
+    if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
+    const length = Math.max(0, stored.length - CHECKSUM_BYTES);
+    const value = copyBytes(stored, length);
+    const seed = keyChecksum(bucket, key);
+    const checksum =
+      length < LONG_VALUE_BYTES
+        ? crc32cRange(stored, 0, length, seed, sharedView(stored))
+        : crc32cRange(value, 0, length, seed);
+    if ((checksum | 0) === checksumAt(stored, length)) return value;
+    throw this.#damaged(wrongChecksum(bucket, key, value));
+  }
+
+  /** Returns the checksum that is stored with a row; undefined if there is no such row. */
+  checksumOf(bucket: Bucket, key: KeyText): number | undefined {
+    const stored = this.#stored(bucket, key);
+    return stored && checksumAt(stored, stored.length - CHECKSUM_BYTES);
   }
 
   *range(
@@ -62,58 +79,64 @@ export class LmdbView implements BackendSnapshot {
     limit = Number.POSITIVE_INFINITY,
   ): Generator<Row> {
     this.#requireOpen();
-    if (end?.length === 0) {
-      // LMDB treats an empty end as no end.
-      return;
-    }
-    const options: RangeOptions = { start, limit };
-    if (end !== undefined) {
-      options.end = end;
-    }
-    if (this.#transaction !== undefined) {
-      options.transaction = this.#transaction;
-    }
-    const iterator = this.#tables[bucket].getRange(options)[Symbol.iterator]();
-    this.#iterators.add(iterator);
+    if (limit <= 0) return;
+    let count = 0;
     try {
-      for (let next = iterator.next(); !next.done; next = iterator.next()) {
-        yield [next.value.key as Buffer, next.value.value];
+      for (const row of this.#parts.pages.rows(bucket, start, end)) {
+        yield row;
+        // LMDB may overwrite the pages once the transaction has ended.
+        this.#requireOpen();
+        if (++count >= limit) return;
+      }
+    } catch (error) {
+      throw this.#noted(error);
+    }
+  }
+
+  *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
+    this.#requireOpen();
+    try {
+      for (const _ of this.#parts.pages.visit(bucket, visit, lengthsOnly)) {
+        yield;
         this.#requireOpen();
       }
-    } finally {
-      this.#iterators.delete(iterator);
-      iterator.return?.();
+    } catch (error) {
+      throw this.#noted(error);
     }
-  }
-
-  *scan(bucket: Bucket): Generator<Row> {
-    this.#requireOpen();
-    yield* this.#whileOpen(this.#pages?.rows(bucket) ?? this.range(bucket, LOWEST_KEY));
-  }
-
-  visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Iterable<void> | undefined {
-    this.#requireOpen();
-    return this.#pages && this.#whileOpen(this.#pages.visit(bucket, visit, lengthsOnly));
   }
 
   /** Ends the open iterations; their next step throws. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    for (const iterator of this.#iterators) {
-      iterator.return?.();
-    }
-    this.#iterators.clear();
-    this.#transaction?.done();
-    this.#onClose();
+    this.#parts.transaction.done();
+    this.#parts.onClose?.();
   }
 
-  *#whileOpen<T>(steps: Iterable<T>): Generator<T, void> {
-    for (const step of steps) {
-      yield step;
-      // LMDB may overwrite the pages once the transaction has ended.
-      this.#requireOpen();
+  /** Returns the stored value in a buffer that the next read overwrites. */
+  #stored(bucket: Bucket, key: Uint8Array | KeyText): Buffer | undefined {
+    this.#requireOpen();
+    try {
+      return this.#parts.tables[bucket].getBinaryFast(key, this.#reading);
+    } catch (error) {
+      throw this.#damaged(`a row of the bucket ${bucket} cannot be read: ${errorMessage(error)}`);
     }
+  }
+
+  /** LMDB also misses a row if its key, or a page on the way to it, is damaged. */
+  #confirmAbsence(bucket: Bucket, key: Uint8Array): undefined {
+    const [next] = this.range(bucket, key, undefined, 1);
+    if (next?.[0].equals(key) !== true) return undefined;
+    throw this.#damaged(`a search misses a row of the bucket ${bucket}`);
+  }
+
+  #damaged(reason: string): unknown {
+    return this.#noted(new BackendDamageError(`${this.#parts.path}: ${reason}`));
+  }
+
+  #noted(error: unknown): unknown {
+    if (error instanceof BackendDamageError) this.#parts.onDamage(error);
+    return error;
   }
 
   #requireOpen(): void {
@@ -121,13 +144,24 @@ export class LmdbView implements BackendSnapshot {
   }
 }
 
+let shared: Uint8Array = EMPTY_BYTES;
+let viewOfShared = dataViewOf(EMPTY_BYTES);
+
+/** Returns a view of the buffer that lmdb-js reuses for all short values. */
+function sharedView(bytes: Uint8Array): DataView {
+  if (bytes !== shared) {
+    shared = bytes;
+    viewOfShared = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  }
+  return viewOfShared;
+}
+
 /**
  * Returns a copy that the caller may keep. lmdb-js reuses the buffer `bytes`: its `length` is the
  * length of the value, but its `byteLength` is the length of the whole buffer.
  */
-export function copyBytes(bytes: Uint8Array): Buffer {
-  const { length } = bytes;
+export function copyBytes(bytes: Uint8Array, length = bytes.length): Buffer {
   const copy = Buffer.allocUnsafe(length);
-  copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset, length));
+  copy.set(new BufferView(bytes.buffer, bytes.byteOffset, length));
   return copy;
 }

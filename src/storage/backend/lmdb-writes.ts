@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import { BackendDamageError } from './backend.js';
 import type { LmdbTable } from './lmdb-view.js';
 
 /**
@@ -28,4 +29,18 @@ export function leaveToBatch(write: Promise<boolean>): void {
   if (write === leftToBatch) return;
   leftToBatch = write;
   write.catch(() => {});
+}
+
+/** LMDB's codes for a missing page, a page of the wrong type, and a tree that contradicts itself. */
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30779]);
+
+/** Explains the error with which lmdb-js rejects a commit. */
+export async function commitFailure(path: string, error: unknown): Promise<Error> {
+  // That error is generic. Its `commitError` is a promise that rejects with the real cause.
+  const { commitError } = error as { commitError?: Promise<never> };
+  const cause = await commitError?.catch((reason: Error & { code?: unknown }) => reason);
+  const message = `commit failed: ${cause?.message ?? String(error)}`;
+  return DAMAGE_CODES.has(cause?.code)
+    ? new BackendDamageError(`${path}: ${message}`, { cause })
+    : new Error(message, { cause: cause ?? error });
 }

@@ -1,31 +1,41 @@
 import { join } from 'node:path';
 import { asBuffer, asKeyText, type KeyText, keyText } from '../../base/bytes.js';
 import { defragmentedFields, sizeFields } from '../../base/database-size.js';
-import { type Logger, silentLogger } from '../../base/logger.js';
-import { type Gauge, type Histogram, silentGauge, silentHistogram } from '../../base/metrics.js';
+import { silentLogger } from '../../base/logger.js';
+import { silentGauge, silentHistogram } from '../../base/metrics.js';
+import { failureText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { Clock } from '../../base/platform/time/clock.js';
+import type { Timer } from '../../base/platform/time/clock.js';
 import {
   type Backend,
+  type BackendDamageError,
   BackendOpenError,
   type BackendSize,
   type BackendSnapshot,
   type Bucket,
+  damageIn,
   type Row,
   type RowSource,
   requireStorableKey,
 } from './backend.js';
-import { type BatchLimits, BatchTimer } from './batch-timer.js';
+import { BatchTimer } from './batch-timer.js';
 import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
 import { diskRefusal } from './disk-refusal.js';
+import { FORMAT } from './format-record.js';
 import { buildingPath, buildLmdbFile, removeLmdbFile, syncFile } from './lmdb-builder.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
 import { checkLmdbFile } from './lmdb-file-check.js';
+import { Migration } from './lmdb-migration.js';
+import { openFailure } from './lmdb-open.js';
+import type { LmdbBackendOptions } from './lmdb-options.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
 import { type Layer, mergeRows } from './merge-rows.js';
+import { SCRUB_STEP_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
 import type { DeferredRows } from './sorted-rows.js';
+
+export type { LmdbBackendMetrics, LmdbBackendOptions } from './lmdb-options.js';
 
 /**
  * Name of the database file in the backend's directory. LMDB's reader table next to it has the
@@ -37,52 +47,6 @@ export const LMDB_FILE_NAME = 'db.lmdb';
  * next start.
  */
 const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
-
-export interface LmdbBackendMetrics {
-  /** Duration of each commit. */
-  readonly commitSeconds?: Histogram;
-  /** Duration of each defragmentation. */
-  readonly defragmentSeconds?: Histogram;
-  /** 1 during a defragmentation, otherwise 0. */
-  readonly defragmenting?: Gauge;
-  readonly allocatedBytes?: Gauge;
-  readonly inUseBytes?: Gauge;
-  /** Number of open read transactions: one for all short reads, and one for each snapshot. */
-  readonly openReadTransactions?: Gauge;
-}
-
-export interface LmdbBackendOptions extends BatchLimits {
-  /** The directory of the database file. It must exist. */
-  readonly directory: string;
-  readonly clock: Clock;
-  /**
-   * Whether to skip syncing to disk (`--unsafe-no-fsync`). A power failure may then damage the
-   * file.
-   */
-  readonly noSync?: boolean;
-  /**
-   * Called once when the backend can no longer commit, usually because a commit has failed (disk
-   * full, I/O error). Reads are still answered, but the member must stop.
-   */
-  readonly onFatal?: (error: Error) => void;
-  readonly logger?: Logger;
-  readonly metrics?: LmdbBackendMetrics;
-  /** Called with the path of each database file once it is mapped into memory. */
-  readonly onMapped?: ((path: string) => void) | undefined;
-  /**
-   * Check the whole file before opening it, so that a damaged file is refused instead of crashing
-   * the process. Skipped if the file is unchanged since the last clean stop. By default only the
-   * meta pages and the branch pages are checked.
-   */
-  readonly checkWholeFile?: boolean;
-  /**
-   * Whether the caller only reads. If so, the clean-stop record is neither removed nor replaced.
-   */
-  readonly isReadOnly?: boolean;
-  /** Called periodically during the check with the current position and the file's length. */
-  readonly onCheckProgress?: (read: number, total: number) => void;
-  readonly fs?: Fs;
-}
 
 /**
  * Stores the state of a member in one LMDB file.
@@ -106,6 +70,9 @@ export class LmdbBackend implements Backend {
   #inPreCommitHook = false;
   /** Replaced environments that still have open snapshots. */
   readonly #retired = new Set<LmdbEnvironment>();
+  #migration: Migration | undefined;
+  #scrubTimer: Timer | undefined;
+  #damage: BackendDamageError | undefined;
 
   /**
    * Opens or creates the database in `options.directory`.
@@ -120,21 +87,41 @@ export class LmdbBackend implements Backend {
     }
     await removeLeftovers(fs, options.directory);
     const leaves = options.checkWholeFile === true && !(await hasCleanStop(fs, path));
+    if (leaves && (await fs.stat(path)) !== undefined) {
+      options.logger?.info('the database was not closed by a server; checking all pages', { path });
+    }
     const onProgress = options.onCheckProgress;
     const isNew = !(await checkLmdbFile(fs, path, { leaves, onProgress }));
     if (options.isReadOnly !== true) await removeCleanStop(fs, path);
     options.metrics?.openReadTransactions?.set(1);
-    const environment = await LmdbEnvironment.open(path, environmentOptions(options));
-    if (isNew) {
-      await fs.syncDirectory(options.directory);
+    let backend: LmdbBackend | undefined;
+    const { noSync = false, onMapped, logger, metrics } = options;
+    const opening: LmdbEnvironmentOptions = {
+      ...{ noSync, onMapped, logger, readTransactions: metrics?.openReadTransactions },
+      onDamage: (error) => {
+        if (backend !== undefined) backend.#noteDamage(error);
+      },
+    };
+    const environment = await LmdbEnvironment.open(path, opening);
+    try {
+      if (isNew) await fs.syncDirectory(options.directory);
+      verifySmallBuckets(environment);
+    } catch (error) {
+      await environment.close();
+      throw await openFailure(path, error);
     }
-    return new LmdbBackend(options, fs, environment);
+    backend = new LmdbBackend(options, opening, environment);
+    return backend;
   }
 
-  private constructor(options: LmdbBackendOptions, fs: Fs, environment: LmdbEnvironment) {
+  private constructor(
+    options: LmdbBackendOptions,
+    opening: LmdbEnvironmentOptions,
+    environment: LmdbEnvironment,
+  ) {
     this.#options = options;
-    this.#fs = fs;
-    this.#environmentOptions = environmentOptions(options);
+    this.#fs = options.fs ?? nodeFs;
+    this.#environmentOptions = opening;
     this.#environment = environment;
     this.#size = environment.size();
     this.#queue = new CommitQueue({
@@ -144,6 +131,7 @@ export class LmdbBackend implements Backend {
         try {
           await this.#environment.write(batch);
         } catch (error) {
+          if (damageIn(error) !== undefined) throw error;
           const cause = await diskRefusal(this.#fs, join(options.directory, LMDB_FILE_NAME));
           throw cause === undefined
             ? error
@@ -151,26 +139,33 @@ export class LmdbBackend implements Backend {
         }
         const millis = options.clock.monotonicMillis() - started;
         (options.metrics?.commitSeconds ?? silentHistogram).observe(millis / 1000);
+        await this.#migration?.follow(batch);
       },
       onCommitted: () => {
         this.#environment.refresh();
         this.#refreshSize();
       },
       openSnapshot: () => this.#environment.snapshot(),
-      onFatal: (error) => options.onFatal?.(error),
+      onFatal: (error) => {
+        this.#damage ??= damageIn(error);
+        options.onFatal?.(error);
+      },
     });
     this.#refreshSize();
+    if (options.maintainsFile !== true) return;
+    if (!environment.hasChecksums) void this.#exclusively(() => this.#migrate());
+    this.#startScrub();
   }
 
   get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
-    this.#requireOpen();
+    this.#requireSound();
     const buffered = this.#queue.get(bucket, key);
     if (buffered !== undefined) return buffered ?? undefined;
     return this.#environment.current.get(bucket, key);
   }
 
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row> {
-    this.#requireOpen();
+    this.#requireSound();
     const endText = end === undefined ? undefined : keyText(end);
     const layers: Layer[] = [];
     const startText = keyText(start);
@@ -261,6 +256,8 @@ export class LmdbBackend implements Backend {
   /** Builds the new contents in a second file, then renames it over the old file. */
   async replaceWith(source: RowSource, adopt: () => void = () => {}): Promise<void> {
     this.#requireOpen();
+    // The new file has format 2 anyway.
+    this.#migration?.cancel();
     await this.#exclusively(() => this.#replace(source, adopt));
   }
 
@@ -275,6 +272,49 @@ export class LmdbBackend implements Backend {
     const done = this.#fileWork.then(work);
     this.#fileWork = done.catch(() => {});
     return done;
+  }
+
+  /** Never rejects. After a failure the file keeps format 1 until the next start. */
+  async #migrate(): Promise<void> {
+    const { directory, logger = silentLogger } = this.#options;
+    const path = buildingPath(join(directory, LMDB_FILE_NAME));
+    logger.info('adding checksums to the database', { directory, format: FORMAT });
+    const adopt = () => this.#replaceFile(path, () => {});
+    const source = this.#environment;
+    this.#migration = new Migration({ fs: this.#fs, source, queue: this.#queue, path, adopt });
+    try {
+      if (await this.#migration.run())
+        logger.info('added checksums to the database', { directory });
+    } catch (error) {
+      const fields = { directory, error: failureText(error) };
+      logger.warn('failed to add checksums to the database; the next start tries again', fields);
+    }
+    this.#migration = undefined;
+  }
+
+  #startScrub(): void {
+    const { clock, metrics } = this.#options;
+    const scrub = new Scrub(() => metrics?.lastScrubSeconds?.set(clock.wallMillis() / 1000));
+    let isBusy = false;
+    this.#scrubTimer = clock.setPeriodic(SCRUB_STEP_MILLIS, () => {
+      if (isBusy || !scrub.isDue() || !this.#environment.hasChecksums) return;
+      isBusy = true;
+      void this.#exclusively(async () => {
+        try {
+          await this.#queue.pause();
+          scrub.step(this.#environment);
+          isBusy = false;
+        } catch (error) {
+          this.#queue.fail(error as Error);
+        }
+        this.#queue.resume();
+      });
+    });
+  }
+
+  #noteDamage(error: BackendDamageError): void {
+    this.#damage ??= error;
+    this.#queue.fail(error);
   }
 
   async #defragment(): Promise<void> {
@@ -357,6 +397,8 @@ export class LmdbBackend implements Backend {
   }
 
   async #close(): Promise<void> {
+    this.#scrubTimer?.cancel();
+    this.#migration?.cancel();
     await this.#fileWork;
     try {
       await this.#queue.close();
@@ -381,15 +423,16 @@ export class LmdbBackend implements Backend {
     (metrics?.inUseBytes ?? silentGauge).set(this.#size.inUse);
   }
 
+  #requireSound(): void {
+    this.#requireOpen();
+    if (this.#damage !== undefined) throw this.#damage;
+  }
+
   #requireOpen(): void {
     if (this.#closing !== undefined && !this.#inPreCommitHook) {
       throw new Error('the backend is closed');
     }
   }
-}
-
-function environmentOptions({ noSync = false, onMapped, metrics, logger }: LmdbBackendOptions) {
-  return { noSync, onMapped, logger, readTransactions: metrics?.openReadTransactions };
 }
 
 async function removeLeftovers(fs: Fs, directory: string): Promise<void> {

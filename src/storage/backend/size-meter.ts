@@ -40,6 +40,8 @@ export interface KeyTableStats {
  * that deleting keys never makes the reported size grow.
  */
 export class SizeMeter {
+  /** Bytes that follow each value in LMDB. etcd has no checksums, so the quota omits them. */
+  readonly checksumBytes: number;
   /** Number of pages of large values at the last commit, and their total excess in bytes. */
   #pages = 0;
   #excess = 0;
@@ -58,6 +60,10 @@ export class SizeMeter {
   #leafHasLarge = false;
   readonly #inLmdb = new LastLeaf(0);
 
+  constructor(checksumBytes: number) {
+    this.checksumBytes = checksumBytes;
+  }
+
   /**
    * Creates the meter for a file that was just opened. It reads all leaves, unless the first ones
    * show that the file's own size is close enough.
@@ -66,8 +72,9 @@ export class SizeMeter {
     view: BackendSnapshot,
     { overflowPages }: KeyTableStats,
     allocated: number,
+    checksumBytes: number,
   ): Promise<SizeMeter> {
-    const meter = new SizeMeter();
+    const meter = new SizeMeter(checksumBytes);
     const hasManyLarge = overflowPages * MAX_EXCESS_OF_PAGE > allocated / 100;
     let leaves = 0;
     for (const _ of view.visit?.('key', (_, _keyAt, at, end) => meter.add(end - at), true) ?? []) {
@@ -75,7 +82,7 @@ export class SizeMeter {
       meter.#gaps = Math.max(0, leaves * LMDB_PAGE_BYTES - meter.#packedBytes);
       if (++leaves % LEAVES_PER_TURN !== 0) continue;
       const areFull = meter.#gaps <= NEGLIGIBLE_GAPS * leaves * LMDB_PAGE_BYTES;
-      if (areFull && !hasManyLarge) return new SizeMeter();
+      if (areFull && !hasManyLarge) return new SizeMeter(checksumBytes);
       await nextTurn();
     }
     return meter;
@@ -88,11 +95,12 @@ export class SizeMeter {
     if (isFull && this.#leafRows >= BBOLT_LEAST_ROWS) this.#endLeaf();
     this.#leafRows++;
     this.#leafBytes += row;
-    const packed = this.#inLmdb.add(KEY_BYTES, bytes);
+    const stored = bytes + this.checksumBytes;
+    const packed = this.#inLmdb.add(KEY_BYTES, stored);
     this.#leafBytesInLmdb += packed;
     this.#packedBytes += packed;
-    if (!hasOwnPages(KEY_BYTES, bytes)) return;
-    const pages = Math.ceil((bytes + PAGE_HEADER_BYTES) / LMDB_PAGE_BYTES);
+    if (!hasOwnPages(KEY_BYTES, stored)) return;
+    const pages = Math.ceil((stored + PAGE_HEADER_BYTES) / LMDB_PAGE_BYTES);
     this.#addedPages += pages;
     this.#leafBytesInLmdb += pages * LMDB_PAGE_BYTES;
     this.#leafHasLarge = true;

@@ -1,6 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import type { Slab } from '../../base/slab.js';
 import { type Bucket, mapBuckets } from './backend.js';
+import { withChecksum } from './row-checksum.js';
 import { type DeferredRows, SortedRows } from './sorted-rows.js';
 import { MAX_ARENA_VALUE_BYTES, ValueArena } from './value-arena.js';
 
@@ -42,6 +43,11 @@ export class WriteBuffer {
   /** Like {@link read}, but the bytes are valid only until {@link release}. */
   view(value: BufferedValue): Buffer | null {
     return typeof value === 'number' ? this.#arena.view(value) : value;
+  }
+
+  /** Like {@link view}, but the value is followed by the checksum that continues the CRC `seed`. */
+  withChecksum(value: Buffer | number, seed: number): Buffer {
+    return typeof value === 'number' ? this.#arena.view(value, seed) : withChecksum(value, seed);
   }
 
   /** Frees the memory of the values. Call it after the commit. */

@@ -11,8 +11,7 @@ export function backendImageSource(snapshot: BackendSnapshot): ImageSource {
   // The writer passes only names from `buckets`, so the casts are safe.
   return {
     buckets: BUCKETS,
-    rows: (bucket) =>
-      snapshot.scan?.(bucket as Bucket) ?? snapshot.range(bucket as Bucket, LOWEST_KEY),
+    rows: (bucket) => snapshot.range(bucket as Bucket, LOWEST_KEY),
     visit: (bucket, visit, lengthsOnly) => snapshot.visit?.(bucket as Bucket, visit, lengthsOnly),
   };
 }

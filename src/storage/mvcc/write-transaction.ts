@@ -1,6 +1,7 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { finish, type Steps } from '../../base/steps.js';
 import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
+import { allocateValue } from '../backend/row-checksum.js';
 import { DeleteEvent } from './delete-event.js';
 import { DeletedKeys, MixedEvents } from './deleted-keys.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';
@@ -78,14 +79,8 @@ export class WriteTransaction extends MvccReader {
     const text = keyText(key);
     const sub = this.#changes++;
     const { created, version } = state.index.put(text, main, sub);
-    const keyValue = encodeKeyValue({
-      key,
-      createRevision: created,
-      modRevision: main,
-      version,
-      value,
-      lease,
-    });
+    const fields = { key, createRevision: created, modRevision: main, version, value, lease };
+    const keyValue = encodeKeyValue(fields, allocateValue);
     state.backend.put('key', revisionKeyText(main, sub, false), keyValue);
     const isCreate = version === 1;
     this.#note({ isDelete: false, key: text, keyValue, isCreate, modRevision: main });

@@ -65,7 +65,7 @@ describe('opening an LMDB file', () => {
     [
       'the meta pages name more pages than any machine can map',
       (path) => changeMetaPages(path, (page) => page.writeBigUInt64LE(2n ** 48n, 144)),
-      /cannot be mapped into memory; unless its meta pages are damaged/,
+      /it ends long before its last page/,
     ],
     [
       'the meta pages say that the file is encrypted',

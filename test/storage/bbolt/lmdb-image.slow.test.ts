@@ -105,7 +105,7 @@ describe('the rows of an LMDB snapshot', () => {
     const snapshot = await backend.snapshot();
     for (const bucket of ['key', 'authUsers', 'lease'] as const) {
       const check = new RowCheck(snapshot, bucket);
-      for (const [key, value] of snapshot.scan?.(bucket) ?? []) check.row(key, value);
+      for (const [key, value] of snapshot.range(bucket, Buffer.alloc(0))) check.row(key, value);
       check.end();
       expect(check.findings).toEqual([]);
     }
@@ -118,10 +118,10 @@ describe('the rows of an LMDB snapshot', () => {
     const snapshot = await backend.snapshot();
     const findings: string[] = [];
     let left = 0;
-    for (const [key, value] of snapshot.scan?.('key') ?? []) {
+    for (const [key, value] of snapshot.range('key', Buffer.alloc(0))) {
       if (left-- > 0) continue;
       left = ROWS / 8;
-      for (const _row of snapshot.scan?.('key') ?? []);
+      for (const _row of snapshot.range('key', Buffer.alloc(0)));
       if (snapshot.get('key', key)?.equals(value) !== true) findings.push(key.toString('latin1'));
     }
     expect(findings).toEqual([]);

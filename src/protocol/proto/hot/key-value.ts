@@ -27,7 +27,10 @@ const LEASE = 6;
  * Encodes a KeyValue for the bucket `key`. The bytes must be identical to those of etcd, because
  * HashKV compares them between members.
  */
-export function encodeKeyValue(keyValue: KeyValue): Buffer {
+export function encodeKeyValue(
+  keyValue: KeyValue,
+  allocate: (size: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
   const { key, createRevision, modRevision, version, value, lease } = keyValue;
   const size =
     optionalBytesFieldSize(key.length) +
@@ -36,7 +39,7 @@ export function encodeKeyValue(keyValue: KeyValue): Buffer {
     optionalNumberFieldSize(version) +
     optionalBytesFieldSize(value.length) +
     optionalBigintFieldSize(lease);
-  const buffer = Buffer.allocUnsafe(size);
+  const buffer = allocate(size);
   let offset = writeOptionalBytesField(buffer, 0, KEY, key);
   offset = writeOptionalNumberField(buffer, offset, CREATE_REVISION, createRevision);
   offset = writeOptionalNumberField(buffer, offset, MOD_REVISION, modRevision);

@@ -1,5 +1,6 @@
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import { BUCKETS, type Row } from '../../../storage/backend/backend.js';
+import { RECORD_KEY } from '../../../storage/backend/format-record.js';
 import {
   decodeLmdbLeaf,
   flagsOf,
@@ -12,6 +13,8 @@ import {
   overflowPagesOf,
   PAGE_HEADER_BYTES,
 } from '../../../storage/backend/lmdb-page.js';
+import { isSoundRow, withoutChecksum } from '../../../storage/backend/row-checksum.js';
+import { wrongChecksum } from '../../../storage/backend/row-damage.js';
 import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 import { decodeLeaf } from '../../../storage/bbolt/leaf.js';
 import { decodeMetaPage } from '../../../storage/bbolt/meta.js';
@@ -23,6 +26,9 @@ import { isRevisionKey } from './keyspace.js';
 const WINDOW_BYTES = 256 * 1024;
 /** Maximum size in bytes of a run of pages that is read at once. */
 const MAX_GROUP_BYTES = 1024 * 1024 * 1024;
+
+/** An LMDB file has format 1 if none of its first rows, this many, has a checksum. */
+const FORMAT_SAMPLE_ROWS = 256;
 
 const BUCKET_NAMES: ReadonlySet<string> = new Set([...BUCKETS, 'test']);
 
@@ -42,7 +48,8 @@ export type ScannedPage =
 /**
  * Reads a database file page by page and yields every leaf, including leaves that are no longer
  * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
- * overwritten. In an LMDB file, only the rows of the bucket `key` are found.
+ * overwritten. In an LMDB file, only the rows of the bucket `key` are found, and a row that does
+ * not match its checksum is reported as a problem.
  * @throws BboltError if the first page of a bbolt file is damaged
  * @throws ErrnoException, and any error from `databasePath`
  */
@@ -93,6 +100,36 @@ async function* scanBbolt(file: FileHandle, head: Buffer): AsyncGenerator<Scanne
 }
 
 async function* scanLmdb(file: FileHandle): AsyncGenerator<ScannedPage> {
+  const isChecked = await hasChecksums(file);
+  for await (const leaf of storedLeaves(file)) {
+    if (!isChecked || 'problem' in leaf) {
+      yield leaf;
+      continue;
+    }
+    const { page } = leaf;
+    const rows: Row[] = [];
+    for (const [key, stored] of leaf.rows) {
+      if (!isRevisionKey(key)) continue;
+      if (isSoundRow('key', key, stored)) rows.push([key, withoutChecksum(stored)]);
+      else yield { page, problem: wrongChecksum('key', key, stored) };
+    }
+    yield { page, rows };
+  }
+}
+
+/** Finds out the format without the list of tables, which may be the damaged part. */
+async function hasChecksums(file: FileHandle): Promise<boolean> {
+  let unchecked = 0;
+  for await (const leaf of storedLeaves(file)) {
+    for (const [key, stored] of 'rows' in leaf ? leaf.rows : []) {
+      if (key.equals(RECORD_KEY) || isSoundRow('key', key, stored)) return true;
+      if (++unchecked >= FORMAT_SAMPLE_ROWS) return false;
+    }
+  }
+  return false;
+}
+
+async function* storedLeaves(file: FileHandle): AsyncGenerator<ScannedPage> {
   const pageCount = Math.floor((await file.size()) / LMDB_PAGE_BYTES);
   const windows = new FileWindows(file, WINDOW_BYTES);
   let next = META_PAGES;
@@ -112,8 +149,8 @@ async function* scanLmdb(file: FileHandle): AsyncGenerator<ScannedPage> {
 }
 
 /**
- * Returns the rows whose keys are revisions, that is, the rows of the bucket `key`. Omits rows
- * whose value is outside the file.
+ * Returns the rows whose keys are revisions, that is, the rows of the bucket `key`, and the record
+ * of the format. Omits rows whose value is outside the file.
  */
 async function leafRows(
   file: FileHandle,
@@ -123,7 +160,7 @@ async function leafRows(
 ): Promise<Row[]> {
   const rows: Row[] = [];
   for (const { key, value, kind } of decodeLmdbLeaf({ file: file.path, number, bytes })) {
-    if (!isRevisionKey(key)) continue;
+    if (!isRevisionKey(key) && !key.equals(RECORD_KEY)) continue;
     if (kind === 'value') rows.push([key, value as Buffer]);
     if (kind !== 'overflow') continue;
     const { first, pages, bytes: length } = value as OverflowValue;

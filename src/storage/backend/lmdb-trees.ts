@@ -1,0 +1,194 @@
+import { isErrno } from '../../base/platform/errno.js';
+import type { SyncFile } from '../../base/platform/files/sync-file.js';
+import { decodeTableList, type TableList } from './format-record.js';
+import { type KeyBounds, LeafCursor } from './lmdb-leaf.js';
+import {
+  decodeLmdbBranch,
+  decodeLmdbLeaf,
+  decodeLmdbMeta,
+  LMDB_PAGE_BYTES,
+  type LmdbBranchNode,
+  type LmdbMeta,
+  type LmdbPage,
+  type LmdbTree,
+  lmdbError,
+  META_PAGES,
+  newestMeta,
+  type OverflowValue,
+  PAGE_HEADER_BYTES,
+  requireTreePage,
+} from './lmdb-page.js';
+
+/** Leaves are read in windows of this many bytes, because neighbours are usually read together. */
+const WINDOW_BYTES = 64 * 1024;
+/** Maximum number of windows kept in memory. */
+const MAX_WINDOWS = 32;
+/** Maximum number of decoded branch pages kept in memory. */
+const MAX_BRANCHES = 64;
+const UNBOUNDED: KeyBounds = { from: undefined, below: undefined };
+
+/**
+ * Reads the trees of one commit of an open LMDB file without LMDB, and checks each page that it
+ * reads. A read transaction must hold the commit, so that LMDB does not overwrite its pages. Like
+ * LMDB's own reads, these reads block on disk I/O. The methods throw LmdbFileError.
+ */
+export class LmdbTrees {
+  readonly tables: TableList;
+  readonly #file: SyncFile;
+  readonly #meta: LmdbMeta;
+  /** The cached windows, keyed by their number in the file, oldest first. */
+  readonly #windows = new Map<number, Buffer>();
+  readonly #branches = new Map<number, LmdbBranchNode[]>();
+
+  /** Reads the newest commit. No commit may be in progress. */
+  constructor(file: SyncFile) {
+    this.#file = file;
+    const metaOf = (number: number) => decodeLmdbMeta(this.#page(number));
+    this.#meta = newestMeta(file.path, metaOf(0), metaOf(1));
+    const { root } = this.#meta.tables;
+    if (root === undefined) {
+      this.tables = { trees: new Map(), digests: undefined };
+      return;
+    }
+    const page = this.#treePage(root, 'leaf');
+    this.tables = decodeTableList(page, decodeLmdbLeaf(page));
+  }
+
+  get path(): string {
+    return this.#file.path;
+  }
+
+  /**
+   * Iterates over the leaves of a tree. A leaf is valid until the next use of this object.
+   *
+   * With `start`, it skips leaves, but never the one with the last key below `start`. A damaged key
+   * in a branch page thus cannot hide rows: it contradicts a leaf that is read.
+   */
+  *leaves({ root, depth }: LmdbTree, start?: Uint8Array): Generator<LeafCursor, void> {
+    if (root !== undefined) yield* this.#subtree(root, depth, UNBOUNDED, start);
+  }
+
+  /** Returns the last leaf of a tree; undefined if the tree is empty. */
+  lastLeaf({ root, depth }: LmdbTree): LeafCursor | undefined {
+    if (root === undefined) return undefined;
+    let number = root;
+    for (let level = depth; level > 1; level--) {
+      number = (this.#branch(number).at(-1) as LmdbBranchNode).child;
+    }
+    return new LeafCursor(this.#treePage(number, 'leaf'), UNBOUNDED);
+  }
+
+  /** Returns `key` followed by a value that has pages of its own. */
+  largeRow(key: Buffer, { first, pages, bytes }: OverflowValue): Buffer {
+    this.#requireInFile(first, pages);
+    const row = Buffer.allocUnsafeSlow(key.length + bytes);
+    row.set(key);
+    const value = this.#read(row.subarray(key.length), first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES);
+    if (value.length === bytes) return row;
+    throw lmdbError({ file: this.path, number: first }, 0, `a value of ${bytes} bytes is cut off`);
+  }
+
+  *#subtree(
+    number: number,
+    level: number,
+    bounds: KeyBounds,
+    start: Uint8Array | undefined,
+  ): Generator<LeafCursor, void> {
+    if (level <= 1) {
+      // Without a branch above it, the leaf has no neighbours.
+      yield new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
+      return;
+    }
+    const children = this.#branch(number);
+    for (let index = firstChild(children, bounds, start); index < children.length; index++) {
+      const { child, key } = children[index] as LmdbBranchNode;
+      const from = index === 0 ? bounds.from : key;
+      const below = children[index + 1]?.key ?? bounds.below;
+      yield* this.#subtree(child, level - 1, { from, below }, start);
+    }
+  }
+
+  #branch(number: number): LmdbBranchNode[] {
+    const known = this.#branches.get(number);
+    if (known !== undefined) return known;
+    const page = this.#treePage(number, 'branch');
+    const children = decodeLmdbBranch(page);
+    if (children.length === 0) throw lmdbError(page, 0, `branch ${number} has no children`);
+    if (this.#branches.size >= MAX_BRANCHES) this.#branches.clear();
+    this.#branches.set(number, children);
+    return children;
+  }
+
+  #treePage(number: number, kind: 'branch' | 'leaf', usesWindow = false): LmdbPage {
+    this.#requireInFile(number, 1);
+    const page = this.#page(number, usesWindow);
+    requireTreePage(page, kind, this.#meta.transaction);
+    return page;
+  }
+
+  #requireInFile(first: number, count: number): void {
+    if (first >= META_PAGES && first + count - 1 <= this.#meta.lastPage) return;
+    const site = { file: this.path, number: 0 };
+    throw lmdbError(site, 0, `it refers to page ${first}, which is outside of the file`);
+  }
+
+  #page(number: number, usesWindow = false): LmdbPage {
+    const offset = number * LMDB_PAGE_BYTES;
+    const at = offset % WINDOW_BYTES;
+    const bytes = usesWindow
+      ? this.#window((offset - at) / WINDOW_BYTES).subarray(at, at + LMDB_PAGE_BYTES)
+      : this.#read(Buffer.allocUnsafeSlow(LMDB_PAGE_BYTES), offset);
+    const page = { file: this.path, number, bytes };
+    if (bytes.length === LMDB_PAGE_BYTES) return page;
+    throw lmdbError(page, 0, `it is truncated: page ${number} is missing`);
+  }
+
+  #window(number: number): Buffer {
+    const known = this.#windows.get(number);
+    if (known !== undefined) return known;
+    const window = this.#read(this.#freeBuffer(), number * WINDOW_BYTES);
+    this.#windows.set(number, window);
+    return window;
+  }
+
+  #read(into: Buffer, position: number): Buffer {
+    try {
+      return this.#file.readInto(into, position);
+    } catch (error) {
+      if (!isErrno(error, 'EIO')) throw error;
+      throw lmdbError({ file: this.path, number: 0 }, position, 'the disk cannot read it (EIO)');
+    }
+  }
+
+  /**
+   * Reuses the memory of the oldest window. Allocating each window anew would make garbage
+   * collection the largest cost.
+   */
+  #freeBuffer(): Buffer {
+    const [oldest] = this.#windows;
+    if (oldest === undefined || this.#windows.size < MAX_WINDOWS) {
+      return Buffer.allocUnsafeSlow(WINDOW_BYTES);
+    }
+    this.#windows.delete(oldest[0]);
+    // Return the whole buffer: the last window of the file is a view of only part of it.
+    return Buffer.from(oldest[1].buffer);
+  }
+}
+
+/** Returns the child before the one that would contain `start`. */
+function firstChild(
+  children: readonly LmdbBranchNode[],
+  { from, below }: KeyBounds,
+  start: Uint8Array | undefined,
+): number {
+  if (start === undefined || (from !== undefined && from.compare(start) > 0)) return 0;
+  if (below !== undefined && below.compare(start) <= 0) return children.length - 1;
+  // The first key of a branch page is empty and stands for everything below the second key.
+  let low = 1;
+  for (let high = children.length; low < high; ) {
+    const middle = (low + high) >> 1;
+    if ((children[middle] as LmdbBranchNode).key.compare(start) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return Math.max(0, low - 2);
+}

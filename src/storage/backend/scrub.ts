@@ -1,0 +1,86 @@
+import { keyBytes, keyText } from '../../base/bytes.js';
+import { BUCKETS, type Bucket } from './backend.js';
+import type { LmdbEnvironment } from './lmdb-environment.js';
+import type { PartDigest } from './lmdb-feeder.js';
+import { Digest } from './row-checksum.js';
+
+/** Time between two steps, in ms. */
+export const SCRUB_STEP_MILLIS = 100;
+/** Bytes that one step reads, which takes less than a millisecond if they are in memory. */
+const STEP_BYTES = 256 * 1024;
+/** A row counts as at least this many bytes, because short rows cost more per byte. */
+const LEAST_ROW_BYTES = 256;
+/** After a pass, the scrub rests as long as the pass took, and at least this many steps. */
+const LEAST_REST_STEPS = 100;
+
+/**
+ * Verifies all rows of a file again and again, a few in each step.
+ *
+ * A snapshot that is held for a whole pass would keep LMDB from reusing pages. So each step reads
+ * the newest commit, and writes keep the digest of the rows that were read up to date. At the end
+ * of a bucket, that digest must be the bucket's.
+ */
+export class Scrub {
+  readonly #onPass: () => void;
+  #environment: LmdbEnvironment | undefined;
+  #part = beginning(BUCKETS[0]);
+  #steps = 0;
+  #restSteps = LEAST_REST_STEPS;
+
+  /** @param onPass called when a pass has found no damage */
+  constructor(onPass: () => void) {
+    this.#onPass = onPass;
+  }
+
+  /** Call it every {@link SCRUB_STEP_MILLIS}. Returns whether a step is due. */
+  isDue(): boolean {
+    return this.#restSteps === 0 || --this.#restSteps === 0;
+  }
+
+  /**
+   * No commit may be in progress.
+   *
+   * @throws BackendDamageError
+   */
+  step(environment: LmdbEnvironment): void {
+    if (environment !== this.#environment) this.#part = beginning(BUCKETS[0]);
+    this.#environment = environment;
+    this.#steps++;
+    const pages = environment.readPages();
+    let budget = STEP_BYTES;
+    for (;;) {
+      const part = this.#part;
+      environment.keepUpToDate(part);
+      for (const [key, value] of pages.rows(
+        part.bucket,
+        keyBytes(part.below),
+        undefined,
+        part.digest,
+      )) {
+        budget -= Math.max(LEAST_ROW_BYTES, key.length + value.length);
+        if (budget > 0) continue;
+        part.below = `${keyText(key)}\0`;
+        return;
+      }
+      pages.requireAll(part.bucket, part.digest);
+      const next = BUCKETS[BUCKETS.indexOf(part.bucket) + 1];
+      this.#part = beginning(next ?? BUCKETS[0]);
+      if (next === undefined) break;
+    }
+    environment.keepUpToDate(undefined);
+    this.#restSteps = Math.max(LEAST_REST_STEPS, this.#steps);
+    this.#steps = 0;
+    this.#onPass();
+  }
+}
+
+/** Verifies all buckets but `key`, which a member reads as a whole to build its index. */
+export function verifySmallBuckets({ current }: LmdbEnvironment): void {
+  for (const bucket of BUCKETS) {
+    if (bucket !== 'key') for (const _ of current.visit(bucket, () => {}, false));
+  }
+}
+
+function beginning(bucket: Bucket): PartDigest {
+  return { bucket, digest: new Digest(), below: '' };
+}

@@ -1,0 +1,264 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { crc32c } from '../../../src/base/crc32c.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
+import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import { encodeKeyValue } from '../../../src/protocol/proto/hot/key-value.js';
+import { BackendDamageError, damageIn } from '../../../src/storage/backend/backend.js';
+import { RECORD_KEY } from '../../../src/storage/backend/format-record.js';
+import {
+  LMDB_FILE_NAME,
+  LmdbBackend,
+  type LmdbBackendOptions,
+} from '../../../src/storage/backend/lmdb.js';
+import { allocateValue } from '../../../src/storage/backend/row-checksum.js';
+import { SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
+import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
+import { scanLeaves } from '../../../src/tools/offline/database/scan-keys.js';
+import { verifyFile } from '../../../src/tools/offline/database/verify-file.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { writeStoredRows } from './format-1.js';
+import { all, bytes, put } from './support.js';
+
+const PAGE = 4096;
+const rowKey = (main: number) => encodeRevisionKey(main, 0);
+
+function keyValue(main: number, padding = 200): Buffer {
+  const [key, value] = [bytes(`key-${main}`), bytes(`value-${main}-${'x'.repeat(padding)}`)];
+  const revisions = { createRevision: main, modRevision: main, version: 1 };
+  return encodeKeyValue({ key, value, lease: 0n, ...revisions }, allocateValue);
+}
+
+async function openIn(directory: string, options: Partial<LmdbBackendOptions> = {}) {
+  const clock = new ManualClock();
+  const failures: Error[] = [];
+  const onFatal = (error: Error) => failures.push(error);
+  const backend = await LmdbBackend.open({ directory, clock, noSync: true, onFatal, ...options });
+  onTestFinished(() => backend.close().catch((error) => expect(failures).toContain(error)));
+  return { backend, clock, failures };
+}
+
+/** Creates a database with the revisions 2 to `last`, of which every 50th has a large value. */
+async function filled(last = 200, options: Partial<LmdbBackendOptions> = {}) {
+  const directory = await tempDir();
+  const opened = await openIn(directory, options);
+  for (let main = 2; main <= last; main++) {
+    opened.backend.put('key', rowKey(main), keyValue(main, main % 50 === 0 ? 9000 : 200));
+  }
+  put(opened.backend, 'authEnabled', '\x01', 'auth');
+  await opened.backend.commit();
+  const path = join(directory, LMDB_FILE_NAME);
+  /** Changes the file in place. `at` is the position of `text`. */
+  const change = (text: string | Buffer, act: (file: Buffer, at: number) => void): void => {
+    const file = readFileSync(path);
+    act(file, file.lastIndexOf(text));
+    writeFileSync(path, file, { flag: 'r+' });
+  };
+  return { ...opened, directory, path, change };
+}
+
+const flip = (file: Buffer, at: number) => file.writeUInt8(file.readUInt8(at) ^ 1, at);
+
+async function verdictOn(path: string): Promise<string> {
+  const verdict = await verifyFile(nodeFs, path);
+  return verdict.isSound ? 'sound' : verdict.damage.reason;
+}
+
+describe('format 2', () => {
+  it('has these bytes for ever', async () => {
+    const directory = await tempDir();
+    const { backend } = await openIn(directory);
+    put(backend, 'k', 'value', 'meta');
+    await backend.close();
+    const file = readFileSync(join(directory, LMDB_FILE_NAME));
+    const checksum = Buffer.alloc(4);
+    checksum.writeUInt32LE(crc32c(bytes('meta\x01\x00kvalue')));
+    expect(file.includes(Buffer.concat([bytes('kvalue'), checksum]))).toBe(true);
+    const record = Buffer.concat([
+      bytes('Data directory format 2, which needs a newer etcdkit'),
+      Buffer.alloc(9 * 12),
+      Buffer.of(1, 0, 0, 0, 0, 0, 0, 0),
+      checksum,
+    ]);
+    expect(file.readUInt32LE(file.indexOf(record) + record.length)).toBe(crc32c(record));
+    // Earlier releases refuse a table with flags.
+    const guard = file.lastIndexOf('format\0') + 'format\0'.length;
+    expect(file.readUInt16LE(guard + 4)).toBe(2);
+  });
+
+  it('tells a later format from damage', async () => {
+    const { backend, directory, change } = await filled(3);
+    await backend.defragment();
+    await backend.close();
+    const refusal = () => openIn(directory).catch((error: unknown) => error);
+    change(RECORD_KEY, (file, at) => flip(file, at + RECORD_KEY.indexOf('2')));
+    expect(damageIn(await refusal())?.message).toMatch(/record of the format/);
+    change('Data directory format 3', (file, at) => {
+      const end = at + RECORD_KEY.length + 120;
+      file.writeUInt32LE(crc32c(file.subarray(at, end)), end);
+    });
+    const error = await refusal();
+    expect(String(error)).toMatch(/it has format 3, which needs a newer etcdkit/);
+    expect(damageIn(error)).toBeUndefined();
+  });
+
+  it('stores one large value under two keys', async () => {
+    const { backend } = await openIn(await tempDir());
+    const value = keyValue(2, 20_000);
+    for (const main of [2, 3]) backend.put('key', rowKey(main), value);
+    await backend.commit();
+    expect([2, 3].map((main) => backend.get('key', rowKey(main)))).toEqual([value, value]);
+  });
+});
+
+describe('a damaged row', () => {
+  it.each([70, 100])('of revision %i is never returned, and stops the backend', async (main) => {
+    const reads = [
+      (backend: LmdbBackend) => backend.get('key', rowKey(main)),
+      (backend: LmdbBackend) => all(backend),
+      async (backend: LmdbBackend) => [
+        ...((await backend.snapshot()).visit?.('key', () => {}, false) ?? []),
+      ],
+    ];
+    for (const read of reads) {
+      const { backend, failures, change, path } = await filled();
+      change(`value-${main}-`, flip);
+      const reason = `the key "key-${main}" at revision ${main} does not match its checksum`;
+      await expect(async () => read(backend)).rejects.toThrow(reason);
+      expect(failures).toEqual([expect.any(BackendDamageError)]);
+      expect(() => backend.get('key', rowKey(2))).toThrow(reason);
+      await expect(backend.commit()).rejects.toThrow(reason);
+      expect(await verdictOn(path)).toBe(reason);
+    }
+  });
+
+  it('is not taken for a missing row if the damage is in its key', async () => {
+    const { backend, change, directory } = await filled();
+    change('authEnabled', flip);
+    expect(() => backend.get('auth', bytes('authEnabled'))).toThrow(/does not match its checksum/);
+    await expect(backend.close()).rejects.toThrow(BackendDamageError);
+    await expect(openIn(directory)).rejects.toThrow(/of the bucket auth does not match/);
+  });
+
+  it('is reported and left out by a scan of the pages', async () => {
+    const { backend, change, path } = await filled(3);
+    await backend.close();
+    change('value-2-', flip);
+    const found = [];
+    for await (const page of scanLeaves(nodeFs, path)) {
+      found.push(...('rows' in page ? page.rows : [page.problem]));
+    }
+    expect(found).toEqual([expect.stringContaining('"key-2"'), [rowKey(3), keyValue(3)]]);
+  });
+
+  it('is found in another bucket or under another key', async () => {
+    for (const [bucket, key] of [
+      ['auth', 'authDisabled'],
+      ['meta', 'authEnabled'],
+    ] as const) {
+      const { backend, directory, path } = await filled(3);
+      put(backend, key, 'other', bucket);
+      await backend.close();
+      const checksum = Buffer.alloc(4);
+      checksum.writeUInt32LE(crc32c(bytes('auth\x0b\x00authEnabled\x01')));
+      await writeStoredRows(directory, [[bucket, bytes(key), Buffer.of(1, ...checksum)]]);
+      expect(await verdictOn(path)).toMatch(`"${key}" of the bucket ${bucket} does not match`);
+    }
+  });
+});
+
+describe('rows that have the right checksums', () => {
+  it('are refused if one is missing', async () => {
+    const { backend, directory, path } = await filled();
+    await backend.close();
+    await writeStoredRows(directory, [['key', rowKey(70), undefined]]);
+    await expect(openIn(directory)).rejects.toThrow(/bucket key are missing or outdated/);
+    expect(await verdictOn(path)).toMatch(/bucket key are missing or outdated/);
+  });
+
+  it('are refused if the disk lost the last write of their page', async () => {
+    const { backend, change, path } = await filled(3);
+    let before = Buffer.alloc(0);
+    change('value-3-', (file, at) => {
+      before = Buffer.from(file.subarray(at - (at % PAGE)).subarray(0, PAGE));
+    });
+    backend.put('key', rowKey(4), keyValue(4));
+    await backend.commit();
+    // The page's header, with its number, stays.
+    change('value-4-', (file, at) => before.copy(file, at - (at % PAGE) + 16, 16));
+    expect(() => [...backend.range('key', rowKey(3))]).toThrow(/missing or outdated/);
+    expect(await verdictOn(path)).toMatch(/2 rows instead of 3/);
+  });
+
+  it('are all returned by a range, or none, whichever bit of a page is flipped', async () => {
+    const { backend, path, directory } = await filled(400);
+    await backend.defragment();
+    const expected = all(backend);
+    await backend.close();
+    const sound = readFileSync(path);
+    const random = seededRandom(1);
+    const outcomes = { same: 0, refused: 0 };
+    for (let round = 0; round < 150; round++) {
+      const opened = await openIn(directory);
+      const file = Buffer.from(sound);
+      // Headers and offsets are at the start of a page, and the keys of a branch at its end.
+      const inPage = (PAGE + random.integer(200) - 140) % PAGE;
+      const at = (2 + random.integer(file.length / PAGE - 2)) * PAGE + inPage;
+      file.writeUInt8(file.readUInt8(at) ^ (1 << random.integer(8)), at);
+      writeFileSync(path, file, { flag: 'r+' });
+      const from = random.integer(200);
+      let found: string[] | undefined;
+      try {
+        const rows = opened.backend.range('key', rowKey(from + 2), rowKey(from + 192));
+        found = Array.from(rows, ([, value]) => value.toString('latin1'));
+      } catch (error) {
+        expect(error).toBeInstanceOf(BackendDamageError);
+      }
+      outcomes[found === undefined ? 'refused' : 'same']++;
+      if (found) expect(found).toEqual(expected.slice(from, from + 190).map(([, value]) => value));
+      writeFileSync(path, sound, { flag: 'r+' });
+      await opened.backend.close().catch((error) => expect(opened.failures).toContain(error));
+    }
+    expect(Math.min(outcomes.same, outcomes.refused)).toBeGreaterThan(20);
+  });
+});
+
+describe('the scrub', () => {
+  async function scrubbed() {
+    let passes = 0;
+    const lastScrubSeconds = { set: () => passes++, inc() {}, dec() {} };
+    const opened = await filled(4000, { maintainsFile: true, metrics: { lastScrubSeconds } });
+    const step = async (): Promise<void> => {
+      await opened.clock.advance(SCRUB_STEP_MILLIS);
+      await new Promise(setImmediate);
+    };
+    return { ...opened, step, passes: () => passes };
+  }
+
+  it('passes a sound file that changes meanwhile, in several steps', async () => {
+    const { backend, step, passes, failures } = await scrubbed();
+    const random = seededRandom(2);
+    for (let rest = 1; rest < 100; rest++) await step();
+    let steps = 0;
+    for (; passes() === 0 && failures.length === 0; steps++) {
+      await step();
+      for (let change = 0; change < 50; change++) {
+        const main = 2 + random.integer(4100);
+        if (change % 2 === 0) backend.delete('key', rowKey(main));
+        else backend.put('key', rowKey(main), keyValue(main, change));
+      }
+      await backend.commit();
+    }
+    expect(failures).toEqual([]);
+    expect(steps).toBeGreaterThan(3);
+  });
+
+  it('finds damage that nobody reads', async () => {
+    const { step, passes, failures, change } = await scrubbed();
+    change('value-3999-', flip);
+    while (passes() === 0 && failures.length === 0) await step();
+    expect(String(failures)).toMatch(/"key-3999" at revision 3999 does not match/);
+  });
+});
