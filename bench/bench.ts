@@ -7,6 +7,7 @@ import { ClusterBench } from './cluster-bench.js';
 import { CommandBench } from './command-bench.js';
 import { FilesBench } from './files-bench.js';
 import { FlagBench } from './flag-bench.js';
+import { followFigures } from './follow-bench.js';
 import type { LoadResult } from './load/job.js';
 import { runLoad } from './load-process.js';
 import { OfflineBench } from './offline-bench.js';
@@ -51,6 +52,7 @@ export class Bench {
   readonly #directory: string;
   readonly #servers = new Set<ServerProcess>();
   readonly #clusterRates: ClusterBench;
+  readonly #parts: BenchParts;
   readonly #flags: FlagBench;
   readonly #files: FilesBench;
   readonly #backups: BackupBench;
@@ -85,6 +87,7 @@ export class Bench {
       attempt: (what, work) => this.#attempt(what, work),
       pause,
     };
+    this.#parts = parts;
     this.#flags = new FlagBench(parts);
     this.#files = new FilesBench(parts);
     this.#backups = new BackupBench(parts);
@@ -106,6 +109,7 @@ export class Bench {
     if (this.#options.only.some((name) => name === 'files' || name === 'snapshot'))
       figures.push(...(await this.#files.run()));
     if (this.#options.only.includes('backup')) figures.push(...(await this.#backups.run()));
+    if (this.#options.only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (this.#options.only.includes('offline')) figures.push(...(await this.#offline.run()));
     if (this.#options.only.includes('command')) figures.push(...(await this.#commands.run()));
     return figures;

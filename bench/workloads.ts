@@ -34,6 +34,7 @@ export const WORKLOAD_NAMES = [
   'snapshot',
   'files',
   'backup',
+  'follow',
   'offline',
   'command',
 ] as const;

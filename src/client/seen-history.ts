@@ -161,7 +161,10 @@ function checksumOf({ value, version }: KeyValue): number {
 }
 
 /** Returns false if the cluster certainly has not made this change. */
-async function hasChange(read: ReadRange, { key, revision, checksum }: Change): Promise<boolean> {
+export async function hasChange(
+  read: ReadRange,
+  { key, revision, checksum }: Change,
+): Promise<boolean> {
   const then = await unlessCompacted(read({ key, revision }));
   if (then === undefined) {
     // After a compaction, only a key that has not changed since can contradict the change.

@@ -435,7 +435,7 @@ export class LocalMember extends MemberState {
   #confirmLeader(term: number): void {
     this.#loop.retryReads();
     if (term === this.term && this.#leadership.confirm(term)) {
-      this.lessor.promote(this.electionMillis);
+      this.leases.takeOver();
       this.#leadership.announceConfirmed();
     }
   }

@@ -15,6 +15,7 @@ import type { TickWatch } from './raft-loop/tick-watch.js';
 /** The parts of `LocalMember` that leases need. */
 export interface LeaseHolder {
   readonly isLeader: boolean;
+  readonly term: number;
   readonly electionMillis: number;
   readonly requestTimeoutMillis: number;
   propose<Kind extends 'leaseRevoke' | 'leaseCheckpoint'>(
@@ -29,7 +30,15 @@ export interface LeaseHolder {
 export interface MemberLeasesOptions {
   readonly parts: Pick<
     MemberParts,
-    'lessor' | 'clock' | 'logger' | 'metrics' | 'cluster' | 'calls' | 'auth' | 'settings'
+    | 'lessor'
+    | 'following'
+    | 'clock'
+    | 'logger'
+    | 'metrics'
+    | 'cluster'
+    | 'calls'
+    | 'auth'
+    | 'settings'
   >;
   readonly member: LeaseHolder;
   readonly leadership: Leadership;
@@ -51,6 +60,8 @@ export class MemberLeases {
    * `stop` at startup.
    */
   #isStopped = false;
+  /** The last term in which this member's leadership was confirmed. */
+  #ledTerm = 0;
 
   constructor(options: MemberLeasesOptions) {
     this.#options = options;
@@ -68,6 +79,25 @@ export class MemberLeases {
 
   start(): void {
     this.#keeper.start();
+    const { parts, member } = this.#options;
+    let wasActive = parts.following.isActive;
+    parts.following.onChange(() => {
+      const { isActive } = parts.following;
+      if (isActive === wasActive) return;
+      wasActive = isActive;
+      if (isActive) parts.lessor.demote();
+      else if (member.isLeader && member.term === this.#ledTerm) this.takeOver();
+    });
+  }
+
+  /**
+   * Called when this member's leadership is confirmed. From now on it lets leases expire, unless
+   * they are copies of another cluster's leases.
+   */
+  takeOver(): void {
+    const { parts, member } = this.#options;
+    this.#ledTerm = member.term;
+    if (!parts.following.isActive) parts.lessor.promote(member.electionMillis);
   }
 
   stop(): void {

@@ -4,7 +4,6 @@ import type { Clock } from '../base/platform/time/clock.js';
 import type { MemoryStorage } from '../raft/memory-storage.js';
 import type { RawNode } from '../raft/raw-node.js';
 import type { ConfState, Snapshot } from '../raft/types.js';
-import type { Backend } from '../storage/backend/backend.js';
 import type { WalWriter } from '../storage/wal/writer.js';
 import type { ReplicatedState } from './apply/applier.js';
 import type { ConsistentIndex } from './apply/consistent-index.js';
@@ -67,7 +66,6 @@ export interface MemberParts extends ReplicatedState {
   readonly settings: MemberSettings;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly backend: Backend;
   readonly wal: WalWriter;
   readonly storage: MemoryStorage;
   readonly node: RawNode;

@@ -1,4 +1,4 @@
-import type { Snapshot } from '../raft/types.js';
+import type { ConfState, Snapshot } from '../raft/types.js';
 import type { MemberParts } from './member-parts.js';
 import type { MembershipChanges } from './membership-changes.js';
 import { DiskSnapshots } from './snapshots/disk-snapshots.js';
@@ -20,6 +20,7 @@ export interface MemberSnapshotsOptions {
     | 'storage'
     | 'logger'
     | 'cluster'
+    | 'following'
     | 'snapshotFiles'
     | 'snapshotIndex'
     | 'settings'
@@ -39,6 +40,7 @@ export interface MemberSnapshotsOptions {
 export class MemberSnapshots {
   readonly #options: MemberSnapshotsOptions;
   readonly #disk: DiskSnapshots;
+  #confState: ConfState | undefined;
 
   constructor(options: MemberSnapshotsOptions) {
     this.#options = options;
@@ -75,7 +77,13 @@ export class MemberSnapshots {
 
   /** Called when the applied index advances. */
   onApplied(index: number): void {
-    const { parts, storageVersion } = this.#options;
+    const { parts, storageVersion, changes } = this.#options;
+    // A new member may run etcd, which cannot apply the entries of a cluster that followed another.
+    const { lastIndex } = parts.following.state;
+    if (changes.confState !== this.#confState && index >= lastIndex) {
+      this.#confState = changes.confState;
+      this.#disk.removeLogUpTo(lastIndex, index);
+    }
     if (storageVersion.follow(parts.cluster, parts.logger)) this.#disk.force();
     this.#disk.onApplied(index);
   }

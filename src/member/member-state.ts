@@ -19,6 +19,7 @@ export class MemberState {
   readonly quota: ReplicatedState['quota'];
   readonly auth: ReplicatedState['auth'];
   readonly authorizer: ReplicatedState['authorizer'];
+  readonly following: ReplicatedState['following'];
   readonly #parts: MemberParts;
   readonly #headers: ResponseHeaderEncoder;
 
@@ -34,6 +35,7 @@ export class MemberState {
     this.quota = parts.quota;
     this.auth = parts.auth;
     this.authorizer = parts.authorizer;
+    this.following = parts.following;
     this.#headers = new ResponseHeaderEncoder(cluster.id, cluster.localMemberId);
   }
 

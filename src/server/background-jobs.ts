@@ -59,7 +59,8 @@ export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] 
       checker: new CorruptionChecker(member, logger.at('corruption/corruption-checker.ts')),
       clock,
       logger,
-      isLeader: () => member.isLeader,
+      // While a following cluster copies anew, its members pass through different histories.
+      isLeader: () => member.isLeader && !member.following.isCopying,
       periodMillis: config.corruptCheckMillis,
       compactHashMillis: config.features.CompactHashCheck ? config.compactHashCheckMillis : 0,
     }),
@@ -74,7 +75,7 @@ export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] 
         clock,
         logger,
         currentRevision: () => member.store.currentRevision,
-        isPaused: () => !member.isLeader,
+        isPaused: () => !member.isLeader || member.following.isCopying,
         compact: (revision) => compact(member, revision),
       }),
     );

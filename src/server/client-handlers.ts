@@ -29,6 +29,7 @@ import {
   memoryShareCheck,
   requireLeaderCheck,
 } from './services/checks.js';
+import type { Following } from './services/following.js';
 import { guardLearner } from './services/learner-guard.js';
 import { LocalTransport } from './services/local-transport.js';
 import type { OpenStreams } from './services/open-streams.js';
@@ -53,6 +54,8 @@ export interface ClientHandlersOptions {
   readonly audit: AuditLog | undefined;
   /** Why writes are refused; undefined if they are not. */
   readonly readOnlyReason: string | undefined;
+  /** Undefined without `--follow`. */
+  readonly following: Following | undefined;
   /** Undefined if tracing is disabled. */
   readonly tracing: Tracing | undefined;
   /** Undefined if profiles are disabled. */
@@ -92,6 +95,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     }),
     watchMetrics: metrics.watch,
     tokens: options.tokens,
+    following: options.following,
     passwordHasher,
     trustsCertificates: config.clientTls.clientCertAuth,
     suspendsOnDefragment: config.features.StopGRPCServiceOnDefrag,

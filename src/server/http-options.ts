@@ -36,7 +36,7 @@ export function httpOptions(
   descriptorLimit: number | undefined,
 ): HttpHandlerOptions {
   return {
-    health: healthSource(member),
+    health: healthSource(member, config.follow !== undefined),
     versions: versionSource(member),
     async metrics() {
       refreshGauges(metrics, member);

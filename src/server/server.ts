@@ -51,6 +51,7 @@ import { OpenStreams } from './services/open-streams.js';
 import { newCallers } from './services/services.js';
 import { Shutdown } from './shutdown.js';
 import { startFields } from './start-fields.js';
+import { startFollowing } from './start-following.js';
 import type { Tracing } from './tracing/tracing.js';
 
 export interface StartServerOptions {
@@ -186,11 +187,13 @@ async function start(setup: Setup): Promise<EtcdServer> {
   });
   // Serve peers before clients, because the member needs its peers to elect a leader and to commit
   // entries.
+  const callersOf = (trustsCertificates: boolean) =>
+    newCallers({ member, tokens, clock, trustsCertificates });
   peerSide.serve({
     member,
     membership,
     versions: versionSource(member, versions),
-    callers: newCallers({ member, tokens, clock, trustsCertificates: false }),
+    callers: callersOf(false),
   });
   member.start();
   // Stop leases from expiring in read-only mode, because an expired lease would delete its keys.
@@ -218,6 +221,8 @@ async function start(setup: Setup): Promise<EtcdServer> {
   });
   await publish(member, { name: config.name, clientUrls }, logger, versions);
   shutdown.throwFailure();
+  const callers = callersOf(config.clientTls.clientCertAuth);
+  const following = await startFollowing({ ...setup, member, callers, directories });
 
   const streams = new OpenStreams();
   const createTransport =
@@ -235,6 +240,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
       membership,
       tokens,
       audit,
+      following,
       readOnlyReason: setup.readOnlyReason,
       tracing: setup.tracing,
       profiles,

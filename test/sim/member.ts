@@ -16,6 +16,7 @@ import type { PeerCalls } from '../../src/member/ports/peer-calls.js';
 import { publish } from '../../src/member/publish.js';
 import { VersionMonitor } from '../../src/member/version-monitor.js';
 import type { RpcMethod } from '../../src/protocol/grpc/transport.js';
+import type { Follower } from '../../src/server/follow/follower.js';
 import { Callers } from '../../src/server/services/callers.js';
 import { kvService } from '../../src/server/services/kv-service.js';
 import { leaseService } from '../../src/server/services/lease-service.js';
@@ -35,7 +36,7 @@ const NAMES: HostResolver = {
   services: async () => [],
 };
 
-const DIRECTORIES = memberDirectories('/data', '');
+export const DIRECTORIES = memberDirectories('/data', '');
 
 /** Settings and objects that all members of a simulated cluster share. */
 export interface SimulationContext {
@@ -55,6 +56,18 @@ export interface SimulationContext {
   /** Called when the process of a member has ended, for any reason. */
   readonly onEnded: (member: SimulatedMember) => void;
   readonly callsOf: (process: SimulatedProcess) => PeerCalls;
+  readonly extensionOf?: (
+    member: SimulatedMember,
+    opened: OpenedMember,
+    callers: Callers,
+  ) => Extension;
+}
+
+/** What a member has beyond the services for keys, leases and watches. */
+export interface Extension {
+  readonly methods: readonly RpcMethod[];
+  /** Runs while the member serves. */
+  readonly follower?: Follower | undefined;
 }
 
 /** The parts of a running member. */
@@ -64,6 +77,7 @@ export interface Life {
   readonly observed: Observed;
   readonly versions: VersionMonitor;
   readonly methods: ReadonlyMap<string, RpcMethod>;
+  readonly follower: Follower | undefined;
   /** Whether the member has published its attributes and is not being stopped. */
   isServing: boolean;
   /** Whether the member is being stopped. */
@@ -170,12 +184,14 @@ export class SimulatedMember {
     const { member, node } = opened;
     const id = member.cluster.localMemberId;
     const versions = new VersionMonitor({ member, logger: silentLogger, downgradeCheckMillis: 0 });
+    const { methods, follower } = this.#services(opened);
     const life: Life = {
       process,
       opened,
       versions,
       observed: { name: process.name, id, node, member },
-      methods: new Map(this.#methods(opened).map((method) => [method.path, method])),
+      methods: new Map(methods.map((method) => [method.path, method])),
+      follower,
       isServing: false,
       isStopping: false,
     };
@@ -191,6 +207,7 @@ export class SimulatedMember {
       if (life.isStopping) return;
       throw error;
     }
+    if (!life.isStopping) follower?.start();
     life.isServing = true;
     this.#context.trace(`${process.name} serves`);
   }
@@ -219,7 +236,8 @@ export class SimulatedMember {
     });
   }
 
-  #methods({ member, watches }: OpenedMember): RpcMethod[] {
+  #services(opened: OpenedMember): Extension {
+    const { member, watches } = opened;
     const { settings, random, watchProgressMillis, fragmentLimitBytes } = this.#context;
     const callers = new Callers({
       auth: member.auth,
@@ -230,7 +248,9 @@ export class SimulatedMember {
       timeoutMillis: member.requestTimeoutMillis,
       trustsCertificates: false,
     });
-    return [
+    const { methods = [], follower } = this.#context.extensionOf?.(this, opened, callers) ?? {};
+    const local = [
+      ...methods,
       ...kvService({
         member,
         callers,
@@ -243,7 +263,7 @@ export class SimulatedMember {
           warningMillis: settings.warningApplyMillis,
         }),
       }),
-      ...leaseService(member, callers),
+      ...leaseService(member, callers, undefined, follower),
       ...watchService({
         hub: watches,
         callers,
@@ -255,6 +275,7 @@ export class SimulatedMember {
         fragmentLimitBytes,
       }),
     ];
+    return { methods: follower?.wrap(local) ?? local, follower };
   }
 
   /** Causes a disk error that the process does not have to survive. */
@@ -297,6 +318,7 @@ export class SimulatedMember {
       if (this.#context.random.integer(2) === 0) await life.opened.member.handOver();
       life.opened.watches.close();
       life.versions.stop();
+      await life.follower?.stop();
       await life.opened.member.stop();
     } catch (error) {
       if (this.#process === process && !this.#mayFail)

@@ -1,5 +1,6 @@
 import { asBuffer } from '../../src/base/bytes.js';
 import type { Random } from '../../src/base/platform/random/random.js';
+import { GrpcCode, RpcError } from '../../src/protocol/proto/errors.js';
 import {
   WatchCreateRequest,
   WatchRequest,
@@ -85,17 +86,27 @@ export class WatchingClient implements WatchHistory {
       if (life.isStopping) stream.close();
       else this.#open(life, stream);
     });
-    for await (const bytes of stream) {
-      await scheduler.sleep(random.float() * READ_MILLIS);
-      // Responses that were in transit when the connection broke are lost.
-      if (life.process.isDead || !this.#take(WatchResponse.decode(bytes))) return;
+    try {
+      for await (const bytes of stream) {
+        await scheduler.sleep(random.float() * READ_MILLIS);
+        // Responses that were in transit when the connection broke are lost.
+        if (life.process.isDead || !this.#take(WatchResponse.decode(bytes))) return;
+      }
+    } catch (error) {
+      // A cluster that follows another ends its watches while it copies.
+      if (life.follower === undefined || !isUnavailable(error)) throw error;
+      await scheduler.sleep(RETRY_MILLIS);
     }
   }
 
   #open(life: Life, stream: LocalStream): void {
     const method = life.methods.get(SERVICES.watch.watch.path);
     if (method === undefined || method.kind === 'unary') throw new Error('no watch service');
-    method.handle(stream);
+    try {
+      method.handle(stream);
+    } catch (error) {
+      stream.end(error);
+    }
     const value = WatchCreateRequest.create({
       key: Buffer.from(this.key, 'latin1'),
       rangeEnd: Buffer.from(this.end, 'latin1'),
@@ -140,4 +151,8 @@ export class WatchingClient implements WatchHistory {
     this.notes.push({ kind: 'event', revision: kv.modRevision, text: eventText(isDelete, shown) });
     this.#next = kv.modRevision + 1;
   }
+}
+
+function isUnavailable(error: unknown): boolean {
+  return error instanceof RpcError && error.code === GrpcCode.Unavailable;
 }

@@ -17,7 +17,7 @@ import { SourceCommand } from '../bases/source-command.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { abortedBySignals } from '../terminal/interruption.js';
-import { readLine } from '../terminal/prompt.js';
+import { agrees } from '../terminal/prompt.js';
 import { WIPE_LINE } from '../terminal/status-line.js';
 import {
   freedBytes,
@@ -103,23 +103,13 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     }
     const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
     await this.write(`\nPlan:\n${list}${leftOutText(state, steps)}`);
-    if (!isWanted && !(await this.#agrees())) {
+    if (!isWanted && !(await agrees(this.terminal, 'Carry out this plan?'))) {
       await this.write('Nothing was changed. --yes carries out the plan.\n');
       return;
     }
     const { failure, freed } = await this.#run(plan, session, false);
     if (failure !== undefined) throw failure;
     await this.write(`Done: the databases are ${humanizeBytes(Math.max(0, freed))} smaller.\n`);
-  }
-
-  /**
-   * Asks for confirmation on a terminal. Returns false if there is no terminal, because nobody
-   * could answer.
-   */
-  async #agrees(): Promise<boolean> {
-    if (!this.terminal.errorIsTerminal) return false;
-    this.terminal.error('Carry out this plan? [y/N] ');
-    return /^y(es)?$/i.test((await readLine(this.terminal.stdin)).trim());
   }
 
   async #run(

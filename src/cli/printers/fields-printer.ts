@@ -20,6 +20,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
+import { followText } from './follow-text.js';
 import { enumName, hexId, leaseId, lines } from './go-text.js';
 import {
   type EndpointHashKv,
@@ -142,6 +143,7 @@ export class FieldsPrinter extends Printer {
         field('Endpoint', quoteGo(endpoint)),
         field('DowngradeTargetVersion', quoteGo(status.downgradeInfo?.targetVersion ?? '')),
         field('DowngradeEnabled', status.downgradeInfo?.enabled ?? false),
+        ...(status.follow ? [field('Follow', quoteGo(followText(status.follow)))] : []),
         '',
       ]),
     );

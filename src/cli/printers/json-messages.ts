@@ -14,6 +14,7 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Rule } from '../auth/access.js';
+import { followRecord } from './follow-text.js';
 import { JsonObject } from './go-json.js';
 import { hexId } from './go-text.js';
 
@@ -147,6 +148,7 @@ export function statusJson(status: StatusResponse): string {
     .string('storageVersion', status.storageVersion)
     .number('dbSizeQuota', status.dbSizeQuota)
     .message('downgradeInfo', status.downgradeInfo, downgradeInfoJson)
+    .message('follow', status.follow, (follow) => JSON.stringify(followRecord(follow)))
     .toString();
 }
 

@@ -1,5 +1,6 @@
 import type { PlainObject } from '../../base/plain-value.js';
 import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { followRecord } from './follow-text.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus } from './printer.js';
 
@@ -42,6 +43,7 @@ export function statusRecord({ endpoint, status }: EndpointStatus): PlainObject 
     errors: status.errors,
     downgrade_target_version: downgradeInfo?.targetVersion ?? '',
     downgrade_enabled: downgradeInfo?.enabled ?? false,
+    ...(status.follow === undefined ? {} : { follow: followRecord(status.follow) }),
   };
 }
 

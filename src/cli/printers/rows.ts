@@ -1,6 +1,7 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
+import { followText } from './follow-text.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus, FileHashKv } from './printer.js';
 
@@ -69,6 +70,8 @@ export function statusRow({ endpoint, status }: EndpointStatus): string[] {
     status.errors.join(', '),
     status.downgradeInfo?.targetVersion ?? '',
     String(status.downgradeInfo?.enabled ?? false),
+    // Only members that run with `--follow` have this column.
+    ...(status.follow === undefined ? [] : [followText(status.follow)]),
   ];
 }
 

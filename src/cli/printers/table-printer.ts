@@ -40,7 +40,10 @@ export class TablePrinter extends Printer {
   }
 
   override endpointStatus(entries: readonly EndpointStatus[]): Buffer {
-    return table(STATUS_COLUMNS, entries.map(statusRow));
+    const follows = entries.some(({ status }) => status.follow !== undefined);
+    const columns = follows ? [...STATUS_COLUMNS, 'FOLLOW'] : STATUS_COLUMNS;
+    const rows = entries.map(statusRow).map((row) => columns.map((_, at) => row[at] ?? ''));
+    return table(columns, rows);
   }
 
   override endpointHashKv(entries: readonly EndpointHashKv[]): Buffer {

@@ -127,3 +127,10 @@ function eraseCharacter(line: number[]): void {
   let last = line.pop();
   while (last !== undefined && (last & 0xc0) === 0x80) last = line.pop();
 }
+
+/** Asks for confirmation. Returns false if there is no terminal, because nobody could answer. */
+export async function agrees(terminal: Terminal, question: string): Promise<boolean> {
+  if (!terminal.errorIsTerminal) return false;
+  terminal.error(`${question} [y/N] `);
+  return /^y(es)?$/i.test((await readLine(terminal.stdin)).trim());
+}

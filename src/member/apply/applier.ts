@@ -8,6 +8,7 @@ import {
   AlarmType,
   type LeaseCheckpointRequest,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Backend } from '../../storage/backend/backend.js';
 import { ONE_KEY } from '../../storage/mvcc/key-range.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
 import type { AlarmStore } from '../alarm/alarm-store.js';
@@ -15,6 +16,8 @@ import { LEASE_GRANT_COST, type Quota } from '../alarm/quota.js';
 import type { AuthStore } from '../auth/auth-store.js';
 import type { Authorizer } from '../auth/authorizer.js';
 import type { Caller } from '../auth/caller.js';
+import { applyFollow, followCost } from '../follow/apply-follow.js';
+import type { FollowStore } from '../follow/follow-store.js';
 import type { Lessor } from '../lease/lessor.js';
 import type { Cluster } from '../membership/cluster.js';
 import { authHandlers } from './auth-handlers.js';
@@ -35,6 +38,7 @@ import type {
 } from './requests.js';
 
 export interface ReplicatedState {
+  readonly backend: Backend;
   readonly store: MvccStore;
   readonly lessor: Lessor;
   readonly alarms: AlarmStore;
@@ -42,7 +46,8 @@ export interface ReplicatedState {
   readonly quota: Quota;
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
-  readonly consistentIndex: Pick<ConsistentIndex, 'beforeEntry'>;
+  readonly following: FollowStore;
+  readonly consistentIndex: Pick<ConsistentIndex, 'beforeEntry' | 'index'>;
 }
 
 type Handlers<Kinds extends AppliedKind> = {
@@ -62,6 +67,16 @@ const STOPPED_BY_CORRUPTION: ReadonlySet<AppliedKind> = new Set([
   'deleteRange',
   'txn',
   'compaction',
+  'leaseGrant',
+  'leaseRevoke',
+  'follow',
+] as const);
+
+/** Kinds of requests that are refused while the keys and leases come from another cluster. */
+const STOPPED_BY_FOLLOWING: ReadonlySet<AppliedKind> = new Set([
+  'put',
+  'deleteRange',
+  'txn',
   'leaseGrant',
   'leaseRevoke',
 ] as const);
@@ -142,9 +157,13 @@ export class Applier {
    * @throws EtcdError if the request is refused
    */
   #check<Kind extends AppliedKind>(kind: Kind, request: RequestOf<Kind>, caller: Caller): boolean {
-    const { alarms, quota, auth, authorizer } = this.#state;
+    const { alarms, quota, auth, authorizer, following } = this.#state;
     if (alarms.has(AlarmType.CORRUPT) && STOPPED_BY_CORRUPTION.has(kind)) {
       throw etcdError('Corrupt');
+    }
+    if (following.isActive) {
+      const isEarly = kind === 'compaction' && following.isCopying;
+      if (isEarly || STOPPED_BY_FOLLOWING.has(kind)) throw etcdError('NotCapable');
     }
     const cost = requestCost(kind, request);
     if (cost > 0 && alarms.has(AlarmType.NOSPACE)) throw etcdError('NoSpace');
@@ -156,6 +175,7 @@ export class Applier {
     deleteRange: (request) => applyDeleteRange(this.#state.store, request),
     txn: (request, isAwaited) => applyTxn(this.#state.store, request, isAwaited),
     leaseRevoke: ({ ID }) => this.#revoke(ID),
+    follow: (request) => applyFollow(this.#state, request),
   };
 
   readonly #ownHandlers: Handlers<Exclude<SmallKind, AuthKind>> = {
@@ -242,6 +262,8 @@ function requestCost<Kind extends AppliedKind>(kind: Kind, request: RequestOf<Ki
       return txnCost(request as RequestOf<'txn'>);
     case 'leaseGrant':
       return LEASE_GRANT_COST;
+    case 'follow':
+      return followCost(request as RequestOf<'follow'>);
     default:
       return 0;
   }

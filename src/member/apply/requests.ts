@@ -1,4 +1,5 @@
 import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
+import { FollowRequest } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { InternalAuthenticateRequest } from '../../protocol/proto/gen/etcdserverpb/raft_internal.js';
 import {
   type AlarmMember,
@@ -137,13 +138,15 @@ export interface AppliedRequests extends AuthRequests {
    * Changes nothing. etcd's tests use this request to create logs that older releases must refuse.
    */
   downgradeVersionTest: { request: DowngradeVersionTestRequest; result: undefined };
+  /** The result is false if the request no longer fits the state, and has no effect. */
+  follow: { request: FollowRequest; result: boolean };
 }
 
 export type AppliedKind = keyof AppliedRequests;
 export type AuthKind = keyof AuthRequests;
 /** Kinds of requests that may change many keys. {@link needsSteps} decides for a given request. */
-export type SteppedKind = 'deleteRange' | 'txn' | 'leaseRevoke';
-export type SmallKind = Exclude<AppliedKind, 'leaseRevoke'>;
+export type SteppedKind = 'deleteRange' | 'txn' | 'leaseRevoke' | 'follow';
+export type SmallKind = Exclude<AppliedKind, 'leaseRevoke' | 'follow'>;
 export type RequestOf<Kind extends AppliedKind> = AppliedRequests[Kind]['request'];
 export type ResultOf<Kind extends AppliedKind> = AppliedRequests[Kind]['result'];
 
@@ -160,6 +163,7 @@ const DECODERS: { readonly [Kind in AppliedKind]: (bytes: Buffer) => RequestOf<K
   clusterMemberAttrSet: (bytes) => ClusterMemberAttrSetRequest.decode(bytes),
   downgradeInfoSet: (bytes) => DowngradeInfoSetRequest.decode(bytes),
   downgradeVersionTest: (bytes) => DowngradeVersionTestRequest.decode(bytes),
+  follow: (bytes) => FollowRequest.decode(bytes),
   authEnable: (bytes) => AuthEnableRequest.decode(bytes),
   authDisable: (bytes) => AuthDisableRequest.decode(bytes),
   authStatus: (bytes) => AuthStatusRequest.decode(bytes),
@@ -198,7 +202,7 @@ export function needsSteps(kind: AppliedKind, request: RequestOf<AppliedKind>): 
     case 'deleteRange':
       return (request as DeleteRangeRequest).rangeEnd.length > 0;
     default:
-      return kind === 'leaseRevoke';
+      return kind === 'leaseRevoke' || kind === 'follow';
   }
 }
 

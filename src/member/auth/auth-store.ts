@@ -30,6 +30,13 @@ const ROOT_PERMISSION: Permission = {
   rangeEnd: Buffer.of(0),
 };
 
+/** All users and roles, in the order of their names. */
+export interface AuthContents {
+  readonly enabled: boolean;
+  readonly users: User[];
+  readonly roles: Role[];
+}
+
 export interface AuthStoreOptions {
   readonly backend: Backend;
   readonly tokens: TokenProvider;
@@ -92,6 +99,27 @@ export class AuthStore {
 
   hasRole(username: string, role: string): boolean {
     return this.#users.get(username)?.row.roles.includes(role) === true;
+  }
+
+  /** Returns all users and roles as they are stored. */
+  contents(): AuthContents {
+    return { enabled: this.#enabled, users: this.#rows.users(), roles: this.#rows.roles() };
+  }
+
+  /** Replaces all users and roles. Tokens end as they would after the single changes. */
+  replace({ enabled, users, roles }: AuthContents): void {
+    const passwords = new Map(users.map(({ name, password }) => [name.toString(), password]));
+    for (const [name, { row }] of this.#users) {
+      if (passwords.get(name)?.equals(row.password) !== true) this.#options.tokens.dropUser(name);
+      this.#rows.deleteUser(name);
+    }
+    for (const name of this.#roles.keys()) this.#rows.deleteRole(name);
+    if (!enabled) this.#options.tokens.clear();
+    for (const user of users) this.#rows.putUser(user);
+    for (const role of roles) this.#rows.putRole(role);
+    this.#rows.putEnabled(enabled);
+    this.#bumpRevision();
+    this.restore();
   }
 
   /**

@@ -50,6 +50,7 @@ export function createMember(
   source.bootstrap(node);
   const watches = new WatchHub({ history: store, clock, metrics: metrics?.watch });
   store.setChangeListener((change) => watches.notify(change));
+  state.following.onRevisionBump = () => watches.resyncAll();
   const member = new LocalMember({
     ...state,
     ...log,

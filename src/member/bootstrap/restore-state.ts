@@ -4,6 +4,7 @@ import { MvccStore } from '../../storage/mvcc/store.js';
 import { AlarmStore } from '../alarm/alarm-store.js';
 import { ConsistentIndex } from '../apply/consistent-index.js';
 import { AuthStore } from '../auth/auth-store.js';
+import { FollowStore } from '../follow/follow-store.js';
 import { minimumLeaseTtlSeconds } from '../lease/lease.js';
 import { Lessor } from '../lease/lessor.js';
 import { Cluster } from '../membership/cluster.js';
@@ -22,6 +23,7 @@ export interface RestoredState {
   readonly store: MvccStore;
   readonly alarms: AlarmStore;
   readonly auth: AuthStore;
+  readonly following: FollowStore;
 }
 
 /**
@@ -63,7 +65,9 @@ export async function restoreState(
   alarms.restore();
   const auth = new AuthStore({ ...options.auth, backend });
   auth.restore();
-  return { backend, cluster, consistentIndex, lessor, store, alarms, auth };
+  const following = new FollowStore(backend, store);
+  following.restore();
+  return { backend, cluster, consistentIndex, lessor, store, alarms, auth, following };
 }
 
 function createLessor(options: OpenMemberOptions, backend: Backend, cluster: Cluster): Lessor {

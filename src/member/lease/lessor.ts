@@ -97,6 +97,11 @@ export class Lessor implements LeaseAttachments {
     return this.#leases.has(id);
   }
 
+  /** Whether the lease exists and has no keys. */
+  isUnused(id: bigint): boolean {
+    return this.#leases.get(id)?.attached.size === 0;
+  }
+
   get attachedKeys(): number {
     return this.#leaseByKey.size;
   }

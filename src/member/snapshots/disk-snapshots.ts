@@ -81,6 +81,11 @@ export class DiskSnapshots {
       });
   }
 
+  /** See {@link LogCompactor.removeUpTo}. */
+  removeLogUpTo(last: number, appliedIndex: number): void {
+    this.#log.removeUpTo(last, appliedIndex);
+  }
+
   /** Waits for the snapshot that is being taken, if any. */
   async settle(): Promise<void> {
     await this.#running;

@@ -64,6 +64,15 @@ export class LogCompactor {
     storage.compact(cut);
   }
 
+  /** Removes the applied entries up to `last`, so that no other member is sent them. */
+  removeUpTo(last: number, appliedIndex: number): void {
+    const { storage, confState } = this.#options;
+    if (last < storage.firstIndex()) return;
+    if (appliedIndex > this.#cutAt) storage.createSnapshot(appliedIndex, confState(), EMPTY_BYTES);
+    this.#cutAt = appliedIndex;
+    storage.compact(last);
+  }
+
   /** Must be called after a snapshot has replaced the log. */
   replaced(index: number): void {
     this.#cutAt = index;

@@ -22,6 +22,7 @@ export interface ReplaceStateParts {
   readonly cluster: Restorable;
   readonly alarms: Restorable;
   readonly auth: Restorable;
+  readonly following: Restorable;
   /**
    * Called in the same turn of the event loop in which the new state replaces the old one. If this
    * callback ran later, watchers could be sent a progress revision before they have received the
@@ -55,6 +56,7 @@ export async function replaceState(
       store.adopt(restorer);
       alarms.restore();
       auth.restore();
+      parts.following.restore();
       onReplaced();
     });
   } finally {

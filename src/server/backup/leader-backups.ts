@@ -66,9 +66,11 @@ export class LeaderBackups {
     let leading: AbortController | undefined;
     let working = Promise.resolve();
     const check = (): void => {
-      if (member.isLeader === (leading !== undefined)) return;
+      // A backup of an unfinished copy would push a good one out.
+      const leads = member.isLeader && !member.following.isCopying;
+      if (leads === (leading !== undefined)) return;
       leading?.abort(new Error('the member no longer leads'));
-      leading = member.isLeader ? new AbortController() : undefined;
+      leading = leads ? new AbortController() : undefined;
       const signal = leading?.signal;
       // Wait for the previous run, which may still be removing its files.
       if (signal !== undefined) working = working.then(() => this.#run(member, signal));

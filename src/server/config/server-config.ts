@@ -18,6 +18,7 @@ import {
   parseFeatureGates,
   resolveFeatureGates,
 } from './feature-gates.js';
+import { type FollowConfig, parseFollow } from './follow-config.js';
 import { type JoinConfig, parseJoin } from './join-config.js';
 import { type LogRotation, parseLogRotation } from './log-rotation.js';
 import type { FlagName, Settings } from './settings.js';
@@ -149,6 +150,8 @@ export interface ServerConfig
   readonly audit: AuditConfig;
   /** Undefined if the member makes no backups. */
   readonly backup: BackupConfig | undefined;
+  /** Undefined without `--follow`. */
+  readonly follow: FollowConfig | undefined;
   /** Undefined if tracing is disabled. */
   readonly tracing: TracingConfig | undefined;
 
@@ -190,6 +193,7 @@ export function buildServerConfig(settings: Settings, logs: DeferredLog[]): Serv
     log: logging(settings),
     audit: parseAudit(settings),
     backup: parseBackup(settings),
+    follow: parseFollow(settings),
     tracing: parseTracing(settings),
     // As in etcd, the log level debug enables the profiles, too.
     enablePprof: settings.get('enable-pprof') || logLevel(settings.get('log-level')) === 'debug',

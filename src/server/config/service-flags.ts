@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { remoteClusterFlags } from './remote-cluster-settings.js';
 import { GATES, LIST, ORIGINS, UNIQUE_LIST } from './value-types.js';
 
 const CTS = 'client-transport-security';
@@ -191,6 +192,17 @@ export const OBSERVING = {
 };
 
 export const FEATURES = {
+  follow: valueFlag(
+    'string',
+    '',
+    'Client endpoints of a cluster whose keys this new cluster copies and serves until "promote".',
+  ),
+  'follow-prefix': valueFlag(
+    'strings',
+    '',
+    'Prefixes of the keys to follow. If not set: all keys.',
+  ),
+  ...remoteClusterFlags('follow'),
   'backup-to': valueFlag(
     'string',
     '',

@@ -24,7 +24,7 @@ type Fields = {
  * not set would silently turn off backups, their encryption or the audit log.
  */
 export function refusesEmpty({ mayBeEmpty, since, kind }: Flag): boolean {
-  return kind === 'string' && !(mayBeEmpty ?? since !== undefined);
+  return (kind === 'string' || kind === 'strings') && !(mayBeEmpty ?? since !== undefined);
 }
 
 export const EMPTY_REFUSAL = 'it must not be empty; give it a value or leave it out';

@@ -23,6 +23,7 @@ const OPERATION_NAMES: Readonly<Record<AppliedKind, string>> = {
   clusterMemberAttrSet: 'ClusterMemberAttrSet',
   downgradeInfoSet: 'DowngradeInfoSet',
   downgradeVersionTest: 'DowngradeVersionTest',
+  follow: 'Follow',
   authEnable: 'AuthEnable',
   authDisable: 'AuthDisable',
   authStatus: 'AuthStatus',

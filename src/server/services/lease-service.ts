@@ -14,6 +14,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from './callers.js';
+import type { Following } from './following.js';
 import { inParts, listMethod } from './list-method.js';
 import { decodeRequest, drained, unaryMethod } from './methods.js';
 import { ReadTurns } from './reads/read-turns.js';
@@ -30,6 +31,7 @@ export function leaseService(
   member: LocalMember,
   callers: Callers,
   writes = new WriteTurns(member),
+  following?: Following,
 ): RpcMethod[] {
   const { lease: definitions } = SERVICES;
   const turns = new ReadTurns(member.clock);
@@ -83,7 +85,7 @@ export function leaseService(
     {
       path: definitions.leaseKeepAlive.path,
       kind: 'bidiStream',
-      handle: (stream) => new KeepAliveStream(member, callers, stream).start(),
+      handle: (stream) => new KeepAliveStream(member, callers, following, stream).start(),
     },
   ];
 }
@@ -95,15 +97,22 @@ export function leaseService(
 class KeepAliveStream {
   readonly #member: LocalMember;
   readonly #callers: Callers;
+  readonly #following: Following | undefined;
   readonly #stream: ServerStream;
   readonly #queue: Buffer[] = [];
   readonly #abort = new AbortController();
   #working = false;
   #halfClosed = false;
 
-  constructor(member: LocalMember, callers: Callers, stream: ServerStream) {
+  constructor(
+    member: LocalMember,
+    callers: Callers,
+    following: Following | undefined,
+    stream: ServerStream,
+  ) {
     this.#member = member;
     this.#callers = callers;
+    this.#following = following;
     this.#stream = stream;
   }
 
@@ -161,6 +170,8 @@ class KeepAliveStream {
   async #renew(ID: bigint): Promise<LeaseKeepAliveResponse> {
     // Like etcd, take the header before the renewal.
     const header = this.#member.header();
+    const atSource = this.#following && (await this.#following.renew(ID, this.#stream.context));
+    if (atSource !== undefined) return { header, ID, TTL: atSource };
     if (this.#callers.enabled) {
       const caller = await this.#callers.known(this.#stream.context);
       this.#member.authorizer.requireLeaseWrite(caller, ID);

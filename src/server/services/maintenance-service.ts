@@ -13,6 +13,7 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from './callers.js';
+import type { Following } from './following.js';
 import { serverStreamMethod, unaryMethod } from './methods.js';
 import type { ServingStatus } from './serving-status.js';
 import { sendSnapshot } from './snapshot-stream.js';
@@ -27,12 +28,13 @@ export function maintenanceService(
   callers: Callers,
   logger: Logger,
   serving: ServingStatus | undefined,
+  following?: Following,
 ): RpcMethod[] {
   const { maintenance: definitions } = SERVICES;
   return [
     unaryMethod(definitions.status, async (_request, context) => {
       await callers.known(context);
-      return status(member);
+      return status(member, following);
     }),
     unaryMethod(definitions.alarm, async (request, context) => {
       const isQuestion = request.action === AlarmRequest_AlarmAction.GET;
@@ -94,7 +96,7 @@ async function defragment(member: LocalMember, logger: Logger): Promise<void> {
   logger.info('finished defragment');
 }
 
-function status(member: LocalMember) {
+function status(member: LocalMember, following: Following | undefined) {
   const size = member.backend.size();
   return {
     header: member.header(),
@@ -112,7 +114,8 @@ function status(member: LocalMember) {
       enabled: member.cluster.downgradeTarget !== undefined,
       targetVersion: member.cluster.downgradeTarget ?? '',
     },
-    errors: statusErrors(member),
+    errors: [...statusErrors(member), ...(following?.errors ?? [])],
+    follow: following?.status,
   };
 }
 

@@ -11,6 +11,7 @@ import { authService } from './auth-service.js';
 import { Callers } from './callers.js';
 import { clusterService } from './cluster-service.js';
 import { electionService } from './election-service.js';
+import type { Following } from './following.js';
 import { healthService } from './health-service.js';
 import { kvService } from './kv-service.js';
 import { leaseService } from './lease-service.js';
@@ -51,6 +52,8 @@ export interface ServicesOptions extends ServiceSettings {
   readonly trustsCertificates: boolean;
   /** Whether the health service reports `NOT_SERVING` during a defragmentation. */
   readonly suspendsOnDefragment?: boolean | undefined;
+  /** Undefined without `--follow`. */
+  readonly following?: Following | undefined;
   /** Wraps the methods to trace their requests; undefined if tracing is disabled. */
   readonly trace?: ((methods: readonly RpcMethod[]) => RpcMethod[]) | undefined;
 }
@@ -64,7 +67,8 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
   const suspended = options.suspendsOnDefragment === true ? serving : undefined;
   const writes = new WriteTurns(member);
   const observer = options.readObserver;
-  const own = streams.track([
+  const { following } = options;
+  const local = [
     ...kvService({ member, callers, maxTxnOps, writes, maxRequestBytes, observer }),
     ...watchService({
       hub: watches,
@@ -77,12 +81,13 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
       fragmentLimitBytes: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
       metrics: options.watchMetrics,
     }),
-    ...leaseService(member, callers, writes),
+    ...leaseService(member, callers, writes, following),
     ...clusterService({ member, membership: options.membership, callers }),
-    ...maintenanceService(member, callers, logger, suspended),
+    ...maintenanceService(member, callers, logger, suspended, following),
     ...authService({ ...options, callers }),
     ...healthService(serving),
-  ]);
+  ];
+  const own = streams.track(following?.wrap(local) ?? local);
   const services = options.trace?.(own) ?? own;
   // The lock and election services call the methods of the other services. Election streams, too,
   // are ended when the server stops.

@@ -25,6 +25,11 @@ export function markFinished(backend: Backend, revision: number): void {
   backend.put('meta', FINISHED, encodeRevisionKey(revision, 0));
 }
 
+export function removeCompactionMarks(backend: Backend): void {
+  backend.delete('meta', SCHEDULED);
+  backend.delete('meta', FINISHED);
+}
+
 function read(backend: Backend, key: Buffer): number | undefined {
   const value = backend.get('meta', key);
   return value === undefined ? undefined : mainRevisionOf(value);

@@ -187,7 +187,7 @@ export class KeyIndex {
   }
 
   /**
-   * Adds a stored row while the index is rebuilt from the backend; see {@link withStoredRow}.
+   * Adds a stored row, when the index is rebuilt or rows are copied; see {@link withStoredRow}.
    * @returns false if the row is a tombstone of a key that is already deleted; the row is then
    *   ignored
    */
@@ -202,6 +202,7 @@ export class KeyIndex {
     }
     if (row.isTombstone && weight === 0) return false;
     tree.replaceAtCursor(restored);
+    this.#outdateRowAtCursor();
     const change = weightOf(restored) - weight;
     if (change !== 0) tree.addWeightAtCursor(change, row.main);
     return true;

@@ -3,10 +3,11 @@ import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Steps } from '../../base/steps.js';
 import { etcdError } from '../../protocol/proto/errors.js';
-import type { Backend } from '../backend/backend.js';
+import type { Backend, Row } from '../backend/backend.js';
 import { readChanges } from './change-log.js';
 import { type CompactionLimits, CompactionQueue } from './compaction.js';
-import { markScheduled, readCompactionMarks } from './compaction-marks.js';
+import { markScheduled, readCompactionMarks, removeCompactionMarks } from './compaction-marks.js';
+import { writeCopiedRows } from './copied-rows.js';
 import { readEventPage } from './event-pages.js';
 import { hashBackend, hashKeyValues } from './hashing.js';
 import { FROM_KEY } from './key-range.js';
@@ -125,6 +126,27 @@ export class MvccStore implements MvccHistory {
     this.#writes = this.#newWriteContext();
     this.#compactions = this.#newQueue();
     this.#adopt(restored);
+  }
+
+  /**
+   * Makes the store empty, at revision 1. The rows stay in the backend: the caller deletes them,
+   * and calls this method again before anything is written.
+   */
+  reset(): void {
+    // The running compaction touches nothing after this call, so there is no need to wait for it.
+    void this.#compactions.stop();
+    removeCompactionMarks(this.#options.backend);
+    this.adopt(this.newRestorer());
+  }
+
+  /** Writes whole revisions of another store with their own numbers, which must be above ours. */
+  writeCopied(rows: readonly Row[]): Steps<void> {
+    return writeCopiedRows(this.#writes, rows);
+  }
+
+  /** Raises the current revision without a change. The caller must make the number durable. */
+  advanceTo(revision: number): void {
+    this.#state.currentRevision = Math.max(this.#state.currentRevision, revision);
   }
 
   /**

@@ -29,6 +29,20 @@ export interface ServerStatus {
   /** 0 if the server does not report its quota, as before etcd 3.6. */
   readonly quotaBytes?: number | undefined;
   readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
+  /** Only for a member that runs with `--follow`. */
+  readonly follow?: FollowFacts | undefined;
+}
+
+/** How far a member has come with the cluster that it follows. */
+export interface FollowFacts {
+  /** copying, following or promoted */
+  readonly phase: string;
+  /** The endpoints of that cluster. */
+  readonly source: string;
+  readonly lagRevisions: number;
+  readonly lagMillis: number;
+  readonly lateWrites: number;
+  readonly problems: readonly string[];
 }
 
 /** Why a server does not answer. */

@@ -12,6 +12,7 @@ import { decodeLoggedRequest } from '../../member/apply/store-request.js';
 import { AuthStore } from '../../member/auth/auth-store.js';
 import { Authorizer } from '../../member/auth/authorizer.js';
 import { noTokens } from '../../member/auth/no-tokens.js';
+import { FollowStore } from '../../member/follow/follow-store.js';
 import { Lessor } from '../../member/lease/lessor.js';
 import { Cluster } from '../../member/membership/cluster.js';
 import { CompactionRequest, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -104,6 +105,8 @@ class Replay {
     const auth = new AuthStore({ backend, tokens: noTokens, hashPlainPassword: () => '' });
     const consistentIndex = new ConsistentIndex(backend);
     const state = {
+      backend,
+      following: new FollowStore(backend, store),
       store,
       lessor,
       auth,

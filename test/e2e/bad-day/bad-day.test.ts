@@ -18,7 +18,15 @@ import {
 import { type RelayOptions, startRelay } from '../../support/tcp-relay.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { TEST_CERTIFICATE, TEST_KEY } from '../../support/test-certificate.js';
-import { type Cluster, OWN_COMMANDS, output, run, startSeeded, writeInputs } from './scene.js';
+import {
+  type Cluster,
+  OWN_COMMANDS,
+  output,
+  run,
+  startFollowerOf,
+  startSeeded,
+  writeInputs,
+} from './scene.js';
 import { type Row, TABLE } from './table.js';
 
 // Most of the time is spent waiting for keepalives. A command that hangs runs into the time limit.
@@ -124,7 +132,10 @@ async function attempt(row: Row, trouble?: RelayOptions | 'refusal'): Promise<Ou
   const isGuarded = isRefused && row.peer === 'cluster';
   const cluster = await startSeeded({ isGuarded });
   const bucket = isRefused ? endpoints.refusingBucket : endpoints.bucket;
-  const target = { cluster: cluster.endpoint, bucket, tls: endpoints.tls, files: '' }[row.peer];
+  const follower = row.follower && (await startFollowerOf(cluster, row.follower, isGuarded));
+  const target = { cluster: (follower ?? cluster).endpoint, bucket, tls: endpoints.tls, files: '' }[
+    row.peer
+  ];
   const relay = await startRelay(target, isRefused ? {} : trouble);
   try {
     const places = await placeholders();
@@ -149,6 +160,7 @@ async function attempt(row: Row, trouble?: RelayOptions | 'refusal'): Promise<Ou
     };
   } finally {
     relay.close();
+    await follower?.stop();
     await cluster.stop();
   }
 }
@@ -167,7 +179,11 @@ function judge(expect: ExpectStatic, row: Row, name: string, bad: Outcome, good?
   const changed = Object.keys({ ...seeded, ...bad.contents }).filter(
     (key) => seeded[key] !== bad.contents[key],
   );
-  const unasked = changed.filter((key) => !row.changes || !key.startsWith(row.changes));
+  // The claim of a promotion stays until its keys are deleted.
+  const asked = [row.changes, row.follower && 'etcdkit/promoted/'];
+  const unasked = changed.filter(
+    (key) => !asked.some((prefix) => prefix && key.startsWith(prefix)),
+  );
   expect.soft(unasked, about).toEqual([]);
   const unsaved = row.saved ? changed.filter((key) => !bad.saved.includes(`"${key}"`)) : [];
   expect.soft(unsaved, about).toEqual([]);

@@ -11,6 +11,7 @@ import { Permission, Permission_Type } from '../../../src/protocol/proto/gen/aut
 import { type StartEtcdOptions, startEtcd } from '../../../src/testing.js';
 import { type CommandResult, sourceDispatcher } from '../../support/run-command.js';
 import { TEST_CERTIFICATE } from '../../support/test-certificate.js';
+import { until } from '../../support/until.js';
 
 const ALL = Buffer.from([0]);
 const DIRECTORY = new URL('../../../src/commands/', import.meta.url);
@@ -122,13 +123,35 @@ export async function startSeeded(options: ClusterOptions = {}): Promise<Cluster
         (error: unknown) => String(error),
       );
       const hash = (value: Uint8Array) => createHash('sha1').update(value).digest('hex');
-      return { history, ...Object.fromEntries(kvs.map(({ key, value }) => [key, hash(value)])) };
+      // The claim of a promotion ends with a random id.
+      const name = (key: Buffer) => `${key}`.replace(/^(etcdkit\/promoted\/).*/, '$1');
+      return {
+        history,
+        ...Object.fromEntries(kvs.map(({ key, value }) => [name(key), hash(value)])),
+      };
     },
     async stop() {
       client.close();
       await etcd.stop();
     },
   };
+}
+
+/** Starts a member that follows the keys below `/app/` of a seeded cluster. */
+export async function startFollowerOf(
+  source: Cluster,
+  phase: 'following' | 'promoted',
+  isGuarded: boolean,
+): Promise<Pick<Cluster, 'endpoint' | 'stop'>> {
+  const login = (flag: string) => (isGuarded ? [`${flag}=root:pw`] : []);
+  const flags = [`--follow=${source.endpoint}`, '--follow-prefix=/app/', ...login('--follow-user')];
+  const etcd = await startEtcd({ flags });
+  await until('the member has a copy', async () => (await fetch(`${etcd.url}/health`)).ok);
+  if (phase === 'promoted') {
+    const patient = ['--dial-timeout=60s', '--command-timeout=60s', ...login('--user')];
+    await output('promote', `--endpoints=${etcd.endpoint}`, '--quiet-time=0s', ...patient);
+  }
+  return etcd;
 }
 
 /**

@@ -13,6 +13,8 @@ export interface Row {
   readonly line: string;
   /** What is behind the link that fails. `files`: there is no link. */
   readonly peer: 'cluster' | 'bucket' | 'tls' | 'files';
+  /** Puts a cluster that follows `/app/` behind the link, in this phase. */
+  readonly follower?: 'following' | 'promoted';
   /** The exit code of success. Default: 0. */
   readonly success?: number;
   /** Whether the command runs until it is stopped, or gives up. */
@@ -87,6 +89,11 @@ export const TABLE: readonly Row[] = [
   }),
   cluster('del', '/app/ --prefix --dry-run'),
   cluster('get', '/app/ --prefix -w=jsonl'),
+  cluster('promote', '--quiet-time=1ms -w=json', {
+    follower: 'following',
+    result: json(({ source_revision }) => source_revision),
+  }),
+  cluster('delete-moved', '--yes -w=json', { follower: 'promoted', changes: '/app/' }),
   cluster('auth can-i', 'alice read /app/10'),
   cluster('wal replay', 'IN/data --to=LINK --speed=max -w=json', {
     changes: '/',

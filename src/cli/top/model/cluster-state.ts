@@ -35,6 +35,9 @@ export interface MemberFigures {
   readonly memoryBytes?: number | undefined;
   /** Response time of the last status request. */
   readonly answerMillis?: number | undefined;
+  /** How far a member that runs with `--follow` is behind its source. */
+  readonly lagRevisions?: number | undefined;
+  readonly lagMillis?: number | undefined;
   /** 99th percentile of the time to write the log to disk. */
   readonly fsyncMillis?: number | undefined;
   /** 99th percentile of the time to write the database to disk. */

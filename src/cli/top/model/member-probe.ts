@@ -173,6 +173,9 @@ function statusFigures(status: StatusResponse, answerMillis: number): MemberFigu
     inUseBytes: status.dbSizeInUse || undefined,
     quotaBytes: status.dbSizeQuota || undefined,
     answerMillis,
+    ...(status.follow === undefined || status.follow.phase === 'promoted'
+      ? {}
+      : { lagRevisions: status.follow.lagRevisions, lagMillis: status.follow.lagMillis }),
   };
 }
 

@@ -6,6 +6,8 @@ import { bytesText, countText, millisText, rateText } from './numbers.js';
 interface Column {
   readonly heading: string;
   readonly isText?: boolean;
+  /** Whether the column concerns a member. Default: it does. */
+  readonly concerns?: (member: MemberState) => boolean;
   readonly cell: (member: MemberState) => string;
 }
 
@@ -16,6 +18,12 @@ const COLUMNS: readonly Column[] = [
     heading: 'ROLE',
     isText: true,
     cell: ({ failure, role }) => (failure === undefined ? role : 'down'),
+  },
+  {
+    heading: 'BEHIND SOURCE',
+    concerns: ({ figures }) => figures.lagMillis !== undefined,
+    cell: ({ figures }) =>
+      `${countText(figures.lagRevisions)} rev ${millisText(figures.lagMillis)}`,
   },
   { heading: 'VERSION', isText: true, cell: ({ figures }) => figures.version ?? '-' },
   { heading: 'DB', cell: ({ figures }) => bytesText(figures.databaseBytes) },
@@ -77,6 +85,7 @@ function memberTable(members: readonly MemberState[], columns: number): Line[] {
   let left = columns;
   const shown: { readonly column: Column; readonly width: number }[] = [];
   for (const column of COLUMNS) {
+    if (column.concerns !== undefined && !members.some(column.concerns)) continue;
     const texts = [column.heading, ...members.map(column.cell)];
     const width = Math.max(...texts.map(textWidth));
     left -= width + (shown.length === 0 ? 0 : GAP);

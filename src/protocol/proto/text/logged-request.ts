@@ -119,6 +119,8 @@ const SHORTENED: Readonly<Record<string, (request: DecodedMessage) => string>> =
   authenticate: nameText,
   auth_user_add: nameText,
   auth_user_change_password: nameText,
+  // Only the kind of request, because its fields hold values and password hashes.
+  follow: ({ values }) => [...values.keys()].join(' '),
 };
 
 function requestText(request: DecodedMessage): string {

@@ -214,7 +214,7 @@ function failureOf(error: unknown): ServerFailure {
 const ALARM = /^memberID:(\d+) +alarm:(NOSPACE|CORRUPT)/;
 
 function statusOf(response: StatusResponse): ServerStatus {
-  const { header, leader } = response;
+  const { header, leader, follow } = response;
   return {
     memberId: hex(header?.memberId ?? 0n),
     clusterId: hex(header?.clusterId ?? 0n),
@@ -229,6 +229,16 @@ function statusOf(response: StatusResponse): ServerStatus {
     alarms: response.errors.flatMap((text) => {
       const [, member = '', kind = ''] = ALARM.exec(text) ?? [];
       return kind === '' ? [] : [{ memberId: hex(BigInt(member)), kind: kind as AlarmKind }];
+    }),
+    ...(follow && {
+      follow: {
+        phase: follow.phase,
+        source: follow.endpoints.join(','),
+        lagRevisions: follow.lagRevisions,
+        lagMillis: follow.lagMillis,
+        lateWrites: follow.lateWrites,
+        problems: response.errors.filter((text) => !ALARM.test(text)),
+      },
     }),
   };
 }

@@ -6,6 +6,7 @@ import { clocks } from './clocks.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { slowDisk } from './disk.js';
+import { laggingCopy, lateWrites } from './following.js';
 import { differentKeys } from './keys.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
@@ -23,9 +24,11 @@ const RULES: readonly Rule[] = [
   removedMembers,
   damagedDirectories,
   differentKeys,
+  lateWrites,
   fullDatabase,
   fullDirectories,
   connection,
+  laggingCopy,
   slowDisk,
   largeReads,
   runawayWatcher,

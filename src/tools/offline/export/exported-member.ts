@@ -1,6 +1,7 @@
 import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import { FollowState, FollowState_Phase } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import {
@@ -9,6 +10,7 @@ import {
 } from '../../../protocol/proto/hot/internal-request.js';
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import type { ConfState } from '../../../storage/conf-state.js';
+import { FOLLOW_STATE_KEY } from '../../../storage/follow-rows.js';
 import type { V2Member, V2Membership } from '../../../storage/snap/v2-store-json.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../storage/wal/reader.js';
 import type { HardState } from '../../../storage/wal/record-types.js';
@@ -47,6 +49,7 @@ export interface MemberSource {
  */
 export async function readExportedMember(source: MemberSource): Promise<ExportedMember> {
   const { fs, logger, walDirectory, snapshot } = source;
+  requireIndependent(snapshot);
   const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
   const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
   // The log can be as large as the database, so load only the data of the entries after `index`.
@@ -89,7 +92,17 @@ const NOT_PORTABLE: ReadonlySet<InternalRequestKind> = new Set([
   'clusterMemberAttrSet',
   'downgradeInfoSet',
   'downgradeVersionTest',
+  'follow',
 ]);
+
+/** etcd would accept writes for keys that the source still owns. */
+function requireIndependent(snapshot: BackendSnapshot): void {
+  const row = snapshot.get('meta', FOLLOW_STATE_KEY);
+  if (row === undefined || FollowState.decode(row).phase === FollowState_Phase.PROMOTED) return;
+  throw new ExportError(
+    'this member follows another cluster, which etcd cannot do; promote it first, or save a snapshot',
+  );
+}
 
 /**
  * Checks that all supported releases can read an entry.

@@ -1,6 +1,7 @@
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/database-rows.js';
+import { isFollowRow } from '../../../storage/follow-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { userKeyOf } from '../keys/key-rows.js';
 
@@ -93,8 +94,10 @@ function restoredMeta(
   peers: readonly RestoredMember[],
   compacted: Buffer | undefined,
 ): Row[] {
+  // The snapshot of a cluster that follows another gives an independent cluster.
+  const kept = meta.filter(([key]) => !isFollowRow(key));
   const rows = new Map<string, Buffer>(
-    meta.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),
+    kept.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),
   );
   rows.set('consistent_index', u64(peers.length));
   rows.set('term', u64(RESTORED_TERM));

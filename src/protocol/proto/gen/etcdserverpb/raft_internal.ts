@@ -5,6 +5,7 @@
 import type { MessageCodec } from "../../wire/message.js";
 import { BinaryReader } from "../../wire/reader.js";
 import { BinaryWriter } from "../../wire/writer.js";
+import { FollowRequest } from "../etcdkitpb/follow.js";
 import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
@@ -108,7 +109,11 @@ export interface InternalRaftRequest {
     | DowngradeInfoSetRequest
     | undefined;
   /** since 3.6 */
-  downgradeVersionTest: DowngradeVersionTestRequest | undefined;
+  downgradeVersionTest:
+    | DowngradeVersionTestRequest
+    | undefined;
+  /** only in etcdkit */
+  follow: FollowRequest | undefined;
 }
 
 function createBaseRequestHeader(): RequestHeader {
@@ -297,6 +302,7 @@ function createBaseInternalRaftRequest(): InternalRaftRequest {
     clusterMemberAttrSet: undefined,
     downgradeInfoSet: undefined,
     downgradeVersionTest: undefined,
+    follow: undefined,
   };
 }
 
@@ -404,6 +410,9 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
     }
     if (message.downgradeVersionTest !== undefined) {
       DowngradeVersionTestRequest.encode(message.downgradeVersionTest, writer.uint32(79202).fork()).join();
+    }
+    if (message.follow !== undefined) {
+      FollowRequest.encode(message.follow, writer.uint32(160002).fork()).join();
     }
     return writer;
   },
@@ -678,6 +687,14 @@ export const InternalRaftRequest: MessageCodec<InternalRaftRequest> = {
           }
 
           message.downgradeVersionTest = DowngradeVersionTestRequest.decode(reader, reader.lengthPrefix());
+          continue;
+        }
+        case 20000: {
+          if (tag !== 160002) {
+            break;
+          }
+
+          message.follow = FollowRequest.decode(reader, reader.lengthPrefix());
           continue;
         }
       }

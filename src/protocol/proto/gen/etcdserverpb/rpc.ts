@@ -443,7 +443,22 @@ export interface StatusResponse {
   /** since 3.6 */
   dbSizeQuota: number;
   /** since 3.6 */
-  downgradeInfo: DowngradeInfo | undefined;
+  downgradeInfo:
+    | DowngradeInfo
+    | undefined;
+  /** only in etcdkit, with `serve --follow` */
+  follow: FollowStatus | undefined;
+}
+
+export interface FollowStatus {
+  /** copying, following or promoted */
+  phase: string;
+  endpoints: string[];
+  prefixes: Buffer[];
+  lagRevisions: number;
+  lagMillis: number;
+  /** Changes of moved keys at the source since the promotion. Only the leader counts them. */
+  lateWrites: number;
 }
 
 export interface DowngradeInfo {
@@ -3893,6 +3908,7 @@ function createBaseStatusResponse(): StatusResponse {
     storageVersion: "",
     dbSizeQuota: 0,
     downgradeInfo: undefined,
+    follow: undefined,
   };
 }
 
@@ -3940,6 +3956,9 @@ export const StatusResponse: MessageCodec<StatusResponse> = {
     }
     if (message.downgradeInfo !== undefined) {
       DowngradeInfo.encode(message.downgradeInfo, writer.uint32(106).fork()).join();
+    }
+    if (message.follow !== undefined) {
+      FollowStatus.encode(message.follow, writer.uint32(160002).fork()).join();
     }
     return writer;
   },
@@ -4054,6 +4073,109 @@ export const StatusResponse: MessageCodec<StatusResponse> = {
           }
 
           message.downgradeInfo = DowngradeInfo.decode(reader, reader.lengthPrefix());
+          continue;
+        }
+        case 20000: {
+          if (tag !== 160002) {
+            break;
+          }
+
+          message.follow = FollowStatus.decode(reader, reader.lengthPrefix());
+          continue;
+        }
+      }
+      reader.skip(tag);
+    }
+    reader.leave(outerEnd);
+    return message;
+  },
+};
+
+function createBaseFollowStatus(): FollowStatus {
+  return { phase: "", endpoints: [], prefixes: [], lagRevisions: 0, lagMillis: 0, lateWrites: 0 };
+}
+
+export const FollowStatus: MessageCodec<FollowStatus> = {
+  create(fields?: Partial<FollowStatus>): FollowStatus {
+    return { ...createBaseFollowStatus(), ...fields };
+  },
+
+  encode(message: FollowStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.phase !== "") {
+      writer.uint32(10).string(message.phase);
+    }
+    for (const v of message.endpoints) {
+      writer.uint32(18).string(v);
+    }
+    for (const v of message.prefixes) {
+      writer.uint32(26).bytes(v);
+    }
+    if (message.lagRevisions !== 0) {
+      writer.uint32(32).int64(message.lagRevisions);
+    }
+    if (message.lagMillis !== 0) {
+      writer.uint32(40).int64(message.lagMillis);
+    }
+    if (message.lateWrites !== 0) {
+      writer.uint32(48).int64(message.lateWrites);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FollowStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const outerEnd = reader.len;
+    const end = reader.enter(length);
+    const message = createBaseFollowStatus();
+    while (reader.pos < end) {
+      const tag = reader.tag();
+      switch (tag >>> 3) {
+        case 1: {
+          if (tag !== 10) {
+            break;
+          }
+
+          message.phase = reader.string();
+          continue;
+        }
+        case 2: {
+          if (tag !== 18) {
+            break;
+          }
+
+          message.endpoints.push(reader.string());
+          continue;
+        }
+        case 3: {
+          if (tag !== 26) {
+            break;
+          }
+
+          message.prefixes.push(reader.bytes());
+          continue;
+        }
+        case 4: {
+          if (tag !== 32) {
+            break;
+          }
+
+          message.lagRevisions = reader.int64Saturated();
+          continue;
+        }
+        case 5: {
+          if (tag !== 40) {
+            break;
+          }
+
+          message.lagMillis = reader.int64Saturated();
+          continue;
+        }
+        case 6: {
+          if (tag !== 48) {
+            break;
+          }
+
+          message.lateWrites = reader.int64Saturated();
           continue;
         }
       }

@@ -1,0 +1,62 @@
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { pause } from '../../base/platform/time/pause.js';
+import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RpcDefinition } from '../../protocol/proto/rpc-definition.js';
+import type { Session } from '../connection/session.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+
+const PROBE_MILLIS = 1000;
+
+/** A member that runs with `--follow`. */
+export interface FollowingClient {
+  readonly status: FollowStatus;
+  /**
+   * Makes a call whose time grows with the data. It has no deadline, but fails when the member
+   * does not answer another request within the command's timeout.
+   */
+  readonly call: <Request, Response>(
+    method: RpcDefinition<Request, Response, 'unary'>,
+    request: Partial<Request>,
+  ) => Promise<Response>;
+}
+
+/**
+ * Connects to the first endpoint that answers.
+ * @throws CommandFailure if that member does not run with `--follow`
+ */
+export async function followingClient(session: Session): Promise<FollowingClient> {
+  const { endpoint, status } = await Promise.any(
+    session.endpoints.map(async (each) => {
+      const { maintenance } = await session.client([each]);
+      return { endpoint: each, status: (await maintenance.status(session.deadline())).follow };
+    }),
+  ).catch((error: AggregateError) => Promise.reject(error.errors[0]));
+  if (status === undefined) {
+    throw new CommandFailure(ExitCode.Error, `${endpoint} does not run with --follow`, {
+      hint: 'Give the endpoints of the cluster that follows, not those of its source.',
+    });
+  }
+  const client = await session.client([endpoint]);
+  return {
+    status,
+    async call(method, request) {
+      const ended = new AbortController();
+      const { signal } = ended;
+      const probe = async (): Promise<never> => {
+        for (;;) {
+          await pause(PROBE_MILLIS, { clock: nodeClock, signal });
+          signal.throwIfAborted();
+          await client.maintenance.status({ ...session.deadline(), signal, expected: 'any' });
+        }
+      };
+      try {
+        return await Promise.race([
+          client.call(method, request, { signal, expected: 'any' }),
+          probe(),
+        ]);
+      } finally {
+        ended.abort();
+      }
+    },
+  };
+}

@@ -1,0 +1,28 @@
+import { shownKey } from '../../base/shown-key.js';
+import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+
+/** Says which keys a member follows, and where. */
+export function followedText({ prefixes, endpoints }: FollowStatus): string {
+  const keys =
+    prefixes.length === 0 ? 'all keys' : prefixes.map((each) => shownKey(each)).join(' ');
+  return `${keys} of ${shownKey(Buffer.from(endpoints.join(' ')))}`;
+}
+
+/** Says how far a member that runs with `--follow` has come. */
+export function followText(status: FollowStatus): string {
+  const { phase, lagRevisions, lagMillis } = status;
+  const text = `${shownKey(Buffer.from(phase))}: ${followedText(status)}`;
+  if (phase === 'promoted') return text;
+  return `${text}; lag ${lagRevisions} revisions / ${(lagMillis / 1000).toFixed(3)} s`;
+}
+
+export function followRecord(status: FollowStatus) {
+  return {
+    phase: status.phase,
+    endpoints: status.endpoints,
+    prefixes: status.prefixes.map((prefix) => prefix.toString('base64')),
+    lag_revisions: status.lagRevisions,
+    lag_millis: status.lagMillis,
+    late_writes: status.lateWrites,
+  };
+}

@@ -1,0 +1,58 @@
+import { boolFlag } from '../base/flags/declaration.js';
+import { noArguments } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { followingClient } from '../cli/cluster/following-client.js';
+import { followedText } from '../cli/printers/follow-text.js';
+import { agrees } from '../cli/terminal/prompt.js';
+import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
+
+const FLAGS = { yes: boolFlag('delete the keys without asking', { short: 'y' }) };
+
+/** `delete-moved`, which only etcdkit has: the last step of a move. */
+export default class DeleteMoved extends ClientCommand<typeof FLAGS> {
+  static override summary =
+    'Deletes, at its former source, the keys that a promoted cluster took over';
+  static override description =
+    'Give it the endpoints of the promoted cluster, whose members must still run with --follow. It counts the keys and, with --yes or after a question on a terminal, deletes them in slices. It refuses if one of them was written at the source after the promotion. It can be repeated after an interruption.';
+  static override usage = 'delete-moved';
+  static override examples = ['<%= config.bin %> delete-moved --endpoints new:2379 --yes'];
+  static override section: Section = 'Cluster maintenance commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    noArguments(input.positionals, 'delete-moved takes no arguments');
+    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const { terminal } = this;
+    await this.withSession(async (session) => {
+      const { call, status } = await followingClient(session);
+      const { keys } = await call(FOLLOW_METHODS.deleteAtSource, { dryRun: true });
+      if (!asJson)
+        terminal.out(`The source still has ${keysText(keys)}: ${followedText(status)}\n`);
+      const isWanted =
+        input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?')));
+      let deleted = 0;
+      try {
+        for (let start = isWanted ? Buffer.alloc(0) : undefined; start !== undefined; ) {
+          const slice = await call(FOLLOW_METHODS.deleteAtSource, { start });
+          deleted += slice.keys;
+          start = slice.next.length === 0 ? undefined : Buffer.from(slice.next);
+        }
+      } catch (error) {
+        terminal.error(
+          `Stopped after at least ${keysText(deleted)}. The command can be repeated.\n`,
+        );
+        throw error;
+      }
+      if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
+      else if (isWanted) terminal.out(`Deleted ${keysText(deleted)} at the source.\n`);
+      else terminal.out('Nothing was changed. --yes deletes them.\n');
+    });
+  }
+}
+
+function keysText(count: number): string {
+  return count === 1 ? '1 key' : `${count} keys`;
+}

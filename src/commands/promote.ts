@@ -1,0 +1,77 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { formatGoMillis } from '../base/go-format.js';
+import { noArguments } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { followingClient } from '../cli/cluster/following-client.js';
+import { badArguments } from '../cli/exit.js';
+import { FOLLOW_METHODS, MAX_QUIET_MILLIS } from '../protocol/proto/follow-methods.js';
+import type { PromoteResponse } from '../protocol/proto/gen/etcdkitpb/follow.js';
+
+const FLAGS = {
+  'quiet-time': valueFlag(
+    'duration',
+    '10s',
+    'how long no other client may have written the keys at the source',
+  ),
+  'source-is-lost': boolFlag(
+    'take over without the source, and raise the revision so that clients list again',
+  ),
+};
+
+/** `promote`, which only etcdkit has: makes a cluster that follows another independent. */
+export default class Promote extends ClientCommand<typeof FLAGS> {
+  static override summary = 'Makes a cluster that runs with --follow independent of its source';
+  static override description =
+    'Compares every key with the source, checks that no other client still writes the keys there, holds writes for a moment, and goes on from the revision of the source. Open watches continue. The source gets one key under etcdkit/promoted/, so that no second cluster takes over the same keys. For a learner, see "member promote".';
+  static override usage = 'promote';
+  static override examples = [
+    '<%= config.bin %> promote --endpoints new:2379',
+    '# After a disaster\n<%= config.bin %> promote --source-is-lost --endpoints standby:2379',
+  ];
+  static override section: Section = 'Cluster maintenance commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    noArguments(
+      input.positionals,
+      'promote takes no arguments; for a learner use "member promote"',
+    );
+    const { 'quiet-time': quiet, 'source-is-lost': sourceIsLost } = input.flags;
+    if (quiet < 0 || quiet > MAX_QUIET_MILLIS) {
+      throw badArguments(`--quiet-time must be from 0s to ${formatGoMillis(MAX_QUIET_MILLIS)}`);
+    }
+    const asJson = this.requireFormat('simple', 'json') === 'json';
+    await this.withSession(async (session) => {
+      const { call } = await followingClient(session);
+      const request = { sourceIsLost, quietMillis: Math.ceil(quiet) };
+      const done = await call(FOLLOW_METHODS.promote, request);
+      this.terminal.out(asJson ? jsonOf(done) : textOf(done, sourceIsLost));
+    });
+  }
+}
+
+function textOf(done: PromoteResponse, sourceIsLost: boolean): string {
+  const { sourceRevision, revision, comparedKeys, heldMillis } = done;
+  if (done.wasPromotedBefore) {
+    return `This cluster is promoted already, with the data up to revision ${sourceRevision} of the source.\n`;
+  }
+  if (sourceIsLost) {
+    return `Promoted with the data up to revision ${sourceRevision} of the source; later writes are not here.\nThe revision is now ${revision}, and earlier ones are compacted, so clients list again.\n`;
+  }
+  const keys = comparedKeys === 1 ? '1 key was' : `${comparedKeys} keys were`;
+  return `Promoted at revision ${sourceRevision} of the source. ${keys} compared, and writes were held for ${heldMillis} ms.\n`;
+}
+
+function jsonOf(done: PromoteResponse): string {
+  const json = {
+    was_promoted_before: done.wasPromotedBefore,
+    source_revision: done.sourceRevision,
+    revision: done.revision,
+    compared_keys: done.comparedKeys,
+    held_ms: done.heldMillis,
+  };
+  return `${JSON.stringify(json)}\n`;
+}

@@ -1,0 +1,136 @@
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { SERVICES } from '../../protocol/proto/services.js';
+import type { Bucket, Row } from '../../storage/backend/backend.js';
+import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { unavailable } from './follow-errors.js';
+import type { FollowParts } from './follow-parts.js';
+
+const HASH_BYTES = 32;
+/** Blocks are collected up to this many bytes for one write. */
+const WRITE_BYTES = 1024 * 1024;
+/** A download that gets no block for this long is given up. */
+const STALL_MILLIS = 60_000;
+const FILE_PREFIX = 'source-';
+
+/** A snapshot of the source in a local file. */
+export interface SourceSnapshot {
+  /** Returns the rows of a bucket in order, some at a time. */
+  rows(bucket: Bucket): AsyncGenerator<Row[]>;
+  get(bucket: Bucket, key: string): Promise<Buffer | undefined>;
+}
+
+/** Downloads a snapshot, checks its hash, passes it to `use`, and removes it. */
+export async function withSourceSnapshot<Result>(
+  parts: FollowParts,
+  signal: AbortSignal,
+  use: (snapshot: SourceSnapshot) => Promise<Result>,
+): Promise<Result> {
+  const { fs, directory, log } = parts;
+  const path = join(directory, `${FILE_PREFIX}${log.newId().toString(16)}.tmp`);
+  try {
+    await writeFile(fs, path, download(parts, signal));
+    const file = await BboltFile.open(fs, path);
+    try {
+      return await use(snapshotOf(file));
+    } finally {
+      await file.close();
+    }
+  } finally {
+    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+  }
+}
+
+/** Removes the snapshots that a killed process has left. */
+export async function removeSourceSnapshots({ fs, directory }: FollowParts): Promise<void> {
+  for (const name of await fs.readDirectory(directory)) {
+    if (name.startsWith(FILE_PREFIX) && name.endsWith('.tmp'))
+      await fs.remove(join(directory, name));
+  }
+}
+
+/** Writes a private file. With `isDurable`, it is on disk afterwards. */
+export async function writeFile(
+  fs: Fs,
+  path: string,
+  blocks: AsyncIterable<Buffer>,
+  isDurable = false,
+): Promise<void> {
+  const file = await fs.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
+  try {
+    let written = 0;
+    let waiting: Buffer[] = [];
+    let bytes = 0;
+    for await (const block of blocks) {
+      waiting.push(block);
+      bytes += block.length;
+      if (bytes < WRITE_BYTES) continue;
+      await file.write(waiting, written);
+      written += bytes;
+      waiting = [];
+      bytes = 0;
+    }
+    if (bytes > 0) await file.write(waiting, written);
+    if (isDurable) await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** The last block of a snapshot is the SHA-256 hash of the others. */
+async function* download(
+  { source, clock }: FollowParts,
+  outer: AbortSignal,
+): AsyncGenerator<Buffer> {
+  const stalled = new AbortController();
+  const abort = (): void => stalled.abort();
+  outer.throwIfAborted();
+  outer.addEventListener('abort', abort);
+  let hasProgress = true;
+  const timer = clock.setPeriodic(STALL_MILLIS, () => {
+    if (!hasProgress) abort();
+    hasProgress = false;
+  });
+  const hash = createHash('sha256');
+  let last: Buffer | undefined;
+  try {
+    const { signal } = stalled;
+    for await (const { blob } of source.caller.serverStream(
+      SERVICES.maintenance.snapshot,
+      {},
+      { signal },
+    )) {
+      hasProgress = true;
+      if (last !== undefined) {
+        hash.update(last);
+        yield last;
+      }
+      last = blob;
+    }
+  } catch (error) {
+    throw source.explain(error);
+  } finally {
+    timer.cancel();
+    outer.removeEventListener('abort', abort);
+  }
+  if (last?.length !== HASH_BYTES || !last.equals(hash.digest())) {
+    throw unavailable('the snapshot of the source does not match its hash');
+  }
+}
+
+function snapshotOf(file: BboltFile): SourceSnapshot {
+  return {
+    async *rows(name) {
+      const bucket = await file.bucket(name);
+      if (bucket === undefined) return;
+      for await (const elements of file.rows(bucket)) {
+        yield elements.map(({ key, value }): Row => [key, value]);
+      }
+    },
+    async get(name, key) {
+      const bucket = await file.bucket(name);
+      return bucket && file.get(bucket, Buffer.from(key));
+    },
+  };
+}

@@ -1,0 +1,56 @@
+import { keyText } from '../../base/bytes.js';
+import type { Steps } from '../../base/steps.js';
+import { createRevisionOf, leaseOf, versionOf } from '../../protocol/proto/hot/key-value.js';
+import type { Row } from '../backend/backend.js';
+import { eventOf } from './change-log.js';
+import { mainRevisionOf, subRevisionOf } from './revision-key.js';
+import type { MvccEvent } from './types.js';
+import type { WriteContext } from './write-transaction.js';
+
+const ROWS_PER_STEP = 64;
+
+/**
+ * Appends rows of another store's bucket `key`, unchanged. They come in the order of their
+ * revisions, which may have gaps. Each revision becomes visible as a whole. The leases that the
+ * rows name must exist.
+ */
+export function* writeCopiedRows(context: WriteContext, rows: readonly Row[]): Steps<void> {
+  const { state } = context;
+  let events: MvccEvent[] = [];
+  for (const [position, row] of rows.entries()) {
+    const revision = mainRevisionOf(row[0]);
+    if (revision <= state.currentRevision) throw new Error(`revision ${revision} is copied twice`);
+    state.isWriting = true;
+    events.push(writeRow(context, row, revision));
+    const next = rows[position + 1];
+    if (next === undefined || mainRevisionOf(next[0]) !== revision) {
+      state.isWriting = false;
+      state.currentRevision = revision;
+      context.onChange({ revision, events });
+      events = [];
+    }
+    if (position % ROWS_PER_STEP === ROWS_PER_STEP - 1) yield;
+  }
+}
+
+function writeRow({ state, leases, metrics }: WriteContext, row: Row, main: number): MvccEvent {
+  const [rowKey, value] = row;
+  const event = eventOf(row, main);
+  const { key, isDelete } = event;
+  state.index.restore(key, {
+    main,
+    sub: subRevisionOf(rowKey),
+    isTombstone: isDelete,
+    created: createRevisionOf(value),
+    version: versionOf(value),
+  });
+  state.backend.put('key', keyText(rowKey), value);
+  (isDelete ? metrics.deletes : metrics.puts).inc();
+  const before = leases.leaseOf(key);
+  const lease = leaseOf(value);
+  if (before !== lease) {
+    if (before !== 0n) leases.detach(before, key);
+    if (lease !== 0n) leases.attach(lease, key);
+  }
+  return event;
+}
