@@ -13,6 +13,7 @@ import {
 } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
 import { contentDiff } from '../cli/keys/change-text.js';
@@ -22,19 +23,28 @@ import {
   recordFields,
   recordText,
 } from '../cli/keys/key-records.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
+import {
+  nothingSelected,
+  requireKnownKinds,
+  SELECTION_FLAGS,
+  selectionOf,
+  selectionScope,
+} from '../cli/kubernetes/selection-flags.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../tools/backup/segments/recovery-plan.js';
+import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
+import type { Selection } from '../tools/kubernetes/object-selector.js';
 import { prefixRange } from '../tools/sources/source.js';
-import type { ContentDifference } from '../tools/sources/source-diff.js';
+import type { ContentDifference, SourceState } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
   summary: boolFlag('show only one line for each key, without values'),
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
-  'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...SELECTION_FLAGS,
+  ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
 };
 
@@ -59,6 +69,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   static override examples = [
     '# What changed since revision 1200\n<%= config.bin %> diff 1200 --prefix /app/',
     '# What a backup has that the cluster has not\n<%= config.bin %> diff backup.db --summary',
+    '# Kubernetes objects\n<%= config.bin %> diff backup.db --namespace shop --kind deploy,svc',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -84,7 +95,10 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     format: RecordFormat | undefined,
   ): Promise<boolean> {
     const { sourceDifferences } = await import('../tools/sources/source-diff.js');
-    const range = prefixRange(argumentBytes(flags.prefix));
+    const prefix = argumentBytes(flags.prefix);
+    const selection = selectionOf(flags);
+    const range = selection === undefined ? prefixRange(prefix) : selectionScope(selection);
+    const decoding = await decodeOptions(flags);
     const options = { terminal: this.terminal, flags, format: this.format, readsRevisions: true };
     const [older, newer] = [left, right].map(({ name, state }) => {
       if (name !== undefined) return namedSource(name, { ...options, state });
@@ -104,12 +118,16 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       const before = await this.stateOf(first, left.state.revision);
       const after = await this.stateOf(second, right.state.revision);
       const compared = { comparesRevisions: flags.revisions };
-      for await (const batch of sourceDifferences(before, after, range, compared)) {
+      const batches =
+        selection === undefined
+          ? sourceDifferences(before, after, range, compared)
+          : objectDifferences([before, after], selection, prefix, { ...compared, ...decoding });
+      for await (const batch of batches) {
         for (const difference of batch) counts[difference.kind]++;
         const lines = batch.map((each) =>
           format === undefined
-            ? textOf(each, flags, colours)
-            : differenceRecord(each, format, flags['show-secrets']),
+            ? textOf(each, flags.summary, decoding, colours)
+            : differenceRecord(each, format, decoding),
         );
         await this.write(lines.join(''));
       }
@@ -121,7 +139,34 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     else if (flags.summary) {
       await this.write(`${added} added, ${removed} removed, ${changed} changed\n`);
     }
+    requireDecrypted(decoding);
     return added + removed + changed > 0;
+  }
+}
+
+/**
+ * Yields the differences of the selected objects whose keys begin with `prefix`.
+ * @throws CommandFailure if neither state has a selected object
+ */
+async function* objectDifferences(
+  [before, after]: readonly [SourceState, SourceState],
+  selection: Selection,
+  prefix: Buffer,
+  options: DecodeOptions & { readonly comparesRevisions: boolean },
+): AsyncGenerator<ContentDifference[]> {
+  const { sourceDifferences } = await import('../tools/sources/source-diff.js');
+  const { hasSelected, selectKeys } = await import('../tools/sources/selected-objects.js');
+  const keys = await selectKeys([before, after], selection, options);
+  requireKnownKinds(keys);
+  if (!(await hasSelected(before, keys)) && !(await hasSelected(after, keys))) {
+    throw nothingSelected(keys.selector, 'in either state');
+  }
+  const isWanted = ({ key }: ContentDifference) =>
+    keys.selector.matches(key) && key.subarray(0, prefix.length).equals(prefix);
+  for (const range of keys.ranges) {
+    for await (const batch of sourceDifferences(before, after, range, options)) {
+      yield batch.filter(isWanted);
+    }
   }
 }
 
@@ -154,18 +199,17 @@ function coloured(line: string, { green, red, yellow, cyan }: Colours): string {
 
 function textOf(
   difference: ContentDifference,
-  flags: FlagValues<typeof FLAGS>,
+  isSummary: boolean,
+  decoding: DecodeOptions,
   colours: Colours,
 ): string {
   const { kind, before, after } = difference;
   const key = shownKey(difference.key);
   const facts = [before, after].flatMap((keyValue) => (keyValue ? [factsOf(keyValue)] : []));
-  if (flags.summary) {
-    return `${coloured(`${SIGNS[kind]} ${key} (${facts.join(' -> ')})`, colours)}\n`;
-  }
+  if (isSummary) return `${coloured(`${SIGNS[kind]} ${key} (${facts.join(' -> ')})`, colours)}\n`;
   const nameOf = (keyValue: KeyValue | undefined) =>
     keyValue === undefined ? '/dev/null' : `${key}\t${factsOf(keyValue)}`;
-  const lines = contentDiff(before, after, flags['show-secrets']);
+  const lines = contentDiff(before, after, decoding);
   const names = colours.bold(`--- ${nameOf(before)}\n+++ ${nameOf(after)}`);
   return `${[names, ...lines.map((line) => coloured(line, colours))].join('\n')}\n`;
 }
@@ -178,11 +222,11 @@ function factsOf({ modRevision, version, value, lease }: KeyValue): string {
 function differenceRecord(
   difference: ContentDifference,
   format: RecordFormat,
-  showSecrets: boolean,
+  decoding: DecodeOptions,
 ): string {
   const { kind, before, after } = difference;
   const sideOf = (keyValue: KeyValue): PlainObject => {
-    const fields = recordFields(keyValue, format, showSecrets);
+    const fields = recordFields(keyValue, format, decoding);
     return plainObject(fields.filter(([name]) => !name.startsWith('key')));
   };
   const named = before ?? after;

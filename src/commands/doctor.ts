@@ -48,7 +48,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     }
     await this.withSession(async (session) => {
       const directories = await this.#examineDirectories(paths);
-      const asksCluster = positionals.length === 0 || given.has('endpoints');
+      const asksCluster =
+        positionals.length === 0 ||
+        ['endpoints', 'kubeadm', 'static-pod'].some((name) => given.has(name));
       if (asksCluster) endpoints.push(...session.endpoints);
       const facts = await this.#examine(session, endpoints, directories);
       if (flags.bundle !== '') {

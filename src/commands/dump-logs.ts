@@ -5,13 +5,13 @@ import type { Invocation } from '../cli/bases/base-command.js';
 import { DatabaseCommand } from '../cli/bases/database-command.js';
 import { logLine } from '../cli/catalog/go-log.js';
 import { PROGRAMS, type ProgramName, type Section } from '../cli/catalog/programs.js';
+import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { EntryDump, type EntryText } from '../cli/logs/entry-dump.js';
 import { entryJson, entryRow } from '../cli/logs/entry-rows.js';
 import { logFailure } from '../cli/logs/log-failure.js';
 import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js';
 import { dumpRaw } from '../cli/logs/raw-dump.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
 import { ENTRY_TYPES, entryFilter } from '../tools/offline/logs/decode-entry.js';
 import { KeptSegments, walDirectoryOf } from '../tools/offline/logs/log-directory.js';
@@ -41,7 +41,7 @@ const FLAGS = {
     'program that explains entries: it reads each as a line of hexadecimal digits, and answers with one line',
   ),
   raw: boolFlag('print the records as they are stored, not the entries'),
-  'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...DECODE_FLAGS,
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -94,6 +94,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     } finally {
       await files.close();
     }
+    requireDecrypted(await decodeOptions(flags));
   }
 
   /** @throws CommandFailure, WalError, SnapshotLoadError, ErrnoException */
@@ -155,10 +156,7 @@ interface EntryParts {
 }
 
 /** @throws CommandFailure if the format cannot include the output of a decoder */
-async function entryParts(
-  format: OutputFormat,
-  flags: Pick<Input['flags'], 'show-secrets' | 'stream-decoder'>,
-): Promise<EntryParts> {
+async function entryParts(format: OutputFormat, flags: Input['flags']): Promise<EntryParts> {
   if (format === 'simple') return { asJson: false, entryText: entryRow, jsonText: undefined };
   if (format === 'json') {
     const entryText: EntryText = (entry, content) => entryJson(entry, content).toString();
@@ -169,16 +167,16 @@ async function entryParts(
     throw new CommandFailure(ExitCode.Error, text);
   }
   const documents = await import('../cli/logs/entry-documents.js');
-  const showSecrets = flags['show-secrets'];
+  const decoding = await decodeOptions(flags);
   return format === 'yaml'
     ? {
         asJson: false,
-        entryText: documents.yamlEntryText(showSecrets),
+        entryText: documents.yamlEntryText(decoding),
         jsonText: (json) => `${documents.jsonDocument(json)}\n`,
       }
     : {
         asJson: false,
-        entryText: documents.kubernetesEntryText(showSecrets),
+        entryText: documents.kubernetesEntryText(decoding),
         jsonText: () => '',
       };
 }

@@ -1,6 +1,7 @@
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
 import type { Section } from '../cli/catalog/programs.js';
+import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/kv/get.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
@@ -45,6 +46,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
         keysOnly: flags['keys-only'],
       };
       this.terminal.out(printer.get(response, parts));
+      requireDecrypted(await decodeOptions(flags));
     });
   }
 }

@@ -1,3 +1,5 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import type { Flags } from '../base/flags/declaration.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
@@ -13,11 +15,15 @@ import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.
 import type { HistorySources, SourcePart } from '../cli/backup/stored-history.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import type { DeletionReport } from '../cli/history/deletion-report.js';
+import type { ObjectHistory } from '../cli/history/object-history.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
+import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
+import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
 import type { KeyChange } from '../tools/sources/key-history.js';
 import {
@@ -36,7 +42,8 @@ const FLAGS = {
   }),
   limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
   summary: boolFlag('show only one line for each change, without values'),
-  'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...SELECTION_FLAGS,
+  ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
 };
 
@@ -48,6 +55,14 @@ interface Gap {
   readonly to: number;
   /** Whether the single key existed before these revisions, and not after them. */
   readonly hasDeletion: boolean;
+}
+
+/** The keys whose changes are shown. */
+interface Wanted {
+  readonly range: SourceRange;
+  readonly isMany: boolean;
+  /** Set if Kubernetes objects are selected. */
+  readonly objects: ObjectHistory | undefined;
 }
 
 /** What has been read so far. */
@@ -66,58 +81,69 @@ interface Reading {
 export default class History extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
-    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted.';
+    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted. --namespace, --kind and --name select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
   static override usage = 'history [options] <key> [snapshot, backups, data dir or endpoint]';
   static override examples = [
     '<%= config.bin %> history /app/settings',
     '<%= config.bin %> history /app/ --prefix --summary backup.db',
+    '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
-  static override argumentMayBeEmpty = (index: number): boolean => index === 0;
+  static override argumentMayBeEmpty = (
+    index: number,
+    { flags, given }: ParsedArguments<Flags>,
+  ): boolean =>
+    index === 0 &&
+    (flags.prefix === true || !Object.keys(SELECTION_FLAGS).some((name) => given.has(name)));
 
-  protected override async execute({
-    flags,
-    positionals,
-  }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [key, argument] = positionals;
-    if (key === undefined || positionals.length > 2) {
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, positionals } = input;
+    const selection = selectionOf(flags);
+    const hasKey = selection === undefined || flags.prefix;
+    const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
+    if (key === undefined || surplus !== undefined) {
       throw badArguments(
-        'history needs a key and an optional snapshot, data directory or endpoint',
+        hasKey
+          ? 'history needs a key and an optional snapshot, data directory or endpoint'
+          : 'with --namespace, --kind or --name, history takes no key, only an optional source',
       );
     }
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const range = keyRange(key, undefined, { prefix: flags.prefix, 'from-key': false });
+    const isMany = flags.prefix || selection !== undefined;
+    const range = keyRange(key, undefined, { prefix: isMany, 'from-key': false });
     const { name, first } = sourceAndStart(flags, argument);
     const state = chosenState(flags, Number(flags['end-rev']));
+    const decoding = await decodeOptions(flags);
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
     const { parts, compacted, problems } = await partsOf(name, first, options);
-    const reading: Reading = {
-      count: 0,
-      latest: [],
-      exists: false,
-      compacted,
-      gaps: [],
-    };
-    const lineOf = lineWriter(flags, recordFormat);
+    const reading: Reading = { count: 0, latest: [], exists: false, compacted, gaps: [] };
+    const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
+    let objects: ObjectHistory | undefined;
+    if (selection !== undefined) {
+      const { ObjectHistory } = await import('../cli/history/object-history.js');
+      objects = new ObjectHistory(selection, argumentBytes(key), decoding);
+    }
+    const scope = selection === undefined ? range : selectionScope(selection);
     for (const part of parts) {
-      await this.withSources([part.source], range, async ([source]) => {
+      await this.withSources([part.source], scope, async ([source]) => {
         if (source === undefined) return;
         const revisions = await source.revisions();
         const last = Math.min(part.to ?? revisions.current, revisions.current);
-        const found = changesOf(source, revisions, { ...part, range }, flags.prefix, reading);
+        const found = changesOf(source, revisions, { ...part, range, isMany, objects }, reading);
         // Log entries are matched to the changes of a single key, working backwards from the latest
         // change. This works only if the list is not truncated by `--end-rev`.
-        const isWhole = !flags.prefix && part.to === undefined;
+        const isWhole = !isMany && part.to === undefined;
         const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
         await this.#show(changes, Number(flags.limit), lineOf, reading);
         if (part === parts.at(-1)) {
           for (const change of reading.latest) await this.write(lineOf(change));
-          await this.write(endText(reading, last, recordFormat));
+          const deletions = await objects?.deletions(input, name, isLatest(state));
+          await this.write(endText(reading, last, recordFormat, deletions));
           const isWholeHistory = first === 0 && isLatest(state);
-          if (reading.count === 0 && !flags.prefix && isWholeHistory && format === 'simple') {
+          if (reading.count === 0 && !isMany && isWholeHistory && format === 'simple') {
             this.terminal.error('--prefix shows all keys that begin with this one\n');
           }
         }
@@ -128,6 +154,8 @@ export default class History extends SourceCommand<typeof FLAGS> {
       const hint = 'What is shown may be incomplete.';
       throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
     }
+    objects?.requireMatch(name ?? 'the cluster', reading.compacted ?? 0);
+    requireDecrypted(decoding);
   }
 
   /** Adds who made each change, and when, if the source has a log. */
@@ -210,8 +238,7 @@ async function partsOf(
 async function* changesOf(
   source: KeySource,
   revisions: SourceRevisions,
-  { range, from, to }: SourcePart & { readonly range: SourceRange },
-  isPrefix: boolean,
+  { range, from, to, isMany, objects }: SourcePart & Wanted,
   reading: Reading,
 ): AsyncGenerator<readonly KeyChange[]> {
   const { keyHistory } = await import('../tools/sources/key-history.js');
@@ -219,34 +246,36 @@ async function* changesOf(
   reading.compacted ??= compacted;
   const firstKnown = Math.max(from, reading.compacted + 1);
   if (compacted > 0 && from <= compacted) {
-    const keyValue = isPrefix ? undefined : await keyAt(source, range.key, compacted);
+    const keyValue = isMany ? undefined : await keyAt(source, range.key, compacted);
     const last = Math.min(compacted, to ?? compacted);
-    const hasDeletion = !isPrefix && reading.exists && keyValue === undefined && last === compacted;
+    const hasDeletion = !isMany && reading.exists && keyValue === undefined && last === compacted;
     if (firstKnown <= last) reading.gaps.push({ from: firstKnown, to: last, hasDeletion });
     reading.exists = keyValue !== undefined;
     const { modRevision = 0 } = keyValue ?? {};
     const isWanted = modRevision >= from && modRevision <= last;
     if (keyValue && isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
   }
-  yield* keyHistory(source, { range, from: Math.max(from, compacted + 1), to }, revisions);
+  const request = { range, from: Math.max(from, compacted + 1), to };
+  yield* objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
 }
 
 function lineWriter(
+  options: DecodeOptions & { readonly showsKey: boolean },
   flags: Values,
   format: RecordFormat | undefined,
 ): (change: OriginalChange) => string {
-  const showSecrets = flags['show-secrets'];
-  const options = { showsKey: flags.prefix, showsValues: !flags.summary, showSecrets };
+  const textOptions = { ...options, showsValues: !flags.summary };
   return (change) =>
     format === undefined
-      ? `${changeText(change, options)}\n`
-      : changeRecord(change, format, showSecrets);
+      ? `${changeText(change, textOptions)}\n`
+      : changeRecord(change, format, options);
 }
 
 function endText(
   { count, compacted = 0, gaps }: Reading,
   revision: number,
   format: RecordFormat | undefined,
+  deletions: readonly DeletionReport[] = [],
 ): string {
   if (format !== undefined) {
     const missing = gaps.map(({ from, to, hasDeletion }) =>
@@ -256,11 +285,14 @@ function endText(
         ...(hasDeletion ? [['deleted', true] as const] : []),
       ]),
     );
-    const summary = { changes: count, revision, compacted };
-    return recordText(
-      { summary: gaps.length === 0 ? summary : { ...summary, gaps: missing } },
-      format,
-    );
+    const summary = {
+      changes: count,
+      revision,
+      compacted,
+      ...(gaps.length > 0 && { gaps: missing }),
+      ...(deletions.length > 0 && { deleted_namespaces: deletions.map(({ record }) => record) }),
+    };
+    return recordText({ summary }, format);
   }
   const gapLines = gaps.map(({ from, to, hasDeletion }) => {
     const which = from === to ? `revision ${from} is` : `revisions ${from} to ${to} are`;
@@ -268,5 +300,6 @@ function endText(
   });
   const changes = count === 0 ? 'no changes' : `${count} ${count === 1 ? 'change' : 'changes'}`;
   const gone = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
-  return `${gapLines.join('')}${changes} up to revision ${revision}${gone}\n`;
+  const namespaces = deletions.map(({ text }) => text).join('');
+  return `${gapLines.join('')}${changes} up to revision ${revision}${gone}\n${namespaces}`;
 }

@@ -8,8 +8,8 @@ import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
+import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import { undoneBySignals } from '../cli/terminal/interruption.js';
 import type { Terminal } from '../cli/terminal/terminal.js';
 import type { App } from '../cli/top/app.js';
@@ -27,7 +27,7 @@ const FLAGS = {
     mayBeEmpty: true,
   }),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
-  'show-secrets': ENCODING_FLAGS['show-secrets'],
+  ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
 };
 
@@ -114,7 +114,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
         await this.#printKeys(source, flags);
       } else {
         const { ListingPage } = await import('../cli/top/listing-page.js');
-        const context = this.#listingContext(app, source, flags, () => progress);
+        const context = await this.#listingContext(app, source, flags, () => progress);
         await this.#run(app, [new ListingPage(context, latin1(flags.prefix))]);
         this.#isFullScreen = false;
       }
@@ -151,7 +151,13 @@ export default class Top extends SourceCommand<typeof FLAGS> {
         if (app !== undefined) {
           const { ClusterPage } = await import('../cli/top/cluster-page.js');
           const { ListingPage } = await import('../cli/top/listing-page.js');
-          const context = this.#listingContext(app, source, flags, () => undefined, client.watch);
+          const context = await this.#listingContext(
+            app,
+            source,
+            flags,
+            () => undefined,
+            client.watch,
+          );
           const pageOf = (prefix: string) => new ListingPage(context, prefix);
           const browse = (prefix: string) => app.open(pageOf(prefix));
           const pages: Page[] = [new ClusterPage({ monitor, navigation: app, browse })];
@@ -206,16 +212,16 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     await undoneBySignals((signal) => app.run(pages, signal));
   }
 
-  #listingContext(
+  async #listingContext(
     navigation: Navigation,
     source: KeySource,
     flags: Values,
     progress: () => string | undefined,
     watches?: WatchClient,
-  ): ListingContext {
-    const showSecrets = flags['show-secrets'];
+  ): Promise<ListingContext> {
+    const decoding = await decodeOptions(flags);
     const separator = latin1(flags.separator);
-    return { navigation, source, watches, showSecrets, separator, progress };
+    return { navigation, source, watches, ...decoding, separator, progress };
   }
 
   async #printKeys(source: KeySource, flags: Values): Promise<void> {

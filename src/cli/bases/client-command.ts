@@ -5,6 +5,7 @@ import type { Client } from '../../client/client.js';
 import { diagnosisText } from '../../client/diagnosis.js';
 import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
 import { callFailure, Session } from '../connection/session.js';
+import { decodeOptions } from '../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { createPrinter } from '../printers/create-printer.js';
 import { byteOptions } from '../printers/encoding-flags.js';
@@ -66,8 +67,9 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
     try {
       // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
       const format = outputFormat(session.flags['write-out']);
+      const decoding = await decodeOptions(flags);
       const options = {
-        bytes: byteOptions(session.values, given, format),
+        bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,
       };
       await work(session, await createPrinter(format, session.flags.hex, options));

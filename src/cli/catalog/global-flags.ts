@@ -72,6 +72,15 @@ export const GLOBAL_FLAGS = {
     { short: 'd' },
   ),
   'discovery-srv-name': valueFlag('string', '', 'suffix of the service name in SRV records'),
+  kubeadm: boolFlag(
+    'take endpoints and certificates from the static pods in /etc/kubernetes/manifests',
+  ),
+  'static-pod': valueFlag(
+    'string',
+    '',
+    'like --kubeadm, with this manifest of etcd or kube-apiserver, or this directory',
+    { mayBeEmpty: false },
+  ),
 };
 
 /** Flags that every command of etcdutl accepts. */

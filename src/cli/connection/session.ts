@@ -72,6 +72,10 @@ export class Session {
     applyEnvironment(terminal.environment, target, logger, options.ownVariables);
     // The flags are declared in GLOBAL_FLAGS, so the values have these types.
     const flags = values as unknown as GlobalValues;
+    if (flags.kubeadm || given.has('static-pod')) {
+      const { applyStaticPod } = await import('./static-pod.js');
+      await applyStaticPod(target, given.has('static-pod') ? flags['static-pod'] : undefined);
+    }
     if (flags.debug) terminal.error(debugLines(values, options.inheritedFlags));
     const discovery = await discover(flags, terminal);
     const tls = await clientTls(flags, given, discovery.serverName);

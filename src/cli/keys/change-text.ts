@@ -1,5 +1,6 @@
 import { plainObject } from '../../base/plain-value.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import type { RequestOrigin } from '../../tools/sources/logged-writes.js';
 import { leaseId } from '../printers/go-text.js';
@@ -10,12 +11,11 @@ import { type RecordFormat, recordFields, recordText } from './key-records.js';
 
 const INDENT = '    ';
 
-export interface ChangeTextOptions {
+export interface ChangeTextOptions extends DecodeOptions {
   /** Whether to print the key, which is needed when changes of several keys are shown. */
   readonly showsKey: boolean;
   /** Whether the values are shown. */
   readonly showsValues: boolean;
-  readonly showSecrets: boolean;
 }
 
 /** Describes a change of a key in one line, followed by lines that show its value. */
@@ -37,7 +37,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   const heading = `revision ${modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
   const after = isDelete ? undefined : keyValue;
-  const lines = contentDiff(previous, after, options.showSecrets);
+  const lines = contentDiff(previous, after, options);
   // Omit the hunk header if there is only one hunk and it begins at the first line.
   const isFirst = /^@@ -[01],\d+ \+[01],/.test(lines[0] ?? '');
   const hasOne = lines.findLastIndex((line) => line.startsWith('@@')) === 0;
@@ -48,10 +48,10 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
 export function contentDiff(
   before: KeyValue | undefined,
   after: KeyValue | undefined,
-  showSecrets: boolean,
+  decoding: DecodeOptions,
 ): string[] {
   const textOf = (keyValue: KeyValue | undefined) =>
-    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { showSecrets });
+    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', decoding);
   const lines = valueDiff(textOf(before), textOf(after));
   const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
   return isHidden ? ['the value changed in parts that are not shown'] : lines;
@@ -61,14 +61,14 @@ export function contentDiff(
 export function changeRecord(
   change: OriginalChange,
   format: RecordFormat,
-  showSecrets: boolean,
+  decoding: DecodeOptions,
 ): string {
   const { isDelete, keyValue, previous, origin } = change;
   const before =
-    previous && recordFields(previous, format, showSecrets).filter(([name]) => !isKey(name));
+    previous && recordFields(previous, format, decoding).filter(([name]) => !isKey(name));
   const record = plainObject([
     ['type', isDelete ? 'DELETE' : 'PUT'],
-    ...recordFields(keyValue, format, showSecrets),
+    ...recordFields(keyValue, format, decoding),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
   ]);

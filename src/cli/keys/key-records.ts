@@ -7,6 +7,7 @@ import {
 } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { type FieldOptions, keyValueFields, type Members } from '../printers/record-fields.js';
 import { RecordError } from './field-values.js';
@@ -28,11 +29,11 @@ const AS_BASE64: FieldOptions = { ...READABLE, keyEncoding: 'base64', valueEncod
 export function recordFields(
   keyValue: KeyValue,
   format: RecordFormat,
-  showSecrets = false,
+  decoding: DecodeOptions = {},
 ): Members {
   if (format === 'jsonl') return keyValueFields(keyValue, READABLE);
   if (format === 'yaml') {
-    return keyValueFields(keyValue, { ...READABLE, decodesValues: true, showSecrets });
+    return keyValueFields(keyValue, { ...READABLE, decodesValues: true, ...decoding });
   }
   return keyValueFields(keyValue, AS_BASE64).map(([name, value]) =>
     name === 'lease' ? [name, keyValue.lease] : [name, value],

@@ -15,6 +15,8 @@ const CONNECTION_FLAGS = [
   'discovery-srv',
   'discovery-srv-name',
   'insecure-discovery',
+  'kubeadm',
+  'static-pod',
   'user',
 ];
 

@@ -68,7 +68,7 @@ export function selectionScope({ registryPrefix }: Selection): SourceRange {
 
 /**
  * Finds the keys of a selection in some states, see `selectKeys`.
- * @throws CommandFailure if there are several registries
+ * @throws SeveralRegistriesError
  */
 export async function findSelectedKeys(
   states: readonly ReadState[],
@@ -76,19 +76,8 @@ export async function findSelectedKeys(
   options: DecodeOptions = {},
   defined: readonly Resource[] = [],
 ): Promise<SelectedKeys> {
-  const tools = await import('../../tools/sources/selected-objects.js');
-  try {
-    return await tools.selectKeys(states, selection, options, defined);
-  } catch (error) {
-    throw error instanceof tools.SeveralRegistriesError ? severalRegistries(error.prefixes) : error;
-  }
-}
-
-export function severalRegistries(prefixes: readonly string[]): CommandFailure {
-  const names = prefixes.map((prefix) => shownKey(Buffer.from(prefix))).join(', ');
-  return badArguments(`there are several Kubernetes registries: ${names}`, {
-    hint: '--registry-prefix chooses one',
-  });
+  const { selectKeys } = await import('../../tools/sources/selected-objects.js');
+  return selectKeys(states, selection, options, defined);
 }
 
 /** @throws CommandFailure if a kind is unknown, so that a typing error in a list does not pass */

@@ -1,12 +1,16 @@
 import { readJson } from '../../base/json-value.js';
 import { toYaml } from '../../base/yaml.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import { bytesOf, type DecodedMessage } from '../../protocol/proto/text/message-schema.js';
+import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
+import { objectDocument } from '../../tools/kubernetes/object-document.js';
+import type { EntryContent } from '../../tools/offline/logs/decode-entry.js';
 import { DEFAULT_BYTE_OPTIONS } from '../printers/encoding-flags.js';
 import { readableResult } from '../printers/record-fields.js';
 import { shownKey } from '../printers/shown-value.js';
 import { kubernetesDocument } from '../printers/value-printers.js';
 import type { EntryText } from './entry-dump.js';
-import { entryJson } from './entry-rows.js';
+import { entryJson, entryRow } from './entry-rows.js';
 
 /**
  * Fields with ids that are printed in hexadecimal, the form that commands accept. Request ids stay
@@ -15,35 +19,75 @@ import { entryJson } from './entry-rows.js';
 const ID_FIELDS = new Set(['ID', 'lease', 'member_ID']);
 /** Fields that hold a put, either as a standalone request or as an operation of a transaction. */
 const PUT_FIELDS = new Set(['put', 'request_put']);
+const INDENT = '    ';
 
 /**
  * Returns a function that formats an entry as a YAML document with the same fields as `-w json`.
  * Kubernetes values are decoded.
  */
-export function yamlEntryText(showSecrets: boolean): EntryText {
-  return (entry, content) => jsonDocument(entryJson(entry, content).toString(), showSecrets);
+export function yamlEntryText(decoding: DecodeOptions): EntryText {
+  return (entry, content) => jsonDocument(entryJson(entry, content).toString(), decoding);
 }
 
 /**
  * Returns a function that formats only the values that an entry stores, as Kubernetes' own tools
  * print them.
  */
-export function kubernetesEntryText(showSecrets: boolean): EntryText {
+export function kubernetesEntryText(decoding: DecodeOptions): EntryText {
   return ({ index }, content) => {
     if (content.kind !== 'request') return undefined;
     const documents = [...storedValues(content.request)].flatMap(([key, value]) => {
-      const object = kubernetesDocument(key, value, { showSecrets });
+      const object = kubernetesDocument(key, value, decoding);
       return object === undefined ? [] : [`---\n# PUT ${shownKey(key)}, index ${index}\n${object}`];
     });
     return documents.length === 0 ? undefined : documents.join('').slice(0, -1);
   };
 }
 
+/**
+ * Returns the row of an entry in which each Kubernetes value is replaced by its kind and size, and
+ * the indented lines of these objects. Each of the lines begins with a line break.
+ */
+export function rowWithObjects(
+  entry: EntryFields,
+  content: EntryContent,
+  decoding: DecodeOptions,
+): { readonly row: string; readonly objects: string } {
+  if (content.kind !== 'request') return { row: entryRow(entry, content), objects: '' };
+  const documents: string[] = [];
+  const request = withPutValues(content.request, (key, value) => {
+    const decoded = decodeValue(key, value, decoding);
+    if (decoded === undefined) return value;
+    documents.push(objectDocument(decoded));
+    return Buffer.from(`<${decoded.kind || decoded.storage}, ${value.length} bytes>`);
+  });
+  const lines = documents.length === 0 ? [] : documents.join('---\n').slice(0, -1).split('\n');
+  const objects = lines.map((line) => `\n${INDENT}${line}`).join('');
+  return { row: entryRow(entry, { ...content, request }), objects };
+}
+
+/** Returns a request with other values in its puts. */
+function withPutValues(
+  message: DecodedMessage,
+  replace: (key: Buffer, value: Buffer) => Buffer,
+): DecodedMessage {
+  const fields = [...message.values].map(([name, values]) => {
+    const replaced = values.map((value) => {
+      if (typeof value !== 'object' || Buffer.isBuffer(value)) return value;
+      if (!PUT_FIELDS.has(name)) return withPutValues(value, replace);
+      const bytes = replace(bytesOf(value, 'key'), bytesOf(value, 'value'));
+      return { ...value, values: new Map(value.values).set('value', [bytes]) };
+    });
+    return [name, replaced] as const;
+  });
+  return { ...message, values: new Map(fields) };
+}
+
 /** Converts a line of `-w json` into a YAML document without a line break at the end. */
-export function jsonDocument(json: string, showSecrets = false): string {
+export function jsonDocument(json: string, decoding: DecodeOptions = {}): string {
   const options = {
     ...DEFAULT_BYTE_OPTIONS,
-    showSecrets,
+    ...decoding,
     hasEscapes: true,
     decodesValues: true,
   };

@@ -1,6 +1,7 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import type { KeySource } from '../../tools/sources/source.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
@@ -55,8 +56,33 @@ export async function revisionsInLog(
   path: string,
   range: RevisionRange,
 ): Promise<ReadonlyMap<number, number>> {
-  const { openSource } = await import('../../tools/sources/open-source.js');
   const { entryRevisions } = await import('../../tools/sources/entry-revisions.js');
+  return withSourceOfLog(path, async (source) => {
+    const { current, compacted } = await source.revisions();
+    const from = range.from ?? compacted + 1;
+    const problem =
+      from <= compacted
+        ? `revision ${from} is compacted, so its entry can no longer be found; the first revision left is ${compacted + 1}`
+        : from > current
+          ? `revision ${from} does not exist yet; the current one is ${current}`
+          : undefined;
+    if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
+    return await entryRevisions(nodeFs, path, source, from, range.to).catch((error) => {
+      if (!(error instanceof RangeError)) throw error;
+      throw new CommandFailure(ExitCode.Error, error.message, { cause: error });
+    });
+  });
+}
+
+/**
+ * Runs `work` with the keys that belong to a log.
+ * @param path a data directory or WAL directory
+ */
+export async function withSourceOfLog<T>(
+  path: string,
+  work: (source: KeySource) => Promise<T>,
+): Promise<T> {
+  const { openSource } = await import('../../tools/sources/open-source.js');
   const temporary = await temporaryDirectory('etcdkit-');
   try {
     const source = await openSource(path, {
@@ -66,19 +92,7 @@ export async function revisionsInLog(
         Promise.reject(new CommandFailure(ExitCode.Error, `${path}: no such directory`)),
     });
     try {
-      const { current, compacted } = await source.revisions();
-      const from = range.from ?? compacted + 1;
-      const problem =
-        from <= compacted
-          ? `revision ${from} is compacted, so its entry can no longer be found; the first revision left is ${compacted + 1}`
-          : from > current
-            ? `revision ${from} does not exist yet; the current one is ${current}`
-            : undefined;
-      if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
-      return await entryRevisions(nodeFs, path, source, from, range.to).catch((error) => {
-        if (!(error instanceof RangeError)) throw error;
-        throw new CommandFailure(ExitCode.Error, error.message, { cause: error });
-      });
+      return await work(source);
     } finally {
       await source.close();
     }

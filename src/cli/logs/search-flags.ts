@@ -33,14 +33,25 @@ export function searchOf(flags: Values): EntrySearch {
 /**
  * Returns the kind with this name, or all kinds whose names start with `name`, for example with
  * `lease`.
- * @throws CommandFailure
  */
-function kindsOf(name: string): string[] {
+export function entryKindsOf(name: string): string[] {
   if (SEARCH_KINDS.includes(name)) return [name];
-  const kinds = SEARCH_KINDS.filter((kind) => name !== '' && kind.startsWith(name));
+  return SEARCH_KINDS.filter((kind) => name !== '' && kind.startsWith(name));
+}
+
+/** @throws CommandFailure */
+function kindsOf(name: string): string[] {
+  const kinds = entryKindsOf(name);
   if (kinds.length > 0) return kinds;
+  throw unknownKind(name);
+}
+
+export function unknownKind(
+  name: string,
+  options: { readonly hint?: string } = {},
+): CommandFailure {
   const message = `unknown --kind ${name}; known are ${SEARCH_KINDS.join(', ')}`;
-  throw new CommandFailure(ExitCode.BadArguments, message);
+  return new CommandFailure(ExitCode.BadArguments, message, options);
 }
 
 function keysOf({ key, prefix }: Values): EntrySearch['keys'] {

@@ -1,5 +1,7 @@
-import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { valueFlag } from '../../base/flags/declaration.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { DECODE_FLAGS } from '../decoding/decode-flags.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { OutputFormat } from './output-format.js';
 
 /**
@@ -21,18 +23,20 @@ export const ENCODING_FLAGS = {
     values: BYTE_ENCODINGS,
     mayBeEmpty: false,
   }),
-  'show-secrets': boolFlag('print the contents of Kubernetes Secrets'),
+  ...DECODE_FLAGS,
 };
 
 /** The formats in which the encodings can be chosen. */
 const WITH_ENCODINGS: readonly OutputFormat[] = ['simple', 'csv', 'jsonl', 'yaml'];
 
+/** The formats that can show a decrypted value. The others print the stored bytes. */
+const WITH_DECRYPTION: readonly OutputFormat[] = ['simple', 'k8s', 'yaml'];
+
 /** How keys and values are printed. */
-export interface ByteOptions {
+export interface ByteOptions extends DecodeOptions {
   readonly keyEncoding: ByteEncoding;
   readonly valueEncoding: ByteEncoding;
-  readonly showSecrets: boolean;
-  /** Whether an encoding was chosen. If not, `simple` prints bytes unchanged, like etcdctl. */
+  /** Whether an encoding or decryption was chosen. If not, `simple` prints bytes unchanged. */
   readonly isChosen: boolean;
 }
 
@@ -52,6 +56,7 @@ export function byteOptions(
   values: Readonly<Record<string, unknown>>,
   given: ReadonlySet<string>,
   format: OutputFormat,
+  decoding: DecodeOptions = {},
 ): ByteOptions {
   const names = ['key-encoding', 'value-encoding'].filter((name) => given.has(name));
   const [first] = names;
@@ -59,13 +64,19 @@ export function byteOptions(
     const text = `--${first} cannot be used with -w ${format}, only with ${WITH_ENCODINGS.join(', ')}`;
     throw new CommandFailure(ExitCode.BadArguments, text);
   }
+  const decrypts = decoding.decryption !== undefined && 'value-encoding' in values;
+  if (decrypts && !WITH_DECRYPTION.includes(format)) {
+    throw badArguments(
+      `--encryption-provider-config cannot be used with -w ${format}, only with ${WITH_DECRYPTION.join(', ')}`,
+    );
+  }
   const fallback = values.hex === true ? 'hex' : 'auto';
   const encoding = (name: string) => (given.has(name) ? encodingOf(name, values[name]) : fallback);
   return {
     keyEncoding: encoding('key-encoding'),
     valueEncoding: encoding('value-encoding'),
-    showSecrets: values['show-secrets'] === true,
-    isChosen: names.length > 0,
+    ...decoding,
+    isChosen: names.length > 0 || decrypts,
   };
 }
 

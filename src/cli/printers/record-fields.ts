@@ -70,8 +70,12 @@ function valueField(name: string, key: Buffer, value: Buffer, options: FieldOpti
   const decoded =
     decodesValues && valueEncoding === 'auto' ? decodeValue(key, value, options) : undefined;
   if (decoded === undefined) return bytesField(name, value, valueEncoding, options);
-  const { object, damage } = decoded;
-  return [[name, object], ...(damage === undefined ? [] : [[`${name}_damage`, damage] as const])];
+  const { object, damage, notDecrypted } = decoded;
+  return [
+    [name, object],
+    ...(damage === undefined ? [] : [[`${name}_damage`, damage] as const]),
+    ...(notDecrypted === undefined ? [] : [[`${name}_not_decrypted`, notDecrypted] as const]),
+  ];
 }
 
 /** Names of the id fields in etcd's JSON. */

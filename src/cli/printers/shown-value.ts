@@ -1,8 +1,8 @@
 import { asBuffer } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
-import { toYaml } from '../../base/yaml.js';
 import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
+import { objectDocument } from '../../tools/kubernetes/object-document.js';
 import type { ByteEncoding } from './encoding-flags.js';
 
 export { plainText, shownKey };
@@ -22,11 +22,7 @@ export function shownValue(
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   if (encoding === 'auto') {
     const decoded = decodeValue(key, bytes, options);
-    if (decoded !== undefined) {
-      const { object, damage } = decoded;
-      const note = damage === undefined ? '' : `# damaged: ${damage}\n`;
-      return note + toYaml(object).slice(0, -1);
-    }
+    if (decoded !== undefined) return objectDocument(decoded).slice(0, -1);
   }
   const text = plainText(bytes);
   if (text !== undefined) return text;

@@ -1,9 +1,9 @@
 import { humanizeBytes } from '../../base/go-format.js';
-import { toYaml } from '../../base/yaml.js';
 import type { WatchUpdate } from '../../client/watcher.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
+import { objectDocument } from '../../tools/kubernetes/object-document.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { enumName } from './go-text.js';
 import type { OutputFormat } from './output-format.js';
@@ -70,9 +70,9 @@ export class KubernetesPrinter extends Printer {
 
   override get({ kvs }: RangeResponse): Buffer {
     return Buffer.concat(
-      kvs.map(({ key, value }) => {
+      kvs.map(({ key, value, modRevision }) => {
         const other = `# ${shownKey(key)} has no Kubernetes object (${humanizeBytes(value.length)})\n`;
-        return this.#document(kubernetesDocument(key, value, this.#options) ?? other);
+        return this.#document(kubernetesDocument(key, value, this.#options, modRevision) ?? other);
       }),
     );
   }
@@ -83,7 +83,7 @@ export class KubernetesPrinter extends Printer {
       const { key, value, modRevision } = kv;
       const heading = `# ${enumName(Event_EventType, type)} ${shownKey(key)}, revision ${modRevision}\n`;
       const isPut = type === Event_EventType.PUT;
-      const object = isPut ? kubernetesDocument(key, value, this.#options) : undefined;
+      const object = isPut ? kubernetesDocument(key, value, this.#options, modRevision) : undefined;
       return [this.#document(heading + (object ?? ''))];
     });
     return Buffer.concat(documents);
@@ -101,16 +101,15 @@ export class KubernetesPrinter extends Printer {
 }
 
 /**
- * Returns a Kubernetes object as YAML, with a comment if the object is damaged. Returns undefined
- * if the value was not written by Kubernetes.
+ * Returns a Kubernetes object as YAML, or undefined if the value was not written by Kubernetes.
+ * @param revision the revision that wrote the value, if it is known
  */
 export function kubernetesDocument(
   key: Buffer,
   value: Buffer,
   options: DecodeOptions,
+  revision?: number,
 ): string | undefined {
   const decoded = decodeValue(key, value, options);
-  if (decoded === undefined) return undefined;
-  const { object, damage } = decoded;
-  return (damage === undefined ? '' : `# damaged: ${damage}\n`) + toYaml(object);
+  return decoded === undefined ? undefined : objectDocument(decoded, revision);
 }

@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { WatchClient } from '../../client/watch-client.js';
 import type { Watcher } from '../../client/watcher.js';
 import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import {
   type KeySource,
   keyAt,
@@ -20,19 +21,18 @@ import { countText } from './view/numbers.js';
 const MAX_CHANGES = 1_000;
 
 /** The dependencies of the pages that show keys. */
-export interface KeyPagesContext {
+export interface KeyPagesContext extends DecodeOptions {
   readonly navigation: Navigation;
   readonly source: KeySource;
   /** The client for watches; undefined if the source never changes. */
   readonly watches: Pick<WatchClient, 'watch'> | undefined;
-  readonly showSecrets: boolean;
   /** Reports how much of a file has been read; undefined for a cluster. */
   readonly progress: () => string | undefined;
 }
 
 /** Shows a key with its decoded value, and keeps it up to date. */
 export function valuePage(context: KeyPagesContext, key: Buffer): Page {
-  const { navigation, source, watches, showSecrets, progress } = context;
+  const { navigation, source, watches, progress } = context;
   let shown: KeyValue | undefined;
   return new TextPage({
     navigation,
@@ -45,7 +45,7 @@ export function valuePage(context: KeyPagesContext, key: Buffer): Page {
       if (found !== undefined && found.modRevision === shown?.modRevision) return;
       shown = found;
       page.show(
-        found === undefined ? ['This key does not exist any more.'] : valueText(found, showSecrets),
+        found === undefined ? ['This key does not exist any more.'] : valueText(found, context),
       );
     },
     onKey: (pressed) => {
@@ -59,7 +59,7 @@ export function valuePage(context: KeyPagesContext, key: Buffer): Page {
 }
 
 /** Returns a line with the metadata of a key, followed by the lines of its value. */
-function valueText(keyValue: KeyValue, showSecrets: boolean): string[] {
+function valueText(keyValue: KeyValue, decoding: DecodeOptions): string[] {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
   const facts = [
     `revision ${countText(modRevision)}`,
@@ -68,14 +68,14 @@ function valueText(keyValue: KeyValue, showSecrets: boolean): string[] {
     `${countText(value.length)} bytes`,
     ...(lease === 0n ? [] : [`lease ${leaseId(lease)}`]),
   ];
-  return [facts.join(', '), '', ...shownValue(key, value, 'auto', { showSecrets }).split('\n')];
+  return [facts.join(', '), '', ...shownValue(key, value, 'auto', decoding).split('\n')];
 }
 
 /** Shows the versions of a key, newest first, and the differences between them. */
 export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
-  const { navigation, source, showSecrets, progress } = context;
+  const { navigation, source, progress } = context;
   const versions = keyVersions(source, newest);
-  const options = { showsKey: false, showsValues: true, showSecrets };
+  const options = { ...context, showsKey: false, showsValues: true };
   return new TextPage({
     navigation,
     title: `history of ${shownKey(newest.key)}`,
@@ -99,8 +99,8 @@ export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
  * @param name describes the range in the title
  */
 export function changesPage(context: KeyPagesContext, range: SourceRange, name: string): Page {
-  const { navigation, source, watches, showSecrets, progress } = context;
-  const options = { showsKey: true, showsValues: false, showSecrets };
+  const { navigation, source, watches, progress } = context;
+  const options = { showsKey: true, showsValues: false };
   const textOf = (change: SourceChange) => changeText({ ...change, previous: undefined }, options);
   let isClosed = false;
   let watcher: Watcher | undefined;

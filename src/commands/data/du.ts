@@ -7,17 +7,24 @@ import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { SourceCommand } from '../../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import {
+  nothingSelected,
+  requireKnownKinds,
+  SELECTION_FLAGS,
+  selectionOf,
+} from '../../cli/kubernetes/selection-flags.js';
 import { columns } from '../../cli/printers/columns.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
 import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
 
 /** The values of `--by`. */
-const GROUPINGS = ['prefix', 'kind'] as const;
+const GROUPINGS = ['prefix', 'kind', 'namespace'] as const;
 
 const FLAGS = {
-  by: valueFlag('string', 'prefix', 'group keys by prefix, or by kind of Kubernetes resource', {
+  by: valueFlag('string', 'prefix', 'group keys by prefix, or by Kubernetes kind or namespace', {
     values: GROUPINGS,
   }),
   prefix: valueFlag('string', '', 'count only keys with this prefix', { mayBeEmpty: true }),
@@ -28,6 +35,8 @@ const FLAGS = {
     '0',
     'maximum number of prefixes to show, largest first (0 to show all)',
   ),
+  ...SELECTION_FLAGS,
+  ...PROVIDER_CONFIG_FLAG,
   ...SOURCE_FLAGS,
 };
 
@@ -36,12 +45,13 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
   static override summary =
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
-    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` it shows which resources of Kubernetes fill the database.';
+    'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
   static override usage = 'data du <filename, data dir or endpoint>';
   static override examples = [
     '<%= config.bin %> data du default.etcd --depth 2',
     '<%= config.bin %> data du backup.db --prefix /app/',
     '# Resources of Kubernetes\n<%= config.bin %> data du backup.db --by kind',
+    '<%= config.bin %> data du backup.db --by namespace',
   ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -54,13 +64,13 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
     }
-    const byKind = flags.by === 'kind';
-    if (!byKind && flags.by !== 'prefix') {
+    const by = GROUPINGS.find((each) => each === flags.by);
+    if (by === undefined) {
       throw new CommandFailure(ExitCode.BadArguments, `--by must be ${GROUPINGS.join(' or ')}`);
     }
     for (const flag of ['depth', 'separator']) {
-      if (!byKind || !given.has(flag)) continue;
-      throw new CommandFailure(ExitCode.BadArguments, `--${flag} cannot be used with --by kind`);
+      if (by === 'prefix' || !given.has(flag)) continue;
+      throw new CommandFailure(ExitCode.BadArguments, `--${flag} cannot be used with --by ${by}`);
     }
     const source = namedSource(name, {
       terminal: this.terminal,
@@ -69,17 +79,26 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       state: chosenState(flags),
     });
     const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
+    const { SelectionScan } = await import('../../tools/kubernetes/selection-scan.js');
+    const selection = selectionOf(flags);
+    const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
     const usage = await this.withDatabases([source], ([path = '']) =>
       this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
           prefix: latin1(flags.prefix),
           separator: latin1(flags.separator),
           depth: Number(flags.depth),
-          byKind,
+          by: by === 'prefix' ? undefined : by,
+          scan,
           onProgress,
         }),
       ),
     );
+    if (scan !== undefined) {
+      const selected = scan.result();
+      requireKnownKinds(selected);
+      if (usage.prefixes.length === 0) throw nothingSelected(selected.selector, `in ${name}`);
+    }
     const limit = flags.limit === 0n ? usage.prefixes.length : Number(flags.limit);
     const shown = usage.prefixes.slice(0, limit);
     if (format === 'json') {
@@ -88,7 +107,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       return;
     }
     const { table } = await import('../../cli/printers/table-printer.js');
-    const rows = [...shown, { ...usage.total, prefix: undefined }].map((row) => cells(row, byKind));
+    const rows = [...shown, { ...usage.total, prefix: undefined }].map((row) => cells(row, by));
     const heading = [...AMOUNT_COLUMNS, flags.by.toUpperCase()];
     await this.write(
       format === 'table'
@@ -103,8 +122,8 @@ const AMOUNT_COLUMNS = ['KEYS', 'LIVE', 'SUPERSEDED', 'DELETED'];
 
 type Shown = Omit<PrefixUsage, 'prefix'> & { readonly prefix: string | undefined };
 
-function cells({ prefix, live, superseded, deleted }: Shown, byKind: boolean): string[] {
-  const isOther = byKind && prefix === '';
+function cells({ prefix, live, superseded, deleted }: Shown, by: string): string[] {
+  const isOther = by !== 'prefix' && prefix === '';
   const name =
     prefix === undefined
       ? 'total'
@@ -126,7 +145,7 @@ function summary(usage: DiskUsage): string {
   ].join('\n');
 }
 
-/** @param name the name of the JSON field that holds the prefix or kind */
+/** @param name the name of the JSON field that holds the prefix, kind or namespace */
 function prefixJson({ prefix, ...usage }: PrefixUsage, name: string): string {
   const json = new JsonObject().requiredString(name, utf8(prefix));
   return amounts(json, usage).toString();

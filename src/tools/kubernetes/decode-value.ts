@@ -24,6 +24,8 @@ export interface DecodeOptions {
   readonly showSecrets?: boolean | undefined;
   /** The keys of the API server's EncryptionConfiguration. */
   readonly decryption?: DecryptionKeys | undefined;
+  /** If set, it is told about each unknown field of a known type, and the field is left out. */
+  readonly onUnknownField?: ((field: string) => void) | undefined;
 }
 
 /** A value that Kubernetes stored. */
@@ -63,7 +65,7 @@ export function decodeValue(
   const encryption = encryptionOf(value);
   const decoded =
     encryption === undefined
-      ? decode(value, hasSecretKey)
+      ? decode(value, hasSecretKey, options)
       : decodeEncrypted(key, value, encryption, options, hasSecretKey);
   if (decoded === undefined || options.showSecrets === true) return decoded;
   const { kind, storage, object } = decoded;
@@ -71,8 +73,12 @@ export function decodeValue(
   return isSecret ? { ...decoded, object: withoutContents(object) } : decoded;
 }
 
-function decode(value: Buffer, hasSecretKey: boolean): DecodedValue | undefined {
-  if (startsWith(value, PROTOBUF_MAGIC)) return decodeEnvelope(value);
+function decode(
+  value: Buffer,
+  hasSecretKey: boolean,
+  options: DecodeOptions,
+): DecodedValue | undefined {
+  if (startsWith(value, PROTOBUF_MAGIC)) return decodeEnvelope(value, options);
   if (startsWith(value, CBOR_MAGIC)) return decodeCbor(value, hasSecretKey);
   return value[0] === OPENING_BRACE ? decodeJson(value, hasSecretKey) : undefined;
 }
@@ -82,7 +88,7 @@ function startsWith(value: Buffer, magic: Buffer): boolean {
 }
 
 /** Decodes `runtime.Unknown`, the message that wraps every object that is stored as protobuf. */
-function decodeEnvelope(value: Buffer): DecodedValue {
+function decodeEnvelope(value: Buffer, { onUnknownField }: DecodeOptions): DecodedValue {
   const damage = new Damage(value);
   const envelope = readFields(value.subarray(PROTOBUF_MAGIC.length), damage);
   const meta = readFields(bytesOf(envelope, 1), damage);
@@ -95,7 +101,9 @@ function decodeEnvelope(value: Buffer): DecodedValue {
   }
   const type = typeOfKind(apiVersion, kind);
   const content =
-    type === undefined ? untypedMessage(raw, damage) : typedMessage(type, raw, damage);
+    type === undefined
+      ? untypedMessage(raw, damage)
+      : typedMessage(type, raw, { damage, onUnknownField });
   const object = plainObject([
     ['kind', kind],
     ['apiVersion', apiVersion],
@@ -147,10 +155,12 @@ function decodeEncrypted(
   key: Uint8Array,
   value: Buffer,
   encryption: Encryption,
-  { decryption }: DecodeOptions,
+  options: DecodeOptions,
   hasSecretKey: boolean,
 ): DecodedValue {
-  const result = decryption?.decrypt(key, value, (plain) => decode(plain, hasSecretKey));
+  const result = options.decryption?.decrypt(key, value, (plain) =>
+    decode(plain, hasSecretKey, options),
+  );
   if (typeof result === 'object') return { ...result, encryption };
   const object = plainObject([['encrypted', plainObject(Object.entries(encryption))]]);
   const notDecrypted = result ?? lackOfKeys(encryption);

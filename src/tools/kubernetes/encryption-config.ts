@@ -1,4 +1,3 @@
-import { LineCounter, parseDocument } from 'yaml';
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
 import { PROVIDERS, type ProviderKey, ProviderKeys } from './decryption-keys.js';
 import type { DecryptionKeys } from './encrypted-value.js';
@@ -15,11 +14,10 @@ export class EncryptionConfigError extends Error {
 }
 
 /**
- * Reads the keys of an API server's EncryptionConfiguration, which is YAML or JSON.
+ * Reads the keys of an API server's EncryptionConfiguration.
  * @throws EncryptionConfigError
  */
-export function parseEncryptionConfig(text: string): DecryptionKeys {
-  const config = readDocument(text);
+export function parseEncryptionConfig(config: PlainValue): DecryptionKeys {
   if (!isPlainObject(config) || !KINDS.includes(config.kind ?? null)) {
     throw new EncryptionConfigError('its kind is not EncryptionConfiguration');
   }
@@ -27,23 +25,6 @@ export function parseEncryptionConfig(text: string): DecryptionKeys {
     .flatMap(([resource, path]) => itemsOf(resource, 'providers', `${path}.`))
     .flatMap(([provider, path]) => keysOf(provider, path));
   return new ProviderKeys(keys);
-}
-
-function readDocument(text: string): PlainValue {
-  const lineCounter = new LineCounter();
-  // With this schema every scalar is a string, so a key named 2024 keeps its spelling.
-  const options = { lineCounter, schema: 'failsafe', merge: true, prettyErrors: false };
-  const document = parseDocument(text, { ...options, logLevel: 'silent' });
-  // Like the API server, read only the first document.
-  const error = document.errors.find(({ code }) => code !== 'MULTIPLE_DOCS');
-  if (error !== undefined) {
-    throw new EncryptionConfigError(`line ${lineCounter.linePos(error.pos[0]).line} is not YAML`);
-  }
-  try {
-    return document.toJS();
-  } catch (cause) {
-    throw new EncryptionConfigError('its aliases cannot be resolved', { cause });
-  }
 }
 
 /** Returns the items of a list, each with its path in the file. */

@@ -1,7 +1,9 @@
-import { type ObjectKey, parseObjectKey } from './object-key.js';
+import { prefixEnd } from '../../base/key-range.js';
+import { shownKey } from '../../base/shown-key.js';
+import { directoryOf, type ObjectKey, parseObjectKey } from './object-key.js';
 import { KindName, type Resource } from './resources.js';
 
-const NAMESPACES_DIRECTORY = 'namespaces';
+export const NAMESPACES_DIRECTORY = 'namespaces';
 
 /** The objects that a user asked for. An object must match each list that is not empty. */
 export interface Selection {
@@ -12,6 +14,16 @@ export interface Selection {
   readonly names: readonly string[];
   /** The API server's `--etcd-prefix`. Undefined if it is to be found among the keys. */
   readonly registryPrefix: string | undefined;
+}
+
+/** The keys of several API servers are in one store, and the selection names none of them. */
+export class SeveralRegistriesError extends Error {
+  override readonly name = 'SeveralRegistriesError';
+
+  constructor(prefixes: readonly string[]) {
+    const names = prefixes.map((prefix) => shownKey(Buffer.from(prefix))).join(', ');
+    super(`there are several Kubernetes registries: ${names}; --registry-prefix chooses one`);
+  }
 }
 
 /** Returns whether a selection names a kind that Kubernetes itself does not have. */
@@ -36,7 +48,8 @@ export class ObjectSelector {
   /** The directories of the kinds that are built in or defined. */
   readonly #directories = new Set<string>();
   readonly #customKinds: KindName[] = [];
-  readonly #defined: readonly Resource[];
+  /** The definitions that a kind of the selection means, by directory. */
+  readonly #defined = new Map<string, Resource>();
 
   /**
    * @param defined the custom resources. One whose definition is missing is still selected by its
@@ -45,19 +58,30 @@ export class ObjectSelector {
   constructor(selection: Selection, prefix: string, defined: readonly Resource[] = []) {
     this.selection = selection;
     this.prefix = prefix;
-    this.#defined = defined;
     for (const kind of selection.kinds.map((typed) => new KindName(typed))) {
       const { builtIn } = kind;
       if (builtIn === undefined) this.#customKinds.push(kind);
-      const resources = builtIn ? [builtIn] : defined.filter((each) => kind.means(each));
-      for (const { directory } of resources) this.#directories.add(directory);
+      else this.#directories.add(builtIn.directory);
     }
+    for (const resource of defined) this.define(resource);
+  }
+
+  /** Makes the names of a custom resource known. */
+  define(resource: Resource): void {
+    if (!this.#customKinds.some((kind) => kind.means(resource))) return;
+    this.#defined.set(resource.directory, resource);
+    this.#directories.add(resource.directory);
+  }
+
+  /** The custom resources that the selection names. */
+  get defined(): Resource[] {
+    return [...this.#defined.values()];
   }
 
   /** Returns what a key tells about its object, or undefined if the object is not selected. */
   select(key: Buffer): ObjectKey | undefined {
     const object = parseObjectKey(key.toString(), this.prefix);
-    if (object === undefined || !this.#hasDirectory(object.directory)) return undefined;
+    if (object === undefined || !this.hasDirectory(object.directory)) return undefined;
     const { namespaces, names } = this.selection;
     const namespace = object.directory === NAMESPACES_DIRECTORY ? object.name : object.namespace;
     if (namespaces.length > 0 && !namespaces.includes(namespace)) return undefined;
@@ -68,6 +92,24 @@ export class ObjectSelector {
     return this.select(key) !== undefined;
   }
 
+  /**
+   * Returns whether a range of keys may contain a selected object.
+   * @param end exclusive; undefined if the range has no upper bound
+   */
+  overlaps(key: Buffer, end: Buffer | undefined): boolean {
+    if (end?.length === key.length + 1 && end.at(-1) === 0) {
+      if (end.subarray(0, -1).equals(key)) return this.matches(key);
+    }
+    const own = directoryOf(key.toString(), this.prefix);
+    const ownEnd = prefixEnd(Buffer.from(`${this.prefix}${own}/`));
+    const isInOne = own !== undefined && end !== undefined && end.compare(ownEnd) <= 0;
+    const directories = isInOne ? [own] : this.directories;
+    const prefixes = directories?.flatMap((each) => this.prefixesIn(each)) ?? [this.prefix];
+    return prefixes
+      .map((prefix) => Buffer.from(prefix))
+      .some((start) => key.compare(prefixEnd(start)) < 0 && (!end || start.compare(end) < 0));
+  }
+
   /** The directories of the selected kinds. Undefined if only the keys can tell them. */
   get directories(): readonly string[] | undefined {
     const isKnown = this.selection.kinds.length > 0 && this.#customKinds.length === 0;
@@ -76,7 +118,7 @@ export class ObjectSelector {
 
   /** Returns prefixes that cover the selected keys of a directory. None begins with another. */
   prefixesIn(directory: string): string[] {
-    if (!this.#hasDirectory(directory)) return [];
+    if (!this.hasDirectory(directory)) return [];
     const start = `${this.prefix}${directory}/`;
     const { namespaces } = this.selection;
     if (namespaces.length === 0 || directory === NAMESPACES_DIRECTORY) return [start];
@@ -86,13 +128,14 @@ export class ObjectSelector {
 
   /** Returns the kinds, as typed, that are neither built in, nor defined, nor in `directories`. */
   unknownKinds(directories: Iterable<string>): string[] {
-    const known = [...this.#defined, ...[...directories].map(undefinedResource)];
+    const known = [...this.defined, ...[...directories].map(undefinedResource)];
     return this.#customKinds
       .filter((kind) => !known.some((resource) => kind.means(resource)))
       .map(({ typed }) => typed);
   }
 
-  #hasDirectory(directory: string): boolean {
+  /** Returns whether the kind that is stored in a directory is selected. */
+  hasDirectory(directory: string): boolean {
     if (this.selection.kinds.length === 0 || this.#directories.has(directory)) return true;
     return this.#customKinds.some((kind) => kind.means(undefinedResource(directory)));
   }

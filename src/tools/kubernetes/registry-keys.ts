@@ -1,4 +1,4 @@
-import { directoryOf, resourceAt } from './object-key.js';
+import { directoryOf, parseObjectKey, resourceAt } from './object-key.js';
 
 /**
  * Matches directory names that API servers use below their prefix and that other programs rarely
@@ -43,6 +43,12 @@ const DEFAULT_PREFIX = /^(?:.*?\/)?registry\//;
  */
 export class RegistryKeys {
   readonly #candidates = new Map<string, Set<string>>();
+  readonly #prefix: string | undefined;
+
+  /** @param prefix the only registry prefix, if it is known */
+  constructor(prefix?: string) {
+    this.#prefix = prefix;
+  }
 
   learn(key: string): void {
     const match = KNOWN_DIRECTORY.exec(key);
@@ -64,7 +70,21 @@ export class RegistryKeys {
     return directory === undefined ? undefined : resourceAt(directory);
   }
 
+  /** The prefixes that have been recognized by their directories. */
+  get prefixes(): string[] {
+    return [...this.#candidates]
+      .filter(([, directories]) => directories.size >= ENOUGH_DIRECTORIES)
+      .map(([prefix]) => prefix);
+  }
+
+  /** Returns the namespace of an object's key; empty if the key has none. */
+  namespaceOf(key: string): string {
+    const prefix = this.#prefixOf(key);
+    return (prefix === undefined ? undefined : parseObjectKey(key, prefix))?.namespace ?? '';
+  }
+
   #prefixOf(key: string): string | undefined {
+    if (this.#prefix !== undefined) return this.#prefix;
     for (const [prefix, directories] of this.#candidates) {
       if (directories.size >= ENOUGH_DIRECTORIES && key.startsWith(prefix)) return prefix;
     }

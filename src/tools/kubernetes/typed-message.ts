@@ -12,21 +12,28 @@ const MAX_DEPTH = 200;
 /** The JSON form of an empty map value, keyed by the first character of the value's shape. */
 const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 
+/** Where the decoder reports what it cannot convert. */
+export interface Reading {
+  readonly damage: Damage;
+  /** If set, it is told about each unknown field, and the field is left out. */
+  readonly onUnknownField?: ((field: string) => void) | undefined;
+}
+
 /**
  * Converts a message to the JSON form that Kubernetes uses for its type. Unknown fields are
  * appended, with their field numbers as names, unless they are empty.
  */
-export function typedMessage(type: string, message: Buffer, damage: Damage): PlainObject {
-  return plainObject(members(type, message, damage, MAX_DEPTH));
+export function typedMessage(type: string, message: Buffer, reading: Reading): PlainObject {
+  return plainObject(members(type, message, reading, MAX_DEPTH));
 }
 
 function members(
   type: string,
   message: Buffer,
-  damage: Damage,
+  reading: Reading,
   depth: number,
 ): [string, PlainValue][] {
-  const found = readFields(message, damage);
+  const found = readFields(message, reading.damage);
   const fields = fieldsOf(type);
   const result: [string, PlainValue][] = [];
   let known = 0;
@@ -34,13 +41,16 @@ function members(
     if (found.has(field.number)) known++;
     if (field.name === '') {
       const inner = lastBytes(found.get(field.number) ?? []) ?? EMPTY;
-      result.push(...members(field.shape, inner, damage, depth - 1));
+      result.push(...members(field.shape, inner, reading, depth - 1));
       continue;
     }
-    const value = fieldValue(field.shape, found.get(field.number) ?? [], damage, depth);
+    const value = fieldValue(field.shape, found.get(field.number) ?? [], reading, depth);
     if (!isOmitted(field, value)) result.push([field.name, value]);
   }
-  return known === found.size ? result : [...result, ...unknownMembers(found, fields)];
+  const unknown = known === found.size ? [] : unknownMembers(found, fields);
+  if (reading.onUnknownField === undefined) return [...result, ...unknown];
+  for (const [number] of unknown) reading.onUnknownField(`field ${number} of ${type}`);
+  return result;
 }
 
 function unknownMembers(found: WireFields, fields: readonly Field[]): [string, PlainValue][] {
@@ -72,47 +82,47 @@ function isOmitted({ omitsEmpty, omitsZero, shape }: Field, value: PlainValue): 
 function fieldValue(
   shape: string,
   values: readonly WireValue[],
-  damage: Damage,
+  reading: Reading,
   depth: number,
 ): PlainValue {
   const inner = shape.slice(1);
   switch (shape[0]) {
     case '*':
-      return values.length === 0 ? null : fieldValue(inner, values, damage, depth);
+      return values.length === 0 ? null : fieldValue(inner, values, reading, depth);
     case '[':
       if (values.length === 0) return null;
-      return values.map((value) => fieldValue(inner, [value], damage, depth));
+      return values.map((value) => fieldValue(inner, [value], reading, depth));
     case '<': {
-      const items = readFields(lastBytes(values) ?? EMPTY, damage).get(1) ?? [];
+      const items = readFields(lastBytes(values) ?? EMPTY, reading.damage).get(1) ?? [];
       return items.length === 0
         ? null
-        : items.map((item) => fieldValue(inner, [item], damage, depth));
+        : items.map((item) => fieldValue(inner, [item], reading, depth));
     }
     case '{':
-      return values.length === 0 ? null : mapValue(inner, values, damage, depth);
+      return values.length === 0 ? null : mapValue(inner, values, reading, depth);
   }
   return shape.includes('.')
-    ? messageValue(shape, lastBytes(values) ?? EMPTY, damage, depth)
+    ? messageValue(shape, lastBytes(values) ?? EMPTY, reading, depth)
     : scalarValue(shape, values.at(-1));
 }
 
-function messageValue(type: string, message: Buffer, damage: Damage, depth: number): PlainValue {
-  const special = specialValue(type, message, damage);
+function messageValue(type: string, message: Buffer, reading: Reading, depth: number): PlainValue {
+  const special = specialValue(type, message, reading.damage);
   if (special !== undefined) return special;
   if (depth === 0) return message.toString('base64');
-  return plainObject(members(type, message, damage, depth - 1));
+  return plainObject(members(type, message, reading, depth - 1));
 }
 
 function mapValue(
   shape: string,
   entries: readonly WireValue[],
-  damage: Damage,
+  reading: Reading,
   depth: number,
 ): PlainValue {
   const pairs = entries.map((entry): [string, PlainValue] => {
-    const fields = readFields(Buffer.isBuffer(entry) ? entry : EMPTY, damage);
+    const fields = readFields(Buffer.isBuffer(entry) ? entry : EMPTY, reading.damage);
     const name = lastBytes(fields.get(1) ?? [])?.toString() ?? '';
-    const value = fieldValue(shape, fields.get(2) ?? [], damage, depth);
+    const value = fieldValue(shape, fields.get(2) ?? [], reading, depth);
     return [name, value ?? EMPTY_VALUES[shape.charAt(0)] ?? null];
   });
   return plainObject(pairs.sort(([left], [right]) => (left < right ? -1 : 1)));

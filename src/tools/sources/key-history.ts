@@ -23,16 +23,19 @@ export interface KeyChange extends SourceChange {
  * Yields the uncompacted changes of a range in revision order. Each change includes the value that
  * it replaced. Memory use is bounded regardless of the number of keys.
  * @param revisions the source's revisions, which tell how far back values can be read
+ * @param isWanted is asked about every change, in order
  */
 export async function* keyHistory(
   source: KeySource,
   request: ChangesRequest,
   { compacted }: SourceRevisions,
+  isWanted: (change: SourceChange) => boolean = () => true,
 ): AsyncGenerator<KeyChange[]> {
   const last = new LastValues();
   for await (const changes of source.changes(request)) {
     const found: KeyChange[] = [];
     for (const change of changes) {
+      if (!isWanted(change)) continue;
       const { isDelete, keyValue } = change;
       const { key, modRevision, version } = keyValue;
       let previous = last.of(key);

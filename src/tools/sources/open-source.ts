@@ -51,6 +51,13 @@ async function replayed(path: string, { fs, temporary }: OpenSourceOptions): Pro
   return replayLog(fs, path, directory);
 }
 
+/** Returns whether a data directory or WAL directory comes with a database. */
+export async function logHasDatabase(fs: Fs, path: string): Promise<boolean> {
+  return (await isLog(fs, path))
+    ? (await databaseOfLog(fs, path)) !== undefined
+    : hasDatabase(fs, path);
+}
+
 async function isLog(fs: Fs, path: string): Promise<boolean> {
   if ((await fs.stat(path))?.isDirectory !== true) return false;
   return (await fs.readDirectory(path)).some((name) => name.endsWith('.wal'));

@@ -8,6 +8,7 @@ import {
   ObjectSelector,
   prefixSpellings,
   type Selection,
+  SeveralRegistriesError,
 } from '../kubernetes/object-selector.js';
 import type { Resource } from '../kubernetes/resources.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
@@ -23,17 +24,6 @@ const MAX_PREFIX_DEPTH = 4;
 export interface ReadState {
   readonly source: KeySource;
   readonly revision?: number | undefined;
-}
-
-/** The keys of several API servers are in one store, and the selection names none of them. */
-export class SeveralRegistriesError extends Error {
-  override readonly name = 'SeveralRegistriesError';
-  readonly prefixes: readonly string[];
-
-  constructor(prefixes: readonly string[]) {
-    super('there are several Kubernetes registries');
-    this.prefixes = prefixes;
-  }
 }
 
 /** The keys of a selection in some sources. */
@@ -88,6 +78,19 @@ export async function* selectedObjects(
       }
     }
   }
+}
+
+/** Returns whether a state has any of the selected objects. */
+export async function hasSelected(
+  { source, revision }: ReadState,
+  { selector, ranges }: SelectedKeys,
+): Promise<boolean> {
+  for (const range of ranges) {
+    for await (const { keyValues } of keyPages(source, { range, revision, keysOnly: true })) {
+      if (keyValues.some(({ key }) => selector.matches(key))) return true;
+    }
+  }
+  return false;
 }
 
 /**

@@ -39,7 +39,7 @@ const secret = entryOf({
 
 describe('an entry as YAML', () => {
   it('has readable keys and decoded values, and exact ids', () => {
-    const text = yamlEntryText(false)(...secret) ?? '';
+    const text = yamlEntryText({})(...secret) ?? '';
     expect(text).toMatch(/^---\nrecord: entry\nterm: 1\nindex: 7\n/);
     expect(text).toContain(`id: ${ID}\n`);
     expect(parse(text).request.success[0].request_put).toEqual({
@@ -47,19 +47,19 @@ describe('an entry as YAML', () => {
       lease: '0000000000001234',
       value: { apiVersion: 'v1', kind: 'Secret', data: { a: '<hidden, 7 bytes>' } },
     });
-    expect(yamlEntryText(true)(...secret)).toContain('aHVudGVyMg==');
+    expect(yamlEntryText({ showSecrets: true })(...secret)).toContain('aHVudGVyMg==');
   });
 });
 
 describe('the Kubernetes objects of an entry', () => {
   it('have their keys in comments', () => {
-    expect(kubernetesEntryText(false)(...secret)).toBe(
+    expect(kubernetesEntryText({})(...secret)).toBe(
       '---\n# PUT /registry/secrets/default/a, index 7\napiVersion: v1\ndata:\n  a: <hidden, 7 bytes>\nkind: Secret',
     );
   });
 
   it('are undefined if the entry stores no value', () => {
     const deletion = entryOf({ deleteRange: DeleteRangeRequest.create({ key: Buffer.from('a') }) });
-    expect(kubernetesEntryText(false)(...deletion)).toBeUndefined();
+    expect(kubernetesEntryText({})(...deletion)).toBeUndefined();
   });
 });

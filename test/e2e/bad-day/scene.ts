@@ -64,6 +64,15 @@ function valueFor(name: string): string {
   return createHash('shake256', { outputLength: 1500 }).update(name).digest('base64');
 }
 
+const CONFIG_MAPS = '/registry/configmaps/shop/';
+
+function valueAt(key: string, salt: string): string {
+  const value = valueFor(key + salt);
+  if (!key.startsWith(CONFIG_MAPS)) return value;
+  const metadata = { namespace: 'shop', name: key.slice(CONFIG_MAPS.length) };
+  return JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { value } });
+}
+
 const keysBelow = (prefix: string): string[] =>
   Array.from({ length: 30 }, (_, at) => `${prefix}${at + 10}`);
 
@@ -92,10 +101,10 @@ export async function startSeeded(options: ClusterOptions = {}): Promise<Cluster
   const write = (keys: readonly string[], salt = '') =>
     client.kv.txn({
       success: keys.map((key) =>
-        operation.put({ key: Buffer.from(key), value: Buffer.from(valueFor(key + salt)) }),
+        operation.put({ key: Buffer.from(key), value: Buffer.from(valueAt(key, salt)) }),
       ),
     });
-  await write([...keysBelow('/app/'), '/other/a']);
+  await write([...keysBelow('/app/'), ...keysBelow(CONFIG_MAPS).slice(0, 4), '/other/a']);
   await write([...keysBelow('/gone/'), '/other/b']);
   await options.earlier?.(endpoint);
   for (const key of keysBelow('/app/').slice(0, 8)) await write([key], 'changed');

@@ -72,6 +72,9 @@ export const TABLE: readonly Row[] = [
   cluster('snapshot diff', 'IN/snapshot.db LINK', { success: 1 }),
   cluster('data du', 'LINK -w=json'),
   cluster('history', '/app/ --prefix --from=2'),
+  cluster('manifests', '--namespace=shop --to=OUT/shop -w=json', {
+    result: json(({ written }) => written),
+  }),
   cluster('maintain recover-space', '--yes -w=json', { changes: 'history', result: steps }),
   cluster('maintain defrag', '--min-free=0% --yes -w=json', { result: steps }),
   cluster('backup restore', 'IN/backups --into=LINK --prefix=/gone/', {
@@ -145,6 +148,7 @@ export const TABLE: readonly Row[] = [
   files('history', '/app/10 IN/data'),
   files('import', 'IN/gone.jsonl'),
   files('link', '--dir=IN/backups'),
+  files('manifests', 'IN/snapshot.db --to=OUT/all'),
   files('pick-survivor', 'IN/data'),
   files('serve', '--read-only=IN/snapshot.db'),
   files('snapshot diff', 'IN/snapshot.db IN/data'),

@@ -117,8 +117,8 @@ it('names the kinds that do not exist', async () => {
 
 it('does not choose among several registries', async () => {
   await put('/clusters/two/namespaces/default');
-  await expect(findRegistryPrefix([{ source }], undefined)).rejects.toMatchObject({
-    prefixes: [PREFIX, '/clusters/two/'],
-  });
+  await expect(findRegistryPrefix([{ source }], undefined)).rejects.toThrow(
+    'several Kubernetes registries: /clusters/one/, /clusters/two/',
+  );
   expect(await findRegistryPrefix([{ source }], 'clusters/two')).toBe('/clusters/two/');
 });

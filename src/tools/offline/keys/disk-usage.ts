@@ -1,6 +1,8 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { RegistryKeys } from '../../kubernetes/registry-keys.js';
+import type { SelectionScan } from '../../kubernetes/selection-scan.js';
 import { type Database, type Row, readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
 import { openKeyspace } from '../database/keyspace.js';
@@ -20,8 +22,8 @@ export interface Amount {
 /** Disk usage of the keys with a prefix, or of a Kubernetes resource. */
 export interface PrefixUsage {
   /**
-   * The key prefix, in Latin-1. With {@link DiskUsageOptions.byKind}, this is the name of the
-   * Kubernetes resource instead, or an empty string for keys that belong to no resource.
+   * The key prefix, in Latin-1. With {@link DiskUsageOptions.by}, this is the name of the
+   * Kubernetes resource or namespace instead, or an empty string for keys that belong to none.
    */
   readonly prefix: string;
   /** Current values: one row per key. */
@@ -56,8 +58,10 @@ export interface DiskUsageOptions {
   readonly depth: number;
   /** The string between key parts, in Latin-1. Must not be empty. */
   readonly separator: string;
-  /** Group the keys by Kubernetes resource instead of by prefix. */
-  readonly byKind?: boolean | undefined;
+  /** Group the keys by Kubernetes resource or namespace instead of by prefix. */
+  readonly by?: 'kind' | 'namespace' | undefined;
+  /** Count only the Kubernetes objects that this scan selects. It is shown all rows first. */
+  readonly scan?: SelectionScan | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
@@ -69,8 +73,9 @@ export interface DiskUsageOptions {
 export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Promise<DiskUsage> {
   return readDatabase(fs, path, async (database) => {
     const { bucket, userKeyOf, currentRevision, compactRevision } = await openKeyspace(database);
-    const registry = options.byKind === true ? new RegistryKeys() : undefined;
-    const groups = new PrefixGroups(options, registry);
+    const { by, scan } = options;
+    const registry = by !== undefined && scan === undefined ? new RegistryKeys() : undefined;
+    let groups = new PrefixGroups(options, registry);
     let keyPages = 0;
     let compactable = 0;
     let all = 0;
@@ -81,10 +86,18 @@ export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Prom
           if (registry !== undefined) {
             for (const row of rows) registry.learn(userKeyOf(row).toString('latin1'));
           }
+          if (scan !== undefined) {
+            for (const row of rows) scan.see(userKeyOf(row), () => KeyValue.decode(row[1]).value);
+          }
           yield rows;
         }
       };
       const classes = await classifyRows(readRows, userKeyOf, currentRevision);
+      const selector = scan?.result().selector;
+      if (by !== undefined && selector !== undefined) {
+        const prefix = Buffer.from(selector.prefix).toString('latin1');
+        groups = new PrefixGroups(options, new RegistryKeys(prefix));
+      }
       let ordinal = 0;
       const count = (_page: number, pages: number) => {
         keyPages += pages;
@@ -95,7 +108,8 @@ export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Prom
           const bytes = row[0].length + row[1].length;
           all += bytes;
           if (!staysAfterCompaction(row, rowClass, currentRevision)) compactable += bytes;
-          groups.add(userKeyOf(row).toString('latin1'), rowClass, bytes);
+          const key = userKeyOf(row);
+          if (selector?.matches(key) !== false) groups.add(key.toString('latin1'), rowClass, bytes);
         }
       }
     }
@@ -153,10 +167,12 @@ class PrefixGroups {
   readonly #separator: string;
   #depth: number;
   readonly #registry: RegistryKeys | undefined;
+  readonly #isByNamespace: boolean;
   #groups = new Map<string, MutableUsage>();
 
-  /** @param registry finds the resource of a key, to group the keys by resource */
-  constructor({ prefix = '', separator, depth }: DiskUsageOptions, registry?: RegistryKeys) {
+  /** @param registry is given to group the keys by resource or namespace */
+  constructor({ prefix = '', separator, depth, by }: DiskUsageOptions, registry?: RegistryKeys) {
+    this.#isByNamespace = by === 'namespace';
     this.#registry = registry;
     this.#prefix = prefix;
     this.#separator = separator;
@@ -184,8 +200,10 @@ class PrefixGroups {
 
   #nameOf(key: string): string {
     if (this.#registry === undefined) return prefixOf(key, this.#separator, this.#depth);
-    const resource = this.#registry.resourceOf(key) ?? '';
-    return this.#groups.size < MAX_PREFIXES || this.#groups.has(resource) ? resource : '';
+    const name = this.#isByNamespace
+      ? this.#registry.namespaceOf(key)
+      : (this.#registry.resourceOf(key) ?? '');
+    return this.#groups.size < MAX_PREFIXES || this.#groups.has(name) ? name : '';
   }
 
   #group(prefix: string): MutableUsage {

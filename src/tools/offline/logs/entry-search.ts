@@ -4,6 +4,7 @@ import {
   messageOf,
 } from '../../../protocol/proto/text/message-schema.js';
 import { INTERNAL_RAFT_REQUEST } from '../../../protocol/proto/text/request-schemas.js';
+import type { ObjectSelector } from '../../kubernetes/object-selector.js';
 import type { EntryFilter } from './decode-entry.js';
 import { writtenKeys } from './written-keys.js';
 
@@ -20,17 +21,19 @@ export const SEARCH_KINDS: readonly string[] = [
 export interface EntrySearch {
   /** Matches entries that write a key in this range. An undefined `end` means no upper bound. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;
+  /** Matches entries that write one of these Kubernetes objects. */
+  readonly objects?: ObjectSelector | undefined;
   /** The user who sent the request. */
   readonly user?: string | undefined;
   /** A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. */
   readonly kinds: readonly string[];
 }
 
-export function searchFilter({ keys, user, kinds }: EntrySearch): EntryFilter {
+export function searchFilter({ keys, objects, user, kinds }: EntrySearch): EntryFilter {
   return (content) => {
     if (content.kind === 'conf') {
       const isWanted = kinds.length === 0 || kinds.includes(MEMBER_CHANGE);
-      return isWanted && keys === undefined && user === undefined;
+      return isWanted && keys === undefined && objects === undefined && user === undefined;
     }
     if (content.kind !== 'request') return false;
     const { request } = content;
@@ -38,6 +41,10 @@ export function searchFilter({ keys, user, kinds }: EntrySearch): EntryFilter {
       return false;
     }
     if (user !== undefined && userOf(request) !== user) return false;
+    if (objects !== undefined) {
+      const written = [...writtenKeys(request)];
+      if (!written.some(({ key, end }) => objects.overlaps(key, end))) return false;
+    }
     return keys === undefined || writes(request, keys);
   };
 }

@@ -54,7 +54,7 @@ describe('the disk usage by prefix', () => {
       keyRow({ main: index + 2, key, value: 'v' }),
     );
     const fs = await withFile(bboltImage({ key: rows, meta: [] }));
-    const usage = await diskUsage(fs, '/db', { depth: 2, separator: '/', byKind: true });
+    const usage = await diskUsage(fs, '/db', { depth: 2, separator: '/', by: 'kind' });
     const found = usage.prefixes.map(({ prefix, live }) => [prefix, live.rows]);
     expect(Object.fromEntries(found)).toEqual({
       '': 1,

@@ -8,9 +8,9 @@ import { readConfigFile } from './config-file.js';
 
 /** @throws CommandFailure */
 export async function readEncryptionConfig(path: string): Promise<DecryptionKeys> {
-  const text = await readConfigFile(path);
+  const config = await readConfigFile(path);
   try {
-    return parseEncryptionConfig(text);
+    return parseEncryptionConfig(config);
   } catch (error) {
     if (!(error instanceof EncryptionConfigError)) throw error;
     const message = `${path} is no valid EncryptionConfiguration: ${error.message}`;

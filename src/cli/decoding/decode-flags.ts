@@ -18,6 +18,9 @@ export const DECODE_FLAGS = {
   ...PROVIDER_CONFIG_FLAG,
 };
 
+/** The options of each command line. The file is read only once, because it may be a pipe. */
+const known = new WeakMap<object, DecodeOptions>();
+
 /**
  * Reads those of {@link DECODE_FLAGS} that the command has.
  * @throws CommandFailure if the configuration cannot be read
@@ -29,7 +32,9 @@ export async function decodeOptions(
   const path = flags['encryption-provider-config'];
   if (typeof path !== 'string' || path === '') return { showSecrets };
   const { readEncryptionConfig } = await import('./encryption-file.js');
-  return { showSecrets, decryption: await readEncryptionConfig(path) };
+  const options = known.get(flags) ?? { showSecrets, decryption: await readEncryptionConfig(path) };
+  known.set(flags, options);
+  return options;
 }
 
 /**

@@ -1,0 +1,36 @@
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { LineCounter, parseDocument } from 'yaml';
+import { toUtf8 } from '../../base/decode-text.js';
+import type { PlainValue } from '../../base/plain-value.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../file-failure.js';
+
+const MAX_CONFIG_BYTES = 1024 * 1024;
+
+/**
+ * Reads the first document of a YAML or JSON file, which may be a pipe. Every scalar is a string,
+ * so a key named 0001 keeps its spelling. Errors repeat nothing from the file, which may hold secrets.
+ * @throws CommandFailure
+ */
+export async function readConfigFile(path: string): Promise<PlainValue> {
+  const bytes = await buffer(createReadStream(path, { end: MAX_CONFIG_BYTES })).catch(
+    (error: unknown) => {
+      throw fileFailure('open', path, error);
+    },
+  );
+  const invalid = (reason: string) => new CommandFailure(ExitCode.Error, `${path}: ${reason}`);
+  if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration has at most 1 MiB');
+  const lineCounter = new LineCounter();
+  const options = { lineCounter, schema: 'failsafe', merge: true, prettyErrors: false };
+  const document = parseDocument(toUtf8(bytes).toString(), { ...options, logLevel: 'silent' });
+  const error = document.errors.find(({ code }) => code !== 'MULTIPLE_DOCS');
+  if (error !== undefined)
+    throw invalid(`line ${lineCounter.linePos(error.pos[0]).line} is not YAML`);
+  try {
+    return document.toJS();
+  } catch (cause) {
+    if (!(cause instanceof Error)) throw cause;
+    throw invalid('its aliases cannot be resolved');
+  }
+}

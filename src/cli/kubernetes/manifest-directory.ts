@@ -1,0 +1,59 @@
+import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../file-failure.js';
+
+/** The files are written here first, so that an interrupted run leaves no tree that looks whole. */
+const STAGING = 'incomplete';
+/** Manifests may hold Secrets. */
+const FILE_MODE = 0o600;
+const DIRECTORY_MODE = 0o700;
+
+export type WriteManifest = (path: readonly string[], text: string) => Promise<void>;
+
+/**
+ * Runs `work`, which writes files into a directory that is new or empty. If `work` fails or writes
+ * nothing, the directory is left as it was.
+ * @throws CommandFailure
+ */
+export async function withManifestDirectory<T>(
+  directory: string,
+  work: (write: WriteManifest) => Promise<T>,
+): Promise<T> {
+  const staging = join(directory, STAGING);
+  try {
+    const isNew = await requireEmpty(directory);
+    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+    await mkdir(staging, { mode: DIRECTORY_MODE });
+    try {
+      const result = await work(async (path, text) => {
+        const file = join(staging, ...path);
+        await mkdir(dirname(file), { recursive: true, mode: DIRECTORY_MODE });
+        await writeFile(file, text, { flag: 'wx', mode: FILE_MODE });
+      });
+      for (const name of await readdir(staging)) {
+        await rename(join(staging, name), join(directory, name));
+      }
+      return result;
+    } finally {
+      await rm(staging, { recursive: true, force: true });
+      if (isNew && (await readdir(directory)).length === 0) await rmdir(directory);
+    }
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    throw fileFailure(error.syscall ?? 'open', error.path ?? directory, error);
+  }
+}
+
+/** Returns whether the directory does not exist. */
+async function requireEmpty(directory: string): Promise<boolean> {
+  const names = await readdir(directory).catch((error: unknown) => {
+    if (isErrno(error, 'ENOENT')) return undefined;
+    throw error;
+  });
+  if (names === undefined || names.length === 0) return names === undefined;
+  throw new CommandFailure(ExitCode.Error, `${directory} is not empty`, {
+    hint: '"kubectl apply" would also apply what is there: name a new directory',
+  });
+}

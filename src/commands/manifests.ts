@@ -1,0 +1,99 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import {
+  ALL_OBJECTS,
+  nothingSelected,
+  requireKnownKinds,
+  SELECTION_FLAGS,
+  selectionOf,
+  selectionScope,
+} from '../cli/kubernetes/selection-flags.js';
+import { keyAt } from '../tools/sources/source.js';
+
+const FLAGS = {
+  to: valueFlag('string', '', 'directory for the files, which must be new or empty'),
+  from: valueFlag('string', '', 'snapshot, backups, data directory or endpoint to read'),
+  ...SELECTION_FLAGS,
+  'show-secrets': boolFlag('also write Secrets, with their contents'),
+  ...PROVIDER_CONFIG_FLAG,
+  ...SOURCE_FLAGS,
+};
+
+/** `manifests`, which only etcdkit has: writes Kubernetes objects as files for `kubectl apply`. */
+export default class Manifests extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Writes Kubernetes objects as YAML files for kubectl apply';
+  static override description =
+    'Writes the Kubernetes objects of the cluster, or of a snapshot, backup, data directory or endpoint, as a tree of YAML files that "kubectl apply" accepts in any cluster. --rev reads an earlier revision of any source. Removes what the cluster has assigned (UIDs, status, addresses), leaves out what Kubernetes makes again, and adds the cluster-wide objects that the selected ones need. Secrets are written only with --show-secrets. Exits with 1 if an object could not be written.';
+  static override usage =
+    'manifests [snapshot, backups, data dir or endpoint] --to <directory> [options]';
+  static override examples = [
+    '<%= config.bin %> manifests backup.db --namespace shop --to shop',
+    '# One object as it was at an earlier revision\n<%= config.bin %> manifests --rev 1200 -n shop --kind deploy --name web --to web',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const [name, surplus] = flags.from === '' ? positionals : [flags.from, ...positionals];
+    if (surplus !== undefined) throw badArguments(`two sources are given: ${name} and ${surplus}`);
+    const directory = flags.to;
+    if (directory === '' || directory === '-') {
+      throw badArguments('manifests needs --to: the directory for the files');
+    }
+    const format = this.requireFormat('simple', 'json');
+    const state = chosenState(flags);
+    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const selection = selectionOf(flags) ?? ALL_OBJECTS;
+    const decoding = await decodeOptions(flags);
+    const { withManifestDirectory } = await import('../cli/kubernetes/manifest-directory.js');
+    const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
+    const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
+    const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
+    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const named = name === undefined ? undefined : namedSource(name, options);
+    await this.withSources([named], selectionScope(selection), async ([source]) => {
+      if (source === undefined) return;
+      const past = await this.stateOf(source, state.revision);
+      const { revision } = past;
+      const summary = await withManifestDirectory(directory, async (write) => {
+        const keys = await selectKeys([past], selection, decoding);
+        requireKnownKinds(keys);
+        const writer = new ManifestWriter({
+          selector: keys.selector,
+          decoding,
+          read: (key) => keyAt(source, key, revision),
+          write,
+          onProblem: (line) => this.terminal.error(`${line}\n`),
+        });
+        for await (const object of selectedObjects(past, keys))
+          await writer.add(object, object.keyValue);
+        const result = await writer.finish();
+        if (result.selected > 0) return result;
+        await this.tellDamage(source);
+        const hint =
+          '"etcdkit history" with the same selection shows when objects were deleted, and --rev takes the revision before';
+        throw nothingSelected(keys.selector, `in ${source.name} at revision ${revision}`, hint);
+      });
+      const report = { ...summary, directory, revision };
+      await this.write(format === 'json' ? manifestJson(report) : manifestText(report));
+      await this.tellDamage(source);
+      if (summary.problems > 0)
+        throw new CommandFailure(ExitCode.Error, 'the manifests are incomplete');
+      if (summary.written.size === 0) {
+        throw new CommandFailure(ExitCode.Error, 'all selected objects were left out', {
+          hint: 'an object that --kind and --name select is written; a Secret needs --show-secrets',
+        });
+      }
+    });
+  }
+}

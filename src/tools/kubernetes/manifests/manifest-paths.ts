@@ -1,0 +1,64 @@
+import { createHash } from 'node:crypto';
+import type { ObjectKey } from '../object-key.js';
+
+/*
+ * kubectl applies the files of a tree in the order of their names, so the names begin with numbers.
+ */
+
+/** The directory of the CustomResourceDefinitions, which must be applied before all else. */
+export const DEFINITIONS_FOLDER = '1-definitions';
+
+/** Maximum length of a file name before its hash and its extension. File systems allow 255 bytes. */
+const MAX_NAME = 200;
+const HASH_DIGITS = 16;
+
+/** Cluster-wide resources that would refuse other objects as long as their servers do not run. */
+const ADMISSION_RESOURCES = new Set([
+  'apiservices.apiregistration.k8s.io',
+  'mutatingadmissionpolicybindings',
+  'mutatingwebhookconfigurations',
+  'validatingadmissionpolicybindings',
+  'validatingwebhookconfigurations',
+]);
+
+/** The order within a namespace. A new quota refuses objects until its usage has been counted. */
+const RANKS: ReadonlyMap<string, number> = new Map([
+  ['limitranges', 1],
+  ['roles', 1],
+  ['serviceaccounts', 1],
+  ['configmaps', 2],
+  ['persistentvolumeclaims', 2],
+  ['secrets', 2],
+  ['services', 2],
+  ['resourcequotas', 4],
+]);
+const DEFAULT_RANK = 3;
+
+/** Returns the path of an object's file as a list of names. No name can leave its directory. */
+export function manifestPath({ resource, namespace, name }: ObjectKey): string[] {
+  const file = `${fileName(name)}.yaml`;
+  if (namespace !== '') {
+    const folder = `${RANKS.get(resource) ?? DEFAULT_RANK}-${fileName(resource)}`;
+    return ['3-namespaces', fileName(namespace), folder, file];
+  }
+  if (resource === 'customresourcedefinitions.apiextensions.k8s.io')
+    return [DEFINITIONS_FOLDER, file];
+  return [
+    ADMISSION_RESOURCES.has(resource) ? '4-admission' : '2-cluster',
+    fileName(resource),
+    file,
+  ];
+}
+
+/**
+ * Writes all bytes but a few as `%XX`, including capitals, which some file systems do not tell from
+ * small letters, and a dot at the start. Different names get different results.
+ */
+function fileName(name: string): string {
+  const escaped = Buffer.from(name)
+    .toString('latin1')
+    .replace(/^\.|[^a-z0-9._-]/g, (byte) => `%${Buffer.from(byte, 'latin1').toString('hex')}`);
+  if (escaped.length <= MAX_NAME) return escaped;
+  const hash = createHash('sha256').update(name).digest('hex');
+  return `${escaped.slice(0, MAX_NAME)}+${hash.slice(0, HASH_DIGITS)}`;
+}

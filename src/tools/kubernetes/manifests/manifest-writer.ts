@@ -1,0 +1,251 @@
+import { type PlainObject, plainJson } from '../../../base/plain-value.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { toYaml } from '../../../base/yaml.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../decode-value.js';
+import { listAt, objectAt, textAt, valueAt } from '../object-fields.js';
+import { directoryOf, type ObjectKey, parseObjectKey, resourceAt } from '../object-key.js';
+import type { ObjectSelector } from '../object-selector.js';
+import { builtInAt } from '../resources.js';
+import { typeOfKind } from '../schema.js';
+import { definitionAsV1 } from './definition-version.js';
+import { withoutNulls } from './edit-object.js';
+import {
+  isAutomatic,
+  isFinished,
+  isTransient,
+  makerOf,
+  type OmissionReason,
+  ownerCycles,
+} from './left-out.js';
+import { DEFINITIONS_FOLDER, manifestPath } from './manifest-paths.js';
+import { definitionKeyOf, neededKeys } from './needed-objects.js';
+import { portableObject } from './portable-object.js';
+
+/** `kubectl apply` copies an object into an annotation, and all annotations may have 256 KiB. */
+const MAX_CLIENT_SIDE_BYTES = 255 * 1024;
+
+export interface ManifestOptions {
+  readonly selector: ObjectSelector;
+  readonly decoding: DecodeOptions;
+  /** Returns a key of the state from which the objects come. */
+  readonly read: (key: Buffer) => Promise<KeyValue | undefined>;
+  readonly write: (path: readonly string[], text: string) => Promise<void>;
+  /** Is told what is missing from the manifests although it should be there. */
+  readonly onProblem: (line: string) => void;
+}
+
+/** Numbers of objects by resource. */
+export type ResourceCounts = ReadonlyMap<string, number>;
+
+export interface ManifestSummary {
+  readonly selected: number;
+  readonly written: ResourceCounts;
+  /** Those of the written objects that are not selected, but needed. */
+  readonly needed: ResourceCounts;
+  /** The needed objects that the source lacks, or that cannot be read. */
+  readonly missing: ResourceCounts;
+  readonly leftOut: ReadonlyMap<OmissionReason, ResourceCounts>;
+  readonly problems: number;
+  /** Whether some objects can be applied only after their definitions. */
+  readonly needsDefinitionsFirst: boolean;
+  /** Whether an object is too large for `kubectl apply` without `--server-side`. */
+  readonly needsServerSide: boolean;
+  /** Alpha and beta versions of built-in kinds, which a cluster may not serve. */
+  readonly unstableVersions: readonly string[];
+}
+
+/**
+ * Turns stored objects into manifests. It keeps the UIDs and the keys of the objects in memory, but
+ * no object.
+ */
+export class ManifestWriter {
+  readonly #options: ManifestOptions;
+  /** The UIDs of the selected objects. */
+  readonly #uids = new Set<string>();
+  /** The objects that get a manifest only if their owner is not selected. */
+  readonly #owned: { key: Buffer; resource: string; uid: string; owner: string }[] = [];
+  readonly #neededKeys = new Set<string>();
+  /** For each `RESOURCE API_VERSION` of custom objects, whether their authors write `status`. */
+  readonly #keepsStatus = new Map<string, boolean>();
+  readonly #written = new Map<string, number>();
+  readonly #needed = new Map<string, number>();
+  readonly #missing = new Map<string, number>();
+  readonly #leftOut = new Map<OmissionReason, Map<string, number>>();
+  readonly #unstableVersions = new Set<string>();
+  #selected = 0;
+  #problems = 0;
+  #hasDefinitions = false;
+  #needsServerSide = false;
+
+  constructor(options: ManifestOptions) {
+    this.#options = options;
+  }
+
+  /** Takes a selected object. What the selection names explicitly is not left out as unwanted. */
+  async add(key: ObjectKey, keyValue: KeyValue): Promise<void> {
+    const { selector, decoding } = this.#options;
+    const { resource } = key;
+    const { kinds, names } = selector.selection;
+    this.#selected++;
+    if (isTransient(resource) && kinds.length === 0) return this.#leaveOut('automatic', resource);
+    if (resource === 'secrets' && !decoding.showSecrets) return this.#leaveOut('secret', resource);
+    const object = this.#decode(key, keyValue);
+    if (object === undefined) return;
+    const uid = textAt(object, 'metadata', 'uid') ?? '';
+    this.#uids.add(uid);
+    const isWanted = kinds.length > 0 && names.length > 0;
+    if (!isWanted && (isAutomatic(key, object) || (await this.#followsService(key)))) {
+      return this.#leaveOut('automatic', resource);
+    }
+    if (!isWanted && isFinished(resource, object)) return this.#leaveOut('finished', resource);
+    const owner = makerOf(resource, object);
+    if (!owner) return this.#write(key, object);
+    // The key may be a part of a large buffer.
+    this.#owned.push({ key: Buffer.from(keyValue.key), resource, uid, owner });
+  }
+
+  /** Writes the objects whose owners are not selected, and the objects that the others need. */
+  async finish(): Promise<ManifestSummary> {
+    const { selector } = this.#options;
+    const cycles = ownerCycles(new Map(this.#owned.map(({ uid, owner }) => [uid, owner])));
+    for (const { key, resource, uid, owner } of this.#owned) {
+      if (this.#uids.has(owner) && !cycles.has(uid)) {
+        this.#leaveOut('owned', resource);
+      } else {
+        const found = await this.#read(key);
+        if (found !== undefined) await this.#write(...found);
+      }
+    }
+    for (const path of this.#neededKeys) {
+      const key = Buffer.from(selector.prefix + path);
+      const isSelected = selector.matches(key);
+      const found = isSelected ? undefined : await this.#read(key);
+      const exists = isSelected ? await this.#options.read(key) : found;
+      if (!exists) count(this.#missing, resourceAt(directoryOf(path, '') ?? path));
+      if (found === undefined || isAutomatic(...found)) continue;
+      await this.#write(...found);
+      count(this.#needed, found[0].resource);
+    }
+    return {
+      selected: this.#selected,
+      written: this.#written,
+      needed: this.#needed,
+      missing: this.#missing,
+      leftOut: this.#leftOut,
+      problems: this.#problems,
+      needsDefinitionsFirst: this.#hasDefinitions && this.#keepsStatus.size > 0,
+      needsServerSide: this.#needsServerSide,
+      unstableVersions: [...this.#unstableVersions],
+    };
+  }
+
+  async #read(bytes: Buffer): Promise<[ObjectKey, PlainObject] | undefined> {
+    const key = parseObjectKey(bytes.toString(), this.#options.selector.prefix);
+    const keyValue = key && (await this.#options.read(bytes));
+    const object = key && keyValue && this.#decode(key, keyValue);
+    return key && object && [key, object];
+  }
+
+  /** Returns an object for its contents only; undefined if it is missing or cannot be read. */
+  async #peek(path: string): Promise<PlainObject | undefined> {
+    const { selector, read, decoding } = this.#options;
+    const found = await read(Buffer.from(selector.prefix + path));
+    return found && decodeValue(found.key, found.value, decoding)?.object;
+  }
+
+  /** Returns whether an object is the Endpoints that Kubernetes keeps for a Service's selector. */
+  async #followsService({ resource, namespace, name }: ObjectKey): Promise<boolean> {
+    if (resource !== 'endpoints') return false;
+    const service = await this.#peek(`services/specs/${namespace}/${name}`);
+    return valueAt(service, 'spec', 'selector') !== undefined;
+  }
+
+  /** Returns undefined, and reports why, if a value is no whole object. */
+  #decode(key: ObjectKey, keyValue: KeyValue): PlainObject | undefined {
+    const unknown = new Set<string>();
+    // Secrets have been left out by now, and other kinds of that name must not be altered.
+    const options = {
+      ...this.#options.decoding,
+      showSecrets: true,
+      onUnknownField: (field: string) => unknown.add(field),
+    };
+    const decoded = decodeValue(keyValue.key, keyValue.value, options);
+    const fail = (text: string): undefined => {
+      this.#problems++;
+      this.#options.onProblem(`${shownKey(keyValue.key)} ${text}`);
+    };
+    if (decoded === undefined) return fail('is left out: it is no Kubernetes object');
+    const { object, storage, apiVersion, kind, damage, notDecrypted } = decoded;
+    if (notDecrypted !== undefined)
+      return fail(`is left out, because it is encrypted: ${notDecrypted}`);
+    if (damage !== undefined) return fail(`is left out, because it is damaged: ${damage}`);
+    if (storage === 'protobuf' && typeOfKind(apiVersion, kind) === undefined) {
+      return fail(
+        `is left out: the type ${shownKey(Buffer.from(`${apiVersion} ${kind}`))} is unknown`,
+      );
+    }
+    const { name, namespace = '' } = objectAt(object, 'metadata');
+    if (
+      name !== key.name ||
+      namespace !== key.namespace ||
+      keyValue.key.toString().includes('\ufffd')
+    ) {
+      return fail('is left out: the object has another name than its key');
+    }
+    if (apiVersion === 'v1' && kind === 'Secret' && !this.#options.decoding.showSecrets) {
+      this.#leaveOut('secret', key.resource);
+      return undefined;
+    }
+    if (unknown.size > 0) fail(`lacks fields that are unknown: ${[...unknown].join(', ')}`);
+    if (key.resource === 'namespaces' && valueAt(object, 'metadata', 'deletionTimestamp')) {
+      fail('is being deleted at this revision, so some of its objects may be gone');
+    }
+    return storage === 'protobuf' ? withoutNulls(object) : object;
+  }
+
+  async #write(key: ObjectKey, object: PlainObject): Promise<void> {
+    const portable = portableObject(key.resource, object, await this.#hasOwnStatus(key, object));
+    const path = manifestPath(key);
+    await this.#options.write(path, toYaml(portable));
+    count(this.#written, key.resource);
+    for (const needed of neededKeys(key, object)) this.#neededKeys.add(needed);
+    this.#hasDefinitions ||= path[0] === DEFINITIONS_FOLDER;
+    // The limit includes the object's own annotations, and Go's JSON escapes these three characters.
+    const annotations = plainJson(objectAt(portable, 'metadata', 'annotations'));
+    const json = (plainJson(portable) + annotations).replace(/[<>&]/g, '\\u0000');
+    this.#needsServerSide ||= Buffer.byteLength(json) > MAX_CLIENT_SIDE_BYTES;
+    const apiVersion = textAt(portable, 'apiVersion') ?? '';
+    if (builtInAt(key.directory) !== undefined && /\/v\d+(alpha|beta)\d+$/.test(apiVersion)) {
+      this.#unstableVersions.add(`${apiVersion} ${portable.kind}`);
+    }
+  }
+
+  /** Without the subresource `status`, the status of a custom object is data like any other. */
+  async #hasOwnStatus(key: ObjectKey, object: PlainObject): Promise<boolean> {
+    const definitionKey = definitionKeyOf(key);
+    if (definitionKey === undefined) return false;
+    const apiVersion = textAt(object, 'apiVersion') ?? '';
+    const id = `${key.resource} ${apiVersion}`;
+    let keeps = this.#keepsStatus.get(id);
+    if (keeps === undefined) {
+      const definition = definitionAsV1((await this.#peek(definitionKey)) ?? {});
+      const version = listAt(definition, 'spec', 'versions').find((each) =>
+        apiVersion.endsWith(`/${textAt(each, 'name')}`),
+      );
+      keeps = valueAt(version, 'subresources', 'status') === undefined;
+      this.#keepsStatus.set(id, keeps);
+    }
+    return keeps;
+  }
+
+  #leaveOut(reason: OmissionReason, resource: string): void {
+    const counts = this.#leftOut.get(reason) ?? new Map<string, number>();
+    this.#leftOut.set(reason, counts);
+    count(counts, resource);
+  }
+}
+
+function count(counts: Map<string, number>, resource: string): void {
+  counts.set(resource, (counts.get(resource) ?? 0) + 1);
+}
