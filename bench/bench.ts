@@ -5,6 +5,7 @@ import { createCertificate, enableAuth } from './access.js';
 import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
 import { CommandBench } from './command-bench.js';
+import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
 import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
@@ -54,6 +55,7 @@ export class Bench {
   readonly #clusterRates: ClusterBench;
   readonly #parts: BenchParts;
   readonly #flags: FlagBench;
+  readonly #fairness: FairBench;
   readonly #files: FilesBench;
   readonly #backups: BackupBench;
   readonly #offline: OfflineBench;
@@ -80,15 +82,18 @@ export class Bench {
       options,
       directory: this.#directory,
       progress,
-      create: (kind, label, flags = []) => this.#create(kind, label, { flags }),
+      create: (kind, label, flags = [], nodeFlags = []) =>
+        this.#create(kind, label, { flags, nodeFlags }),
       end: (server) => this.#end(server),
       tool: (kind, name) => this.#tool(kind, name),
       load: (server, load) => this.#load(server, load),
+      tryLoad: (server, load) => this.#tryLoad(server, load),
       attempt: (what, work) => this.#attempt(what, work),
       pause,
     };
     this.#parts = parts;
     this.#flags = new FlagBench(parts);
+    this.#fairness = new FairBench(parts);
     this.#files = new FilesBench(parts);
     this.#backups = new BackupBench(parts);
     this.#offline = new OfflineBench(parts);
@@ -104,6 +109,7 @@ export class Bench {
     const figures: Figure[] = [];
     for (const group of this.#groups()) figures.push(...(await this.#rates(group)));
     figures.push(...(await this.#flags.run()));
+    if (this.#options.only.includes('fair')) figures.push(...(await this.#fairness.run()));
     if (this.#options.only.includes('cluster')) figures.push(...(await this.#clusterRates.run()));
     if (this.#options.only.includes('million')) figures.push(...(await this.#memoryAndRestart()));
     if (this.#options.only.some((name) => name === 'files' || name === 'snapshot'))
@@ -263,9 +269,13 @@ export class Bench {
     return { loadRate: load.completed / load.seconds, loaded, restarts, restarted };
   }
 
-  async #load(server: ServerProcess, load: Load): Promise<LoadResult> {
+  #tryLoad(server: ServerProcess, load: Load): Promise<LoadResult> {
     const target = { ...server.access, serverPids: [server.pid] };
-    const result = await runLoad(this.#programs.loadProgram, { ...load, ...target });
+    return runLoad(this.#programs.loadProgram, { ...load, ...target });
+  }
+
+  async #load(server: ServerProcess, load: Load): Promise<LoadResult> {
+    const result = await this.#tryLoad(server, load);
     if (result.failed > 0) {
       throw new Error(`${result.failed} failures, the first: ${result.firstFailure}`);
     }
@@ -275,12 +285,12 @@ export class Bench {
   async #create(
     kind: ServerKind,
     label: string,
-    { flags = [], tls }: { flags?: readonly string[]; tls?: PairFiles } = {},
+    { flags = [], nodeFlags = [], tls }: ServerSettings = {},
   ): Promise<ServerProcess> {
     const directory = join(this.#directory, `${kind}-${label}`);
     mkdirSync(directory);
     const { command, args } = this.#program(kind, label);
-    const program = { command, args: [...args, ...flags] };
+    const program = { command, args: [...(kind === 'ours' ? nodeFlags : []), ...args, ...flags] };
     const server = await ServerProcess.create({ program, directory, tls });
     this.#servers.add(server);
     return server;
@@ -324,6 +334,12 @@ export class Bench {
 
 function pause(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, PAUSE_MILLIS));
+}
+
+interface ServerSettings {
+  readonly flags?: readonly string[];
+  readonly nodeFlags?: readonly string[];
+  readonly tls?: PairFiles;
 }
 
 interface ManyKeys {

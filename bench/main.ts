@@ -32,7 +32,7 @@ export async function main(args: readonly string[], programs: BenchPrograms): Pr
     if (options.jsonFile !== undefined) writeJson(options.jsonFile, options, figures);
     if (options.profileDirectory !== undefined) writeSummaries(options.profileDirectory, options);
     if (bench.failures.length > 0) console.error(`${bench.failures.length} failures, see above`);
-    const isMissed = figures.some(({ ratio, target }) => target && ratio && !isMet(ratio, target));
+    const isMissed = figures.some((figure) => isMet(figure) === false);
     return bench.failures.length > 0 || (options.check && isMissed) ? 1 : 0;
   } catch (error) {
     console.error(messageOf(error));

@@ -15,10 +15,14 @@ export interface BenchParts {
     kind: ServerKind,
     label: string,
     flags?: readonly string[],
+    /** Options of Node.js, for our server only. */
+    nodeFlags?: readonly string[],
   ) => Promise<ServerProcess>;
   readonly end: (server: ServerProcess) => Promise<void>;
   readonly tool: (kind: ServerKind, name: ToolName) => ServerProgram;
   readonly load: (server: ServerProcess, load: Load) => Promise<LoadResult>;
+  /** Like `load`, but failed calls are only counted in the result. */
+  readonly tryLoad: (server: ServerProcess, load: Load) => Promise<LoadResult>;
   /**
    * Runs a part of the benchmark. If it fails, the error is recorded and the benchmark continues.
    */

@@ -13,7 +13,9 @@ export function ratioTable(figures: readonly Figure[]): string {
     colAligns: ['left', 'left', 'right', 'right', 'right', 'right', 'left'],
     style: { head: [], border: [] },
   });
-  for (const { title, unit, values, ratio, target } of figures) {
+  for (const figure of figures) {
+    const { title, unit, values, ratio, target } = figure;
+    const met = isMet(figure);
     table.push([
       title,
       unit,
@@ -21,7 +23,7 @@ export function ratioTable(figures: readonly Figure[]): string {
       readable(values.etcd),
       ratio === undefined ? '' : ratio.toFixed(2),
       target === undefined ? '' : targetText(target),
-      ratio === undefined || target === undefined ? '' : isMet(ratio, target) ? 'met' : 'MISSED',
+      met === undefined ? '' : met ? 'met' : 'MISSED',
     ]);
   }
   return table.toString();
@@ -56,7 +58,8 @@ function detailRow(title: string, kind: ServerKind, run: LoadResult): string[] {
   ];
 }
 
-function targetText({ least, most }: Target): string {
+function targetText({ least, most, ceiling }: Target): string {
+  if (ceiling !== undefined) return `ours <= ${ceiling}`;
   return least === undefined ? `<= ${most}` : `>= ${least}`;
 }
 

@@ -25,10 +25,16 @@ export interface Figure {
 export interface Target {
   readonly least?: number;
   readonly most?: number;
+  /** Instead of a limit of the ratio: the maximum of our own value, in the figure's unit. */
+  readonly ceiling?: number;
 }
 
-export function isMet(ratio: number, { least, most }: Target): boolean {
-  return (least === undefined || ratio >= least) && (most === undefined || ratio <= most);
+/** Whether a figure meets its target; undefined if it has none, or lacks the value to compare. */
+export function isMet({ ratio, values, target }: Figure): boolean | undefined {
+  if (target === undefined) return undefined;
+  const { least = Number.NEGATIVE_INFINITY, most = Number.POSITIVE_INFINITY, ceiling } = target;
+  if (ceiling !== undefined) return values.ours === undefined ? undefined : values.ours <= ceiling;
+  return ratio === undefined ? undefined : ratio >= least && ratio <= most;
 }
 
 /** Creates a figure from several runs of each server. */

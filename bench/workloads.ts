@@ -1,8 +1,10 @@
 import type {
   CallsJob,
   CatchUpJob,
+  HoardJob,
   KeepAliveJob,
   LargePutJob,
+  ProbeJob,
   ServerAccess,
   WatchJob,
 } from './load/job.js';
@@ -29,6 +31,7 @@ export const WORKLOAD_NAMES = [
   'large-get',
   'audit',
   'transport',
+  'fair',
   'million',
   'cluster',
   'snapshot',
@@ -47,7 +50,9 @@ export type Load =
   | WithoutTarget<WatchJob>
   | WithoutTarget<CatchUpJob>
   | WithoutTarget<KeepAliveJob>
-  | WithoutTarget<LargePutJob>;
+  | WithoutTarget<LargePutJob>
+  | WithoutTarget<ProbeJob>
+  | WithoutTarget<HoardJob>;
 
 /** Groups of workloads that run one after another on the same servers. */
 export const WORKLOAD_GROUPS = [

@@ -1,9 +1,11 @@
 /** The load process: receives one job from its parent, runs it and sends the result. */
 import { runCalls } from './calls.js';
 import { runCatchUps } from './catch-up.js';
+import { runHoard } from './hoard.js';
 import type { LoadJob, LoadResult } from './job.js';
 import { runKeepAlives } from './keep-alives.js';
 import { runLargePuts } from './large-puts.js';
+import { runProbe } from './probe.js';
 import { runWatchers } from './watchers.js';
 
 export type LoadAnswer = { readonly result: LoadResult } | { readonly error: string };
@@ -34,5 +36,9 @@ function run(job: LoadJob): Promise<LoadResult> {
       return runKeepAlives(job);
     case 'large-put':
       return runLargePuts(job);
+    case 'probe':
+      return runProbe(job);
+    case 'hoard':
+      return runHoard(job);
   }
 }

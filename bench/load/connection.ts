@@ -163,6 +163,11 @@ export class Connection {
     this.#slabFlushed = this.#slabEnd;
   }
 
+  /** Reads nothing more, like a paused process. */
+  stopReading(): void {
+    this.#socket.pause();
+  }
+
   close(): void {
     this.#isBroken = true;
     this.#socket.destroy();

@@ -2,7 +2,14 @@ import type { PairFiles } from '../../src/protocol/tls/server/self-signed.js';
 import type { RequestShape } from './requests.js';
 
 /** A job for the load process, which runs one job and then exits. */
-export type LoadJob = CallsJob | WatchJob | CatchUpJob | KeepAliveJob | LargePutJob;
+export type LoadJob =
+  | CallsJob
+  | WatchJob
+  | CatchUpJob
+  | KeepAliveJob
+  | LargePutJob
+  | ProbeJob
+  | HoardJob;
 
 /** How clients reach a server. */
 export interface ServerAccess {
@@ -79,6 +86,32 @@ export interface LargePutJob extends JobTarget {
   readonly seconds: number;
 }
 
+/** A modest client that measures its own delays. It needs the lease `leaseId(0)`. */
+export interface ProbeJob extends JobTarget {
+  readonly kind: 'probe';
+  readonly seconds: number;
+}
+
+/** One connection that opens watches from the first revision, and asks for large ranges. */
+export interface HoardJob extends JobTarget {
+  readonly kind: 'hoard';
+  readonly streams: number;
+  readonly watchersPerStream: number;
+  readonly ranges: number;
+  readonly rangeKeys: number;
+  readonly keyCount: number;
+  /** Whether the client reads the responses. */
+  readonly reads: boolean;
+  readonly seconds: number;
+}
+
+export interface Delays {
+  readonly p99Millis: number;
+  readonly maxMillis: number;
+}
+
+export type ProbeDelays = Readonly<Record<'keepAlives' | 'txns' | 'events', Delays>>;
+
 export interface LoadResult {
   /** Number of calls, events or lease renewals completed in `seconds`. */
   readonly completed: number;
@@ -87,6 +120,8 @@ export interface LoadResult {
   readonly firstFailure?: string;
   readonly p50Millis: number;
   readonly p99Millis: number;
+  /** Only for a {@link ProbeJob}. */
+  readonly delays?: ProbeDelays;
   /** Bytes of gRPC messages received, including their prefixes. */
   readonly responseBytes: number;
   /**
