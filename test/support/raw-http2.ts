@@ -11,6 +11,7 @@ import {
   writeFrameHeader,
 } from '../../src/protocol/grpc/framing/frames.js';
 import { encodeHeader, HeaderDecoder } from '../../src/protocol/grpc/framing/hpack.js';
+import { SOCKET_CHOKED_BYTES } from '../../src/protocol/grpc/http2/limits.js';
 import type { RpcTransport } from '../../src/protocol/grpc/transport.js';
 
 export interface RawFrame {
@@ -135,10 +136,13 @@ export class RawPeer {
   /** Waits until the server has processed everything that it can process now. */
   async settle(): Promise<this> {
     for (let turn = 0; turn < 4; turn++) {
-      const unread = this.socket.readableLength;
+      const { socket } = this;
+      const before = [socket.readableLength, socket.writableLength].join();
       await nextTurn();
-      // The server reads a large input over several turns.
-      if (this.socket.readableLength !== unread) turn = -1;
+      // The server reads a large input over several turns, and pauses the socket meanwhile.
+      const waitsForTurn = socket.isPaused() && socket.writableLength < SOCKET_CHOKED_BYTES;
+      const hasMoved = before !== [socket.readableLength, socket.writableLength].join();
+      if (!socket.destroyed && (waitsForTurn || hasMoved)) turn = -1;
     }
     return this;
   }

@@ -36,17 +36,23 @@ export class FrameSplitter {
     if (!hasPreface) this.#prefaceBytes = CLIENT_PREFACE.length;
   }
 
-  /** @throws ConnectionError, and any error that the sink throws */
-  push(chunk: Buffer): void {
+  /**
+   * Stops after `maxFrames` frames, and then returns the rest of the chunk, to be pushed later.
+   * @throws ConnectionError, and any error that the sink throws
+   */
+  push(chunk: Buffer, maxFrames: number = Number.POSITIVE_INFINITY): Buffer | undefined {
+    let frames = 0;
     let position = this.#prefaceBytes < CLIENT_PREFACE.length ? this.#preface(chunk) : 0;
     if (this.#partial !== undefined) position = this.#complete(this.#partial, chunk, position);
     while (this.#sink.isReading && chunk.length - position >= FRAME_HEADER_BYTES) {
       const end = position + FRAME_HEADER_BYTES + payloadBytes(chunk, position);
       if (end > chunk.length) break;
+      if (frames++ >= maxFrames) return chunk.subarray(position);
       this.#deliver(chunk, position, end);
       position = end;
     }
     if (position < chunk.length && this.#sink.isReading) this.#keep(chunk, position);
+    return undefined;
   }
 
   #preface(chunk: Buffer): number {

@@ -30,6 +30,7 @@ import type { CallConnection } from './http2-call.js';
 import type { Http2Stream } from './http2-stream.js';
 import {
   CONNECTION_WINDOW_BYTES,
+  FRAMES_PER_READ,
   LATE_BODY_MILLIS,
   LINGER_MILLIS,
   SOCKET_CHOKED_BYTES,
@@ -206,18 +207,20 @@ export class Http2Connection implements FrameSink, CallConnection {
     }
   }
 
-  #read(chunk: Buffer): void {
-    if (this.#isOver) return;
+  #read(chunk: Buffer): Buffer | undefined {
+    if (this.#isOver) return undefined;
     this.#serverPings.heard();
     this.#outgoing.hold();
-    this.#lastBeforeChunk = this.#lastStreamId;
+    let rest: Buffer | undefined;
     try {
-      this.#splitter.push(chunk);
+      rest = this.#splitter.push(chunk, FRAMES_PER_READ);
     } catch (error) {
       this.#fail(error);
     }
+    if (rest === undefined) this.#lastBeforeChunk = this.#lastStreamId;
     this.#endTurn();
     if (this.#outgoing.waitingBytes >= SOCKET_CHOKED_BYTES && !this.#isOver) this.#input.choke();
+    return rest;
   }
 
   #onDrain(): void {

@@ -8,7 +8,8 @@ export const INPUT_TURN_MILLIS = 5;
 /** A connection with received bytes to process. */
 export interface InputReader {
   readonly account: ClientAccount;
-  read(chunk: Buffer): void;
+  /** Processes a chunk, or a part of it if that is much work. Returns the rest. */
+  read(chunk: Buffer): Buffer | undefined;
   /** Stops further chunks until {@link resume}. */
   pause(): void;
   resume(): void;
@@ -36,26 +37,24 @@ export class InputTurns {
   }
 
   receive(reader: InputReader, chunk: Buffer): void {
-    if (this.#isOver) {
-      reader.pause();
-      this.#waiting.push(reader, { reader, chunk });
-    } else {
-      this.#read(reader, chunk);
-    }
+    let rest: Buffer | undefined = chunk;
+    while (rest !== undefined && !this.#isOver) rest = this.#read(reader, rest);
+    if (rest === undefined) return;
+    reader.pause();
+    this.#waiting.push(reader, { reader, chunk: rest });
   }
 
-  /** Returns the time taken, ms. */
-  #read(reader: InputReader, chunk: Buffer): number {
+  #read(reader: InputReader, chunk: Buffer): Buffer | undefined {
     const started = this.#clock.monotonicMillis();
-    reader.read(chunk);
+    const rest = reader.read(chunk);
     const millis = this.#clock.monotonicMillis() - started;
     reader.account.busyMillis += millis;
     this.#spentMillis += millis;
-    if (this.#spentMillis >= INPUT_TURN_MILLIS && !this.#isOver) {
+    if (this.#spentMillis >= INPUT_TURN_MILLIS) {
       this.#isOver = true;
       this.#clock.defer(() => this.#renew());
     }
-    return millis;
+    return rest;
   }
 
   #renew(): void {
@@ -64,8 +63,12 @@ export class InputTurns {
     while (!this.#isOver) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      this.#waiting.charge(this.#read(next.reader, next.chunk));
-      next.reader.resume();
+      const { reader, chunk } = next;
+      const before = this.#spentMillis;
+      const rest = this.#read(reader, chunk);
+      this.#waiting.charge(this.#spentMillis - before);
+      if (rest === undefined) reader.resume();
+      else this.#waiting.push(reader, { reader, chunk: rest });
     }
   }
 }

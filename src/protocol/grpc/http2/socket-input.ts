@@ -5,7 +5,7 @@ import type { InputReader, InputTurns } from './input-turns.js';
 /** Reads from a connection's socket, unless it must wait for its turn or the client does not read. */
 export class SocketInput implements InputReader {
   readonly account: ClientAccount;
-  readonly read: (chunk: Buffer) => void;
+  readonly read: InputReader['read'];
   readonly #socket: Socket;
   #isWaiting = false;
   #isChoked = false;
@@ -14,7 +14,7 @@ export class SocketInput implements InputReader {
     socket: Socket,
     account: ClientAccount,
     turns: InputTurns,
-    read: (chunk: Buffer) => void,
+    read: InputReader['read'],
   ) {
     this.#socket = socket;
     this.account = account;

@@ -4,7 +4,11 @@ import {
   type InputReader,
   InputTurns,
 } from '../../../../src/protocol/grpc/http2/input-turns.js';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import { FRAMES_PER_READ } from '../../../../src/protocol/grpc/http2/limits.js';
 import { accountsOf } from '../../../support/accounts.js';
+import { call, RawPeer } from '../../../support/raw-http2.js';
+import { SAY, startTransport } from './support.js';
 
 describe('the input of connections', () => {
   it('is read at once until the turn is used up, and then a modest client goes first', () => {
@@ -21,6 +25,7 @@ describe('the input of connections', () => {
       read: () => {
         now += millis;
         served.push(name);
+        return undefined;
       },
       pause: () => paused.add(name),
       resume: () => paused.delete(name),
@@ -44,5 +49,28 @@ describe('the input of connections', () => {
     expect([...turn(), ...turn(), ...turn()]).toContain('modest');
     expect(paused.has('modest')).toBe(false);
     expect(modest.account.busyMillis).toBe(0.25);
+  });
+
+  it('is interrupted within a chunk, for the call of another connection', async () => {
+    let now = 0;
+    const served: string[] = [];
+    const handle = (request: Buffer): Buffer => {
+      now += INPUT_TURN_MILLIS / 100;
+      served.push(request.toString());
+      return request;
+    };
+    const transport = startTransport({
+      clock: { ...nodeClock, monotonicMillis: () => now },
+      methods: [{ path: SAY, kind: 'unary', handle }],
+    });
+    const [flood, modest] = [new RawPeer(transport).open(), new RawPeer(transport).open()];
+    await modest.settle();
+    const names = Array.from({ length: 3000 }, (_, i) => String(i));
+    flood.send(...names.map((name, i) => call(2 * i + 1, SAY, name)));
+    modest.send(call(1, SAY, 'modest'));
+    await flood.settle();
+    expect(served.indexOf('modest')).toBeLessThanOrEqual(FRAMES_PER_READ);
+    expect(served.filter((name) => name !== 'modest')).toEqual(names);
+    expect(modest.answer(1).isEnded).toBe(true);
   });
 });
