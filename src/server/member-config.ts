@@ -7,6 +7,9 @@ import type { ServerConfig } from './config/server-config.js';
 /** Interval between Raft log entries that record the remaining time of a lease, ms. */
 const LEASE_CHECKPOINT_MILLIS = 5 * 60 * 1000;
 
+/** The log entries that are kept for members that lag behind may use this share of the memory. */
+const CATCH_UP_LOG_SHARE = 1 / 8;
+
 /** By default, the row cache may use this share of the memory, up to the maximum below. */
 const READ_CACHE_SHARE = 1 / 16;
 const MAX_DEFAULT_READ_CACHE_BYTES = 1024 * 1024 * 1024;
@@ -30,6 +33,7 @@ export function memberSettings(config: ServerConfig): OpenMemberSettings {
   return {
     ...config,
     readCacheBytes: readCacheBytes(config),
+    catchUpBytes: CATCH_UP_LOG_SHARE * memoryLimit(),
     leaseCheckpointMillis: config.features.LeaseCheckpoint ? LEASE_CHECKPOINT_MILLIS : undefined,
     persistsLeaseCheckpoints: config.features.LeaseCheckpointPersist,
     prioritizesLeaseRevoke: config.features.PriorityRequest,

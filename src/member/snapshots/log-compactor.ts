@@ -23,6 +23,8 @@ export const MAX_KEPT_LOG_BYTES = 1024 * 1024 * 1024;
 export interface LogCompactorSettings {
   /** Number of applied entries that stay in memory for members that lag behind. */
   readonly snapshotCatchUpEntries: number;
+  /** Fewer entries stay if they take more than this many bytes. Default: no limit. */
+  readonly catchUpBytes?: number | undefined;
 }
 
 export interface LogCompactorOptions extends LogCompactorSettings {
@@ -50,14 +52,17 @@ export class LogCompactor {
   /** Must be called whenever the applied index advances. */
   onApplied(index: number): void {
     const { storage, snapshotCatchUpEntries, confState } = this.#options;
-    const isTooLarge = storage.bytes > MAX_BYTES_WHEN_ALONE && this.#isAlone();
+    const { catchUpBytes = Number.POSITIVE_INFINITY } = this.#options;
+    const isTooLarge = storage.bytes > (this.#isAlone() ? MAX_BYTES_WHEN_ALONE : catchUpBytes);
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;
     const latest = index - snapshotCatchUpEntries;
     // Keep the whole log as long as it is short, so that a second member can catch up from it.
     if (latest < 1 && !isTooLarge) return;
     const least = this.#isAlone() ? Math.max(latest, index - ENTRIES_WHEN_ALONE) : latest;
-    const cut = isTooLarge ? index : least;
+    // Other members may be slightly behind, so keep the newer half of a large log for them.
+    const middle = Math.floor((storage.firstIndex() + index) / 2);
+    const cut = isTooLarge ? (this.#isAlone() ? index : Math.max(least, middle)) : least;
     if (cut < storage.firstIndex() || this.#isKept()) return;
     // The contents of the snapshot are created when it is sent.
     storage.createSnapshot(index, confState(), EMPTY_BYTES);

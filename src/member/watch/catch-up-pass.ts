@@ -18,7 +18,7 @@ const PAGE = { events: 512, bytes: 1024 * 1024 };
 const READ_UNITS = 3;
 const KILOBYTE_UNITS = 1;
 export const LOOK_UNITS: number = 1 / 32;
-const JOIN_UNITS = 1 / 4;
+const JOIN_UNITS = 1 / 2;
 
 /** Returns the cost of reading a page, in units of {@link TurnBudget}. */
 export function unitsOf({ events, bytes }: EventPage): number {
@@ -63,20 +63,24 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
   do {
     if (position.main < history.compactRevision) return undefined;
     const page = firstPage ?? history.eventsFrom(position, PAGE);
-    let units = firstPage === undefined ? unitsOf(page) : 0;
+    const units = firstPage === undefined ? unitsOf(page) : 0;
     firstPage = undefined;
     position = page.next;
+    if (budget.spend(units)) yield;
     if (position.main > joinedUpTo && joined < PASS_WATCHERS) {
       joinedUpTo = position.main;
       const rest: Watcher[] = [];
+      budget.spend(LOOK_UNITS * later.length);
       for (const watcher of later) {
-        if (watcher.minimumRevision > joinedUpTo) rest.push(watcher);
-        else if (joined++ < PASS_WATCHERS) audience.add(watcher);
+        if (watcher.minimumRevision > joinedUpTo) {
+          rest.push(watcher);
+        } else if (joined++ < PASS_WATCHERS) {
+          audience.add(watcher);
+          if (budget.spend(JOIN_UNITS)) yield;
+        }
       }
-      units += LOOK_UNITS * later.length + JOIN_UNITS * (later.length - rest.length);
       later = rest;
     }
-    if (budget.spend(units)) yield;
     for (const event of page.events) {
       if (event.modRevision !== revision) {
         revision = event.modRevision;

@@ -188,6 +188,8 @@ export class WatchHub implements StreamRegistry {
       watcher.minimumRevision = Math.max(watcher.minimumRevision, undelivered);
       this.#fallBehind(watcher);
     }
+    // A pass may have failed on the old store.
+    this.#catchUp.schedule();
   }
 
   /** Cancels all watchers as if they had missed compacted events. Used for testing clients. */

@@ -47,6 +47,7 @@ export interface LogConfig {
 /** Settings of a member that no flag sets directly. */
 type NotConfigured =
   | 'applySliceMillis'
+  | 'catchUpBytes'
   | 'leaseCheckpointMillis'
   | 'onProposed'
   | 'persistsLeaseCheckpoints'

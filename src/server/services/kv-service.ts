@@ -50,6 +50,7 @@ import { decodeRequest, drained, serverStreamMethod, unaryMethod } from './metho
 import { range } from './range-calls.js';
 import { LongReads } from './reads/long-reads.js';
 import type { ReadObserver } from './reads/read-observer.js';
+import { ATTEMPT_KEYS } from './reads/read-turns.js';
 import { WriteTurns } from './write-turns.js';
 
 export interface KvServiceOptions {
@@ -280,9 +281,12 @@ async function readOnlyTxn(
     const begun = observer.requestTime();
     authorize();
     const result = executeReadOnlyTxnAtOnce(member.store.reader, request);
-    if (result === undefined) return undefined;
+    if (result === undefined) {
+      reads.turns.spend(account, ATTEMPT_KEYS, 0);
+      return undefined;
+    }
     const encoded = encodeTxnResult(member.encodeHeader(result.revision), result);
-    reads.turns.spend(account, result.results.length, encoded.length);
+    reads.turns.spend(account, keysOf(result), encoded.length);
     const accounted = reads.charge(account, encoded);
     if (accounted === undefined) return undefined;
     const ended = observer.now();
@@ -309,6 +313,11 @@ async function readOnlyTxn(
     }
     return pieces;
   });
+}
+
+/** Returns the number of operations of a transaction, plus the keys that its ranges found. */
+function keysOf(result: TxnResult): number {
+  return keyCounts(result).reduce((sum, count) => sum + 1 + count, 0);
 }
 
 /** Returns how many keys each range of a transaction found. */

@@ -23,6 +23,7 @@ import type { Callers } from './callers.js';
 import { decodeRequest } from './methods.js';
 import type { LongReads } from './reads/long-reads.js';
 import type { ReadObserver } from './reads/read-observer.js';
+import { ATTEMPT_KEYS } from './reads/read-turns.js';
 
 /** Dependencies of the Range method. */
 export interface RangeParts {
@@ -209,9 +210,12 @@ function rangeAtOnce(
     : isPlainRange(request)
       ? encodePlainRange(reader, request, AT_ONCE, encodeHeader)
       : encodeRange(member, request);
-  if (found === undefined) return undefined;
-  const { response, rows } = found;
   const account = accountOf(context);
+  if (found === undefined) {
+    reads.turns.spend(account, ATTEMPT_KEYS, 0);
+    return undefined;
+  }
+  const { response, rows } = found;
   reads.turns.spend(account, found.fetched, response.length);
   const accounted = reads.charge(account, response);
   if (accounted === undefined) return undefined;

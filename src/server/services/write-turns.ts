@@ -12,7 +12,7 @@ const WRITE_BYTES = 4096;
 export const WINDOW_BYTES: number = WINDOW_WRITES * WRITE_BYTES;
 /** A single writer has a window that is this many times as large. */
 export const SOLE_WRITER_FACTOR = 4;
-/** For how long the window stays narrow after two clients have competed for it, in ms. */
+/** For how long the window stays narrow after two clients have written, in ms. */
 const CONTENDED_MILLIS = 10_000;
 /** A small write does not queue if its client has at most this many requests in progress. */
 const MODEST_REQUESTS = 2;
@@ -49,6 +49,8 @@ export class WriteTurns {
   #running = 0;
   #runningBytes = 0;
   #lastWriter: ClientAccount | undefined;
+  /** Whether two clients have written since {@link #advance} last ran. */
+  #isContended = false;
   #contendedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(member: WritingMember) {
@@ -64,8 +66,8 @@ export class WriteTurns {
       if (!isModest || this.#member.pendingRequests >= 2 * SOLE_WRITER_FACTOR * WINDOW_WRITES) {
         return false;
       }
-      this.#noteWriter(account, this.#member.clock.monotonicMillis());
     }
+    this.#noteWriter(account);
     account.busyMillis += WRITE_MILLIS;
     return true;
   }
@@ -82,17 +84,16 @@ export class WriteTurns {
       now + requestTimeoutMillis,
       context.deadlineMillis ?? Number.POSITIVE_INFINITY,
     );
-    this.#noteWriter(account, now);
+    this.#noteWriter(account);
     return new Promise<unknown>((resolve, reject) => {
       this.#waiting.push(account, { account, bytes, lateMillis, propose, resolve, reject });
       this.#advance(now);
     }) as Promise<T>;
   }
 
-  #noteWriter(account: ClientAccount, now: number): void {
-    if (this.#lastWriter !== account && this.#lastWriter?.isGone === false) {
-      this.#contendedUntil = now + CONTENDED_MILLIS;
-    }
+  #noteWriter(account: ClientAccount): void {
+    if (this.#lastWriter === account) return;
+    this.#isContended ||= this.#lastWriter?.isGone === false;
     this.#lastWriter = account;
   }
 
@@ -104,6 +105,8 @@ export class WriteTurns {
   }
 
   #advance(now: number): void {
+    if (this.#isContended) this.#contendedUntil = now + CONTENDED_MILLIS;
+    this.#isContended = false;
     const windows = now < this.#contendedUntil ? 1 : SOLE_WRITER_FACTOR;
     // Only the end of a running write calls this method again, so one must always be running.
     while (this.#running === 0 || this.#isWithin(windows)) {

@@ -9,13 +9,14 @@ const CATCH_UP = 50;
 const DATA = Buffer.alloc(1024 * 1024);
 const ENTRIES = MAX_KEPT_LOG_BYTES / DATA.length;
 
-function setUp(needsLog: boolean, confState = EMPTY_CONF_STATE) {
+function setUp(needsLog: boolean, confState = EMPTY_CONF_STATE, catchUpBytes?: number) {
   const storage = new MemoryStorage();
   const compactor = new LogCompactor(
     {
       storage,
       logger: silentLogger,
       snapshotCatchUpEntries: CATCH_UP,
+      catchUpBytes,
       needsLog: () => needsLog,
       confState: () => confState,
     },
@@ -52,6 +53,16 @@ describe('the log in memory', () => {
     expect(storage.term(17)).toBe(1);
     apply(300);
     expect(storage.bytes).toBeLessThanOrEqual(16 * DATA.length);
+  });
+
+  it('keeps as many of the newest large entries for other members as its memory allows', () => {
+    const { storage, apply } = setUp(false, EMPTY_CONF_STATE, 20 * DATA.length);
+    apply(20);
+    for (let entry = 0; entry < 300; entry++) {
+      apply(1);
+      expect(storage.bytes).toBeGreaterThanOrEqual(10 * DATA.length);
+      expect(storage.bytes).toBeLessThanOrEqual(20 * DATA.length);
+    }
   });
 
   it('is kept while a member is receiving a snapshot, up to the memory limit', () => {

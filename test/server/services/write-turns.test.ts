@@ -61,6 +61,15 @@ describe('writes', () => {
     expect(log.names.filter((name) => name !== 'modest')).toEqual(names);
   });
 
+  it('of a flood get the narrow window from the start if another client writes, too', async () => {
+    const log = new HandLog();
+    const [flood, modest] = accountsOf();
+    await Promise.all([log.write(modest, 'modest', 100), log.apply(1)]);
+    for (let i = 0; i < 10_000; i++) void log.write(flood, 'flood', 100);
+    // One write beyond the window tells when the others have ended.
+    expect(log.pendingRequests).toBe(WINDOW_WRITES + 1);
+  });
+
   it('of two busy clients get equal bytes of the log', async () => {
     const log = new HandLog();
     const [large, small] = accountsOf();

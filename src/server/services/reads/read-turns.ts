@@ -9,6 +9,8 @@ const TURN_MILLIS = 5;
 const TURN_KEYS = 5000;
 /** Copying this many bytes takes as long as looking up one key. */
 const BYTES_PER_KEY = 2048;
+/** Cost, in keys, of finding out that a read is too large for one turn. */
+export const ATTEMPT_KEYS = 1000;
 /** Reads of one key take turns only if their client has this many bytes left to read. */
 const UNREAD_BYTES = 1024 * 1024;
 
