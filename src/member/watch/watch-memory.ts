@@ -37,7 +37,7 @@ export const UNLIMITED_CLIENT: WatchClient = {
  */
 const STEP_BYTES = 32 * 1024;
 
-/** The size of the events in the queue of one stream. */
+/** The size of the responses in the queue of one stream. */
 export class QueueMemory implements RoomWaiter {
   readonly #client: WatchClient;
   readonly #onRoom: () => void;

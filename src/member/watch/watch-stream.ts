@@ -17,6 +17,8 @@ const CATCH_UP_LEVEL = WATCH_STREAM_CAPACITY / 2;
 const CATCH_UP_BYTES = 2 * 1024 * 1024;
 /** Estimated memory of a watcher without its keys, in bytes. */
 const WATCHER_BYTES = 640;
+/** Estimated memory of a queued response without events, in bytes. */
+const CONTROL_BYTES = 128;
 
 /**
  * Consumed slots are removed from the front of the queue's array in batches of at least this size.
@@ -285,7 +287,7 @@ export class WatchStream implements WatcherStream {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;
     }
-    if (message.watcher !== undefined) this.#forget(message.watcher, message.events);
+    this.#forget(message);
     return message;
   }
 
@@ -299,13 +301,17 @@ export class WatchStream implements WatcherStream {
     return this.take()?.watcher;
   }
 
-  /** Updates the counters after events have left the queue. */
-  #forget(watcher: Watcher, events: EventList): void {
+  /** Updates the counters after a response has left the queue. */
+  #forget({ watcher, events }: WatchMessage): void {
     const couldCatchUp = this.canCatchUp;
-    watcher.queued--;
-    this.#queuedEvents--;
-    this.#memory.add(-events.bytes);
-    this.#hub.addPending(-events.length);
+    if (watcher === undefined) {
+      this.#memory.add(-CONTROL_BYTES);
+    } else {
+      watcher.queued--;
+      this.#queuedEvents--;
+      this.#memory.add(-events.bytes);
+      this.#hub.addPending(-events.length);
+    }
     if (!couldCatchUp && this.canCatchUp) this.#hub.scheduleCatchUp();
   }
 
@@ -339,6 +345,7 @@ export class WatchStream implements WatcherStream {
   #push(message: WatchMessage): void {
     if (this.#isClosed) return;
     const wasEmpty = this.queued === 0;
+    if (message.watcher === undefined) this.#memory.add(CONTROL_BYTES);
     this.#queue.push(message);
     if (wasEmpty) this.#onReady();
   }

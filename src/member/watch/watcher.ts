@@ -12,7 +12,7 @@ export type WatcherState = 'synced' | 'unsynced' | 'cancelled' | 'gone';
 /** The stream of responses that a watcher belongs to; see `WatchStream`. */
 export interface WatcherStream {
   readonly client: WatchClient;
-  /** Total size of the queued events. */
+  /** Total size of the queued responses. */
   readonly queuedBytes: number;
   /**
    * Whether the stream's watchers should catch up from the store now. This is false until half of

@@ -1,7 +1,7 @@
 import { asBuffer } from '../../base/bytes.js';
 import { LEASE_GRANT_COST } from '../../member/alarm/quota.js';
 import type { LocalMember } from '../../member/local-member.js';
-import { accountOf } from '../../protocol/grpc/clients/client-account.js';
+import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type { RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
@@ -25,6 +25,8 @@ import { WriteTurns } from './write-turns.js';
  * every third of its TTL, so a longer queue means that the client is flooding the server.
  */
 const MAX_QUEUED_KEEP_ALIVES = 100_000;
+/** Estimated memory of a queued request, without its bytes. */
+const QUEUED_BYTES = 128;
 
 /** The service etcdserverpb.Lease. */
 export function leaseService(
@@ -99,6 +101,7 @@ class KeepAliveStream {
   readonly #callers: Callers;
   readonly #following: Following | undefined;
   readonly #stream: ServerStream;
+  readonly #account: ClientAccount;
   readonly #queue: Buffer[] = [];
   readonly #abort = new AbortController();
   #working = false;
@@ -114,6 +117,7 @@ class KeepAliveStream {
     this.#callers = callers;
     this.#following = following;
     this.#stream = stream;
+    this.#account = accountOf(stream.context);
   }
 
   start(): void {
@@ -123,6 +127,7 @@ class KeepAliveStream {
         return;
       }
       this.#queue.push(asBuffer(message));
+      this.#account.holdBuffered(QUEUED_BYTES + message.length);
       this.#work();
     });
     this.#stream.onHalfClose(() => {
@@ -130,7 +135,9 @@ class KeepAliveStream {
       this.#work();
     });
     this.#stream.onClose(() => {
-      this.#queue.length = 0;
+      for (const { length } of this.#queue.splice(0)) {
+        this.#account.holdBuffered(-QUEUED_BYTES - length);
+      }
       this.#abort.abort();
     });
   }
@@ -145,6 +152,7 @@ class KeepAliveStream {
     const queue = this.#queue;
     try {
       for (let message = queue.shift(); message !== undefined; message = queue.shift()) {
+        this.#account.holdBuffered(-QUEUED_BYTES - message.length);
         const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
         // Avoid the `await` if possible, so that the responses to many requests are sent together.
         const response = this.#renewNow(ID) ?? (await this.#renew(ID));

@@ -144,6 +144,7 @@ class WatchSession implements Sender {
     this.#stream.onClose(() => {
       this.#progress.cancel();
       this.#fragments = undefined;
+      this.#takeHeld();
       this.#watches.close();
     });
     this.#stream.context.signal.addEventListener('abort', () => {
@@ -161,6 +162,7 @@ class WatchSession implements Sender {
   #receive(message: Buffer): void {
     if (this.#held !== undefined && this.#held.length < MAX_QUEUED_ANSWERS) {
       this.#held.push(message);
+      this.account.holdBuffered(message.length);
       return;
     }
     try {
@@ -221,11 +223,16 @@ class WatchSession implements Sender {
         (error: unknown) => this.#watches.reject(refusalOf(error)),
       )
       .then(() => {
-        const held = this.#held ?? [];
-        this.#held = undefined;
-        for (const message of held) this.#receive(message);
+        for (const message of this.#takeHeld()) this.#receive(message);
       })
       .catch((error: unknown) => this.#stream.end(error));
+  }
+
+  #takeHeld(): Buffer[] {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const { length } of held) this.account.holdBuffered(-length);
+    return held;
   }
 
   /**

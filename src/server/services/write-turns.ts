@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { FairQueue } from '../../base/fair-queue.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
@@ -33,6 +34,8 @@ interface WaitingWrite {
   /** Monotonic time after which the write is refused, in ms. */
   readonly lateMillis: number;
   readonly propose: () => PromiseLike<unknown>;
+  /** The write may be proposed during another call, but belongs to the trace of its own. */
+  readonly scope: AsyncResource;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -86,7 +89,8 @@ export class WriteTurns {
     );
     this.#noteWriter(account);
     return new Promise<unknown>((resolve, reject) => {
-      this.#waiting.push(account, { account, bytes, lateMillis, propose, resolve, reject });
+      const scope = new AsyncResource('Write');
+      this.#waiting.push(account, { account, bytes, lateMillis, propose, scope, resolve, reject });
       this.#advance(now);
     }) as Promise<T>;
   }
@@ -123,16 +127,18 @@ export class WriteTurns {
     }
   }
 
-  #start({ account, bytes, propose, resolve, reject }: WaitingWrite): void {
+  #start({ account, bytes, propose, scope, resolve, reject }: WaitingWrite): void {
     const cost = 1 + bytes / WRITE_BYTES;
     this.#waiting.charge(cost);
     account.busyMillis += cost * WRITE_MILLIS;
     this.#running++;
     this.#runningBytes += bytes;
-    void new Promise((settle) => settle(propose())).then(resolve, reject).then(() => {
-      this.#running--;
-      this.#runningBytes -= bytes;
-      if (this.#waiting.size > 0) this.#advance(this.#member.clock.monotonicMillis());
-    });
+    void new Promise((settle) => settle(scope.runInAsyncScope(propose)))
+      .then(resolve, reject)
+      .then(() => {
+        this.#running--;
+        this.#runningBytes -= bytes;
+        if (this.#waiting.size > 0) this.#advance(this.#member.clock.monotonicMillis());
+      });
   }
 }

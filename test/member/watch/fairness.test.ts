@@ -168,11 +168,15 @@ describe('the memory of watches', () => {
   it('limits the number of watchers of a client', () => {
     const history = new RegularHistory(1);
     const [client] = accountsOf(3 * MIB);
-    const stream = history.open(Array(2000).fill(0), client);
+    const stream = history.open([], client);
+    let answers: string[] = [];
+    for (let i = 0; i < 2000; i++) {
+      watch(stream, 'k');
+      answers = drain(stream);
+    }
     expect(client.watchers).toBe(stream.watcherCount);
     expect(client.watchers + client.refusals).toBe(2000);
-    watch(stream, 'k');
-    expect(drain(stream)).toEqual(['created canceled #-1 r=1 (etcdserver: too many requests)']);
+    expect(answers).toEqual(['created canceled #-1 r=1 (etcdserver: too many requests)']);
     for (const id of [0n, 1n]) stream.cancel(id);
     watch(stream, 'k');
     expect(drain(stream).at(-1)).toMatch(/^created #\d+ r=1$/);

@@ -16,11 +16,13 @@ import { leaseService } from '../../../src/server/services/lease-service.js';
 import { drained } from '../../../src/server/services/methods.js';
 import { OpenStreams } from '../../../src/server/services/open-streams.js';
 import { watchService } from '../../../src/server/services/watch-service.js';
+import { accountsOf } from '../../support/accounts.js';
 import { openToAll } from '../../support/callers.js';
 
 /** A stream whose client reads only when the test says so. */
 class ManualStream implements ServerStream {
   readonly abort = new AbortController();
+  readonly account = accountsOf()[0];
   readonly context: CallContext;
   readonly sent: Uint8Array[] = [];
   reads = false;
@@ -32,7 +34,8 @@ class ManualStream implements ServerStream {
   constructor() {
     const { signal } = this.abort;
     const metadata = { get: () => undefined };
-    this.context = { method: '', metadata, peer: '', deadlineMillis: undefined, signal };
+    const { account } = this;
+    this.context = { method: '', metadata, peer: '', account, deadlineMillis: undefined, signal };
   }
 
   receive(message: Uint8Array): void {
@@ -106,6 +109,7 @@ describe('a client that reads slowly', () => {
     for (let i = 0; i < 1000; i++) stream.receive(request);
     await nextTurn();
     expect(stream.sent).toHaveLength(1);
+    expect(stream.account.unreadBytes).toBeGreaterThan(999 * request.length);
     stream.drain();
     await nextTurn();
     expect(stream.sent).toHaveLength(2);
@@ -113,6 +117,7 @@ describe('a client that reads slowly', () => {
     stream.drain();
     await nextTurn();
     expect(stream.sent).toHaveLength(1000);
+    expect(stream.account.heldBytes).toBe(0);
     stream.end();
   });
 
@@ -140,8 +145,11 @@ describe('a client that reads slowly', () => {
     const value = WatchCreateRequest.create({ key: Buffer.from('k'), startRevision: -1 });
     const requestUnion = { $case: 'createRequest' as const, value };
     const request = WatchRequest.encode({ requestUnion }).finish();
+    for (let i = 0; i < 1000; i++) stream.receive(request);
+    expect(stream.account.unreadBytes).toBeGreaterThan(0);
     for (let i = 0; i < 200_000 && stream.ended === undefined; i++) stream.receive(request);
     expect(String(stream.ended?.error)).toContain('too many watch requests');
+    expect(stream.account.heldBytes).toBe(0);
     await nextTurn();
   });
 });

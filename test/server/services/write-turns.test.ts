@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
@@ -81,6 +82,18 @@ describe('writes', () => {
     const larger = log.names.slice(0, 180).filter((name) => name === 'large').length;
     expect(larger).toBeGreaterThanOrEqual(19);
     expect(larger).toBeLessThanOrEqual(21);
+  });
+
+  it('that had to wait are proposed within the trace of their own call', async () => {
+    const log = new HandLog();
+    const traces = new AsyncLocalStorage<string>();
+    const context = callContext('/etcdserverpb.KV/Put');
+    const write = (name: string) =>
+      traces.run(name, () =>
+        log.turns.run(context, SOLE_WRITER_FACTOR * WINDOW_BYTES, async () => traces.getStore()),
+      );
+    expect(await Promise.all([write('a'), write('b')])).toEqual(['a', 'b']);
+    traces.disable();
   });
 
   it('that waited too long, or whose client has left, are not proposed', async () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import {
   INPUT_TURN_MILLIS,
   type InputReader,
   InputTurns,
 } from '../../../../src/protocol/grpc/http2/input-turns.js';
-import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { FRAMES_PER_READ } from '../../../../src/protocol/grpc/http2/limits.js';
 import { accountsOf } from '../../../support/accounts.js';
 import { call, RawPeer } from '../../../support/raw-http2.js';
