@@ -7,6 +7,7 @@ import type { Backend } from '../storage/backend/backend.js';
 import type { Cluster } from './membership/cluster.js';
 import { formatId } from './membership/member.js';
 import type { CreatePeerTransport, PeerReceiver, PeerTransport } from './ports/peer-transport.js';
+import { type StateMessageKind, stateMessage, stateMessageKind } from './repair/state-messages.js';
 import { type AppliedPoint, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js';
 
 /** Maximum number of times that a starting member checks whether two peers are connected. */
@@ -56,6 +57,8 @@ export class MemberPeers implements PeerReceiver {
   readonly #snapshots: OutgoingSnapshots;
   /** Maps each peer to the monotonic time in ms of the last heartbeat sent to it. */
   readonly #heartbeats = new Map<bigint, number>();
+  /** The members with damaged databases to which a snapshot is on its way. */
+  readonly #repairing = new Set<bigint>();
   #sink: PeerMessageSink | undefined;
   #startLook: Timer | undefined;
 
@@ -73,7 +76,10 @@ export class MemberPeers implements PeerReceiver {
       transport: this.transport,
       applied,
       whenWhole,
-      report: (to, succeeded) => this.#sink?.reportSnapshot(to, succeeded),
+      report: (to, succeeded) => {
+        this.#repairing.delete(to);
+        this.#sink?.reportSnapshot(to, succeeded);
+      },
     });
     this.reset();
   }
@@ -126,6 +132,7 @@ export class MemberPeers implements PeerReceiver {
     if (type === ConfChangeType.RemoveNode) {
       this.transport.removePeer(nodeId);
       this.#heartbeats.delete(nodeId);
+      this.#repairing.delete(nodeId);
       this.#snapshots.forget(nodeId);
     } else if (member === undefined) {
       return;
@@ -146,7 +153,24 @@ export class MemberPeers implements PeerReceiver {
   }
 
   receive(message: Message): boolean {
-    return this.#sink?.receive(message) ?? false;
+    const kind = stateMessageKind(message);
+    if (kind === undefined) return this.#sink?.receive(message) ?? false;
+    this.#helpRepair(kind, message);
+    return true;
+  }
+
+  /** Sends the state to a member that asks for it. Other kinds are left over from an own repair. */
+  #helpRepair(kind: StateMessageKind, { from, to }: Message): void {
+    const { cluster, logger } = this.#options;
+    if (kind !== 'request' || this.#sink === undefined || cluster.member(from) === undefined)
+      return;
+    this.transport.send([stateMessage('offer', to, from)]);
+    if (this.#repairing.has(from)) return;
+    this.#repairing.add(from);
+    logger.info('sending the state to a member whose database is damaged', {
+      'remote-peer-id': formatId(from),
+    });
+    this.#snapshots.send(stateMessage('state', to, from));
   }
 
   saveSnapshotDatabase(index: number, blocks: AsyncIterable<Buffer>): Promise<void> {

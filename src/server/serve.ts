@@ -10,6 +10,7 @@ import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type ConnectDiscovery, DiscoveryError } from '../member/bootstrap/v3-discovery.js';
 import { MemberRemovedError } from '../member/local-member.js';
 import type { TransportKind } from '../protocol/grpc/create-transport.js';
+import { damageIn } from '../storage/backend/backend.js';
 import {
   type BuildInfo,
   parseServerConfig,
@@ -18,6 +19,7 @@ import {
 import type { ServerConfig } from './config/server-config.js';
 import { JoinError } from './join/join-error.js';
 import { earlyLogger, openServerLog, replayLogs } from './logging/server-logger.js';
+import { Restarts } from './restarts.js';
 import { type EtcdServer, startServer } from './server.js';
 
 /** Signals that stop a server. */
@@ -99,11 +101,69 @@ export async function runServe(argv: readonly string[], host: ServeHost): Promis
 }
 
 async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Promise<ServeEnd> {
+  const restarts = new Restarts(nodeClock);
+  const stop = new StopRequest(host);
+  for (;;) {
+    const end = await serveOnce(config, logger, host, stop);
+    if (end.kind !== 'failure') return end;
+    // Like etcd, exit with 0 if the member was removed from its cluster.
+    if (end.error instanceof MemberRemovedError) return { kind: 'exit', code: 0 };
+    if (restarts.follow(end.error)) {
+      logger.warn('starting again to check and repair the database');
+      continue;
+    }
+    if (end.hasServed) logger.fatal('server ended', { error: failureText(end.error) });
+    else explainStart(end.error, config, logger);
+    return { kind: 'exit', code: 1 };
+  }
+}
+
+/** The signal that stops the process. Until a server has served, signals end the process at once. */
+class StopRequest {
+  signal: StopSignal | undefined;
+  readonly #host: ServeHost;
+  #signalled: Promise<StopSignal> | undefined;
+
+  constructor(host: ServeHost) {
+    this.#host = host;
+  }
+
+  /** Undefined until {@link listen} is called. */
+  get signalled(): Promise<StopSignal> | undefined {
+    return this.#signalled;
+  }
+
+  listen(): Promise<StopSignal> {
+    this.#signalled ??= new Promise((resolve) =>
+      this.#host.onStopSignal((signal) => {
+        this.signal = signal;
+        resolve(signal);
+      }),
+    );
+    return this.#signalled;
+  }
+}
+
+interface Failure {
+  readonly kind: 'failure';
+  readonly error: unknown;
+  readonly hasServed: boolean;
+}
+
+async function serveOnce(
+  config: ServerConfig,
+  logger: Logger,
+  host: ServeHost,
+  stop: StopRequest,
+): Promise<ServeEnd | Failure> {
   let fail: (error: unknown) => void = () => {};
   const failed = new Promise<unknown>((resolve) => {
     fail = resolve;
   });
-  let server: EtcdServer;
+  // A later start may wait for its repair or for a leader.
+  const starting = new AbortController();
+  let server: EtcdServer | undefined;
+  void stop.signalled?.then(() => server === undefined && starting.abort());
   try {
     server = await startServer({
       config,
@@ -114,15 +174,14 @@ async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Pro
       cores: host.cores,
       connectDiscovery: host.connectDiscovery,
       readOnlyReason: host.readOnlyReason,
+      signal: starting.signal,
       onFatal: fail,
     });
   } catch (error) {
-    // Like etcd, exit with 0 if the member was removed from its cluster.
-    if (error instanceof MemberRemovedError) return { kind: 'exit', code: 0 };
-    explainStart(error, config, logger);
-    return { kind: 'exit', code: 1 };
+    if (stop.signal !== undefined) return { kind: 'signal', signal: stop.signal };
+    return { kind: 'failure', error, hasServed: false };
   }
-  const signalled = new Promise<StopSignal>((resolve) => host.onStopSignal(resolve));
+  const signalled = stop.listen();
   // A script that replaces one member after the other can thus wait for the service manager.
   void server.joined.then(() => notify(host, logger, 'READY=1'));
   host.onServing?.(server.clientAddresses);
@@ -130,11 +189,7 @@ async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Pro
     signalled.then((signal) => ({ signal })),
     failed.then((error) => ({ error })),
   ]);
-  if ('error' in end) {
-    if (end.error instanceof MemberRemovedError) return { kind: 'exit', code: 0 };
-    logger.fatal('server ended', { error: failureText(end.error) });
-    return { kind: 'exit', code: 1 };
-  }
+  if ('error' in end) return { kind: 'failure', error: end.error, hasServed: true };
   logger.info('received signal; shutting down', { signal: SIGNAL_NAMES[end.signal] });
   notify(host, logger, 'STOPPING=1');
   try {
@@ -157,7 +212,7 @@ function notify(host: ServeHost, logger: Logger, state: ServiceState): void {
 
 /**
  * Logs why the start failed, with etcd's messages. An error of the discovery service is logged as
- * two warnings about the discovery token. All other errors are logged as `discovery failed`, even
+ * two warnings about the discovery token. All other errors but damage are logged as `discovery failed`, even
  * if they have nothing to do with discovery; the field `error` names the cause.
  */
 function explainStart(error: unknown, config: ServerConfig, logger: Logger): void {
@@ -169,6 +224,10 @@ function explainStart(error: unknown, config: ServerConfig, logger: Logger): voi
   }
   if (error instanceof JoinError) {
     logger.fatal('cannot join the cluster', { error: error.message });
+    return;
+  }
+  if (damageIn(error) !== undefined) {
+    logger.fatal('the database is damaged', { error: failureText(error) });
     return;
   }
   if (error instanceof DiscoveryError) {

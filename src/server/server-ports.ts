@@ -127,7 +127,7 @@ export class ServerPorts {
     this.#peers.start();
   }
 
-  /** Starts to serve clients, including those that are already connected. */
+  /** Starts to serve clients, including those that are already connected, or changes the handlers. */
   serveClients(handlers: ClientHandlers): void {
     this.#handlers = handlers;
     for (const multiplexer of [this.#clients, this.#clientHttp, this.#metrics]) multiplexer.start();

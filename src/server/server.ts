@@ -24,6 +24,7 @@ import {
 } from '../protocol/grpc/create-transport.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import { ExpiryWatch } from '../protocol/tls/server/expiry-watch.js';
+import { damageIn } from '../storage/backend/backend.js';
 import { type AuditLog, openAuditLog } from './audit/open-audit-log.js';
 import { backgroundJobs } from './background-jobs.js';
 import type { LeaderBackups } from './backup/leader-backups.js';
@@ -45,6 +46,7 @@ import { openServerBackend } from './open-backend.js';
 import { PeerSide } from './peer-side.js';
 import { nodePlatform, type ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
+import { REPAIR_HANDLERS } from './repair-handlers.js';
 import { ServerPorts } from './server-ports.js';
 import { requiresLeader } from './services/checks.js';
 import { OpenStreams } from './services/open-streams.js';
@@ -173,7 +175,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     await ports.closePeers();
   });
   const joining = await Joining.open({ ...setup, directories, peerSide });
-  const opened = await openOwnMember(setup, directories, tokens, peerSide, joining);
+  const opened = await openOwnMember(setup, directories, tokens, peerSide, joining, ports);
   const { member } = opened;
   const maxClusterVersion = await joining.holdVersion(member);
   const versions = new VersionMonitor({ ...config, member, logger, maxClusterVersion });
@@ -258,6 +260,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     opened.watches.close();
     streams.close(etcdError('Stopped'));
     await ports.closeClients(config.requestTimeoutMillis);
+    if (damageIn(shutdown.failure?.error) !== undefined) await member.handOver();
   });
   logger.info('ready to serve client requests');
   logTraffic(config, addresses.client, logger);
@@ -387,6 +390,7 @@ async function openOwnMember(
   tokens: TokenProvider,
   peerSide: PeerSide,
   joining: Joining,
+  ports: ServerPorts,
 ): Promise<OpenedMember> {
   const { config, platform, logger, metrics, shutdown } = setup;
   const { fs, clock, random, passwordHasher } = platform;
@@ -406,6 +410,8 @@ async function openOwnMember(
     calls: peerSide.calls,
     metrics: partMetrics(metrics),
     onFatal: (error) => shutdown.fail(error),
+    onRepair: () => ports.serveClients(REPAIR_HANDLERS),
+    signal: setup.signal,
   });
   const opened = await shutdown.cleanups.own(opening, ({ member }) => member.stop());
   logger.info('starting an etcd server', startFields(config, opened.member, opened.isRestart));

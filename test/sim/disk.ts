@@ -5,7 +5,7 @@ import {
 } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
-import type { RowSource } from '../../src/storage/backend/backend.js';
+import { BackendDamageError, type RowSource } from '../../src/storage/backend/backend.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import type { SimulatedProcess } from './process.js';
 
@@ -48,6 +48,9 @@ const FAILING: readonly FsOperation[] = [
 ];
 /** Exclusive upper bound for the number of operations that succeed before the injected failure. */
 const MOST_SKIPPED = 20;
+
+/** Maximum time until a running member finds damage, in ms. */
+const FINDING_MILLIS = 500;
 
 type Tables = Parameters<MemoryDisk['store']>[0];
 
@@ -125,7 +128,12 @@ class SlowMemoryBackend extends MemoryBackend {
 export class SimulatedDisk {
   conditions: DiskConditions = { ...GOOD_DISK };
   readonly #random: Random;
-  readonly #backend = new MemoryDisk();
+  wasRepaired = false;
+  #backend = new MemoryDisk();
+  #isDamaged = false;
+  #forgetsRepairs = false;
+  /** Makes the open backend report that it has found damage. */
+  #reportDamage: (() => void) | undefined;
   #fs: MemoryFs;
   #process: SimulatedProcess | undefined;
 
@@ -147,12 +155,43 @@ export class SimulatedDisk {
    * Opens the backend and creates an empty database file, because the member checks whether that
    * file exists.
    */
-  async openBackend(process: SimulatedProcess, directory: string): Promise<MemoryBackend> {
-    const file = await this.#fs.open(`${directory}/db.lmdb`, { create: true, write: true });
+  async openBackend(
+    process: SimulatedProcess,
+    directory: string,
+    onFatal: (error: unknown) => void,
+  ): Promise<MemoryBackend> {
+    const path = `${directory}/db.lmdb`;
+    if ((await this.#fs.stat(path)) === undefined) {
+      this.#backend = new MemoryDisk();
+      this.wasRepaired ||= this.#isDamaged;
+      this.#isDamaged = false;
+    }
+    if (this.#forgetsRepairs) await this.#fs.remove(`${directory}/repairs`);
+    this.#forgetsRepairs = false;
+    const damage = new BackendDamageError('a row does not match its checksum');
+    if (this.#isDamaged) throw damage;
+    this.#reportDamage = () =>
+      process.setTimer(this.#random.float() * FINDING_MILLIS, () => onFatal(damage));
+    const file = await this.#fs.open(path, { create: true, write: true });
     await file.close();
     await this.#fs.syncDirectory(directory);
     const disk = new SlowMemoryDisk(this.#backend, () => this.#pace('sync'));
     return new SlowMemoryBackend(disk, process, 1 + this.#random.integer(100));
+  }
+
+  get isDamaged(): boolean {
+    return this.#isDamaged;
+  }
+
+  /** Damages the database. A running member finds that soon, and any later start at once. */
+  damage(): void {
+    this.#isDamaged = true;
+    this.#reportDamage?.();
+  }
+
+  /** Does what an operator would do if crashes have used up a member's repairs. */
+  forgetRepairs(): void {
+    this.#forgetsRepairs = true;
   }
 
   /** Makes one of the next operations fail with an I/O error. */
@@ -171,6 +210,7 @@ export class SimulatedDisk {
    * also simulate a power loss.
    */
   crash(mode: CrashMode): void {
+    this.#reportDamage = undefined;
     this.#fs = this.#fs.crash(this.#random, mode);
     this.#fs.limitSpace(Number.POSITIVE_INFINITY);
   }

@@ -143,6 +143,9 @@ export class Faults {
       case 'full-disk':
         member.fillDisk(random.integer(FREE_BYTES));
         return;
+      case 'damage':
+        this.#damage(member);
+        return;
       case 'bad-network':
         this.#badNetwork();
         return;
@@ -173,8 +176,20 @@ export class Faults {
     if (mode !== 'garble') return true;
     const all = this.#options.members();
     if (all.length < 3) return false;
-    const lost = all.filter((other) => other === member || other.isSpoilt || other.isGarbled);
+    const lost = all.filter(
+      (other) => other === member || other.isSpoilt || other.isGarbled || other.isDamaged,
+    );
     return lost.length <= Math.floor((all.length - 1) / 2);
+  }
+
+  /**
+   * Damages a member's database, whether the member runs or not. A repair needs another member, so
+   * the others must be sound, and a majority must remain even if this one never recovers.
+   */
+  #damage(member: SimulatedMember): void {
+    const all = this.#options.members().filter(({ isRemoved }) => !isRemoved);
+    const isSafe = all.every((each) => !each.isSpoilt && !each.isGarbled && !each.isDamaged);
+    if (isSafe && all.length >= 3) member.damageDatabase();
   }
 
   #crashMode(): CrashMode {

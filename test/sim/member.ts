@@ -22,6 +22,7 @@ import { kvService } from '../../src/server/services/kv-service.js';
 import { leaseService } from '../../src/server/services/lease-service.js';
 import { ReadObserver } from '../../src/server/services/reads/read-observer.js';
 import { watchService } from '../../src/server/services/watch-service.js';
+import { damageIn } from '../../src/storage/backend/backend.js';
 import { isWalFault } from '../../src/storage/wal/wal-error.js';
 import { SimulatedDisk } from './disk.js';
 import type { Observed } from './invariants.js';
@@ -106,6 +107,10 @@ export class SimulatedMember {
   #hasJoined = false;
   #isRemoved = false;
   #lives = 0;
+  /** Whether the member has published its attributes, so that its log lists the other members. */
+  #hasServed = false;
+  #isDamaged = false;
+  #damages = 0;
 
   constructor(
     context: SimulationContext,
@@ -151,6 +156,11 @@ export class SimulatedMember {
   /** Whether a crash may have corrupted the log, and the member has not read the log since. */
   get isGarbled(): boolean {
     return this.#isGarbled;
+  }
+
+  /** Whether the database was damaged, and the member has not served from a new one since. */
+  get isDamaged(): boolean {
+    return this.#isDamaged;
   }
 
   /** Whether the member exited because it was removed from the cluster. */
@@ -209,6 +219,8 @@ export class SimulatedMember {
     }
     if (!life.isStopping) follower?.start();
     life.isServing = true;
+    this.#hasServed = true;
+    this.#isDamaged = this.disk.isDamaged;
     this.#context.trace(`${process.name} serves`);
   }
 
@@ -228,7 +240,7 @@ export class SimulatedMember {
           throw new Error('the simulation uses no passwords');
         },
       },
-      openBackend: () => this.disk.openBackend(process, DIRECTORIES.snap),
+      openBackend: (onFatal) => this.disk.openBackend(process, DIRECTORIES.snap, onFatal),
       createTransport: network.transportOf(process),
       calls: callsOf(process),
       resolver: NAMES,
@@ -283,6 +295,17 @@ export class SimulatedMember {
     if (this.#process === undefined) return;
     this.#mayFail = true;
     this.disk.failSoon();
+  }
+
+  /**
+   * Damages the database. Only once, because a repair that a crash interrupts counts towards the
+   * limit of repairs too.
+   */
+  damageDatabase(): void {
+    if (!this.#hasServed || this.#damages++ > 0) return;
+    this.#context.trace(`the database of ${this.name} is damaged`);
+    this.#isDamaged = true;
+    this.disk.damage();
   }
 
   /** Limits the free disk space until the process ends. */
@@ -342,7 +365,8 @@ export class SimulatedMember {
     if (this.#process !== process) return;
     this.#context.trace(`${process.name} gives up: ${String(error)}`);
     if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
-    else if (!this.#mayFail) this.#refuse('gives up', process, error);
+    else if (!this.#mayFail && damageIn(error) === undefined)
+      this.#refuse('gives up', process, error);
     this.#end(process, this.#modeAfterFailure());
   }
 
@@ -353,6 +377,8 @@ export class SimulatedMember {
       isWalFault(error, fault),
     );
     if (this.#isGarbled && isNoise) this.#isSpoilt = true;
+    else if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
+    else if (String(error).includes('to allow another repair')) this.disk.forgetRepairs();
     else if (!this.#mayFail && !this.#isJoining) this.#refuse('does not start', process, error);
     this.#end(process, this.#modeAfterFailure());
   }

@@ -5,6 +5,7 @@ import type {
   PeerTransport,
   SnapshotDatabase,
 } from '../../src/member/ports/peer-transport.js';
+import { stateMessageKind } from '../../src/member/repair/state-messages.js';
 import { type Message, MessageType } from '../../src/raft/types.js';
 import { decodeMessage, encodeMessage } from '../../src/server/peers/message-codec.js';
 import type { SimulatedProcess } from './process.js';
@@ -59,6 +60,7 @@ export class SimulatedNetwork {
   conditions: NetworkConditions = { ...GOOD_NETWORK };
   readonly scheduler: Scheduler;
   readonly random: Random;
+  ignoresStateRequests = false;
   onSent: MessageObserver = () => {};
   onArrived: MessageObserver = () => {};
   readonly #endpoints = new Map<bigint, Endpoint>();
@@ -194,6 +196,7 @@ class SimulatedTransport implements PeerTransport {
     // A lagging member may not know the new leader yet, but must be able to answer it.
     this.addRemote(message.from);
     this.#network.onArrived(this.#id, message);
+    if (this.#network.ignoresStateRequests && stateMessageKind(message) === 'request') return;
     this.#receiver.receive(message);
   }
 

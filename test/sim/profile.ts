@@ -18,7 +18,10 @@ const FAULTS = [
   'transfer',
   'member-change',
 ] as const;
-export type Fault = (typeof FAULTS)[number];
+export type Fault = (typeof FAULTS)[number] | 'damage';
+
+/** Databases are damaged in one of this many runs. */
+const DAMAGE_SEEDS = 6;
 
 /**
  * The settings of one simulation: the cluster, its clients and the faults. All are drawn at random
@@ -50,6 +53,8 @@ export interface Profile {
    * often.
    */
   readonly faults: readonly Fault[];
+  /** Whether members ignore a damaged member's requests for the state, as etcd does. */
+  readonly ignoresStateRequests: boolean;
   /** Maximum time between two faults, in ms. */
   readonly faultMillis: number;
   readonly crashModes: readonly CrashMode[];
@@ -101,7 +106,11 @@ export function profileOf(seed: number, random: Random): Profile {
     snapshotCount: isSmall ? 5 + random.integer(isBusy ? 15 : 50) : 10_000,
     snapshotCatchUpEntries: isSmall ? random.integer(20) : 5000,
     walSegmentBytes: pick(random, [4096, 16_384, 262_144]),
-    faults: chance(random, 5) ? [] : faultsOf(random, members, isBusy),
+    faults: [
+      ...(chance(random, 5) ? [] : faultsOf(random, members, isBusy)),
+      ...(seed % DAMAGE_SEEDS === 4 && members > 1 ? (['damage', 'damage'] as const) : []),
+    ],
+    ignoresStateRequests: seed % (2 * DAMAGE_SEEDS) === 4,
     faultMillis: pick(random, [300, 1000, 2500]),
     crashModes: some(random, ['keep', 'lose', 'tear', 'garble'] as const),
     clockDrift: chance(random, 30) ? 0.05 : 0,

@@ -37,6 +37,8 @@ export interface RunReport {
   readonly revisions: number;
   readonly leaderTerms: number;
   readonly snapshots: number;
+  /** Number of members whose damaged database was replaced. */
+  readonly repairs: number;
   /** Number of members added. */
   readonly joined: number;
   /** Number of members that were removed and have noticed it. */
@@ -111,6 +113,7 @@ class Simulation {
     this.#changes = profile;
     this.#network = new SimulatedNetwork(this.#scheduler, this.#random);
     this.#invariants = new Invariants(this.#scheduler, this.#chronicle);
+    this.#network.ignoresStateRequests = this.#profile.ignoresStateRequests;
     this.#network.onSent = (from, message) => {
       if (message.type === MessageType.Snap) this.#snapshots++;
       this.#invariants.noteMessage(from, message);
@@ -156,6 +159,7 @@ class Simulation {
       revisions: this.#chronicle.lastRevision,
       leaderTerms: this.#invariants.leaderTerms,
       snapshots: this.#snapshots,
+      repairs: this.#members.filter(({ disk }) => disk.wasRepaired).length,
       joined: this.#members.length - this.#profile.members,
       removed: this.#members.filter(({ isRemoved }) => isRemoved).length,
       virtualMillis: this.#scheduler.now,

@@ -1,6 +1,8 @@
+import type { Clock } from '../../base/platform/time/clock.js';
 import type { MemoryStorage } from '../../raft/memory-storage.js';
 import { RawNode } from '../../raft/raw-node.js';
 import type { ConfState } from '../../raft/types.js';
+import { BackendDamageError } from '../../storage/backend/backend.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import { Quota } from '../alarm/quota.js';
 import { Authorizer } from '../auth/authorizer.js';
@@ -48,7 +50,11 @@ export function createMember(
   const { memberId } = source.identity;
   const node = createNode(options, memberId, log.storage);
   source.bootstrap(node);
-  const watches = new WatchHub({ history: store, clock, metrics: metrics?.watch });
+  const watches = new WatchHub({
+    history: store,
+    clock: outlivingDamage(clock),
+    metrics: metrics?.watch,
+  });
   store.setChangeListener((change) => watches.notify(change));
   state.following.onRevisionBump = () => watches.resyncAll();
   const member = new LocalMember({
@@ -79,7 +85,28 @@ export function createMember(
   return { member, watches, node };
 }
 
-function createNode(options: OpenMemberOptions, id: bigint, storage: MemoryStorage): RawNode {
+/**
+ * Returns a clock for work that reads the backend outside of a request. Damage ends that work but not
+ * the process: the backend has already reported it, and the member is stopping.
+ */
+function outlivingDamage(clock: Clock): Pick<Clock, 'defer'> {
+  return {
+    defer: (work) =>
+      clock.defer(() => {
+        try {
+          work();
+        } catch (error) {
+          if (!(error instanceof BackendDamageError)) throw error;
+        }
+      }),
+  };
+}
+
+export function createNode(
+  options: OpenMemberOptions,
+  id: bigint,
+  storage: MemoryStorage,
+): RawNode {
   const { random, logger, settings } = options;
   return new RawNode({
     ...settings,

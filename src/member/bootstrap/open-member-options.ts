@@ -68,6 +68,10 @@ export interface OpenMemberOptions {
   readonly calls: PeerCalls;
   readonly metrics?: PartMetrics | undefined;
   readonly onFatal: (error: unknown) => void;
+  /** Called when the repair of a damaged database begins. It waits for another member. */
+  readonly onRepair?: (() => void) | undefined;
+  /** Aborting this signal ends a repair. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** How long a request may take, in ms: 5 s plus two election timeouts. */

@@ -1,5 +1,5 @@
 import { CleanupStack } from '../../base/cleanup-stack.js';
-import type { Backend } from '../../storage/backend/backend.js';
+import { type Backend, damageIn } from '../../storage/backend/backend.js';
 import type { WalStart } from '../../storage/wal/reader.js';
 import { type CreatedMember, createMember, type OpenedLog } from './create-member.js';
 import { makeDirectories, makeDurableDirectory, removeLeftovers } from './directories.js';
@@ -15,6 +15,7 @@ import {
 import { logExists, readLog } from './open-log.js';
 import type { OpenMemberOptions } from './open-member-options.js';
 import { recoverSnapshot } from './recover-snapshot.js';
+import { needsRepair, repairDatabase } from './repair-database.js';
 import { type RestoredState, restoreState } from './restore-state.js';
 import { startingConfiguration } from './starting-configuration.js';
 import { refuseDatabaseWithoutLog, settleTakeOver, takeOver, undoTakeOver } from './take-over.js';
@@ -28,7 +29,8 @@ export interface OpenedMember extends CreatedMember {
 }
 
 /**
- * Opens the member that last ran in a data directory, or creates a new member there.
+ * Opens the member that last ran in a data directory, or creates a new member there. Repairs a
+ * damaged database first.
  * @throws DataDirectoryError, DiscoveryError, VersionError, WalError, BackendOpenError, BboltError,
  *   or an Error with etcd's text
  */
@@ -37,7 +39,7 @@ export async function openMember(options: OpenMemberOptions): Promise<OpenedMemb
   await makeDirectories(fs, directories);
   await removeLeftovers(fs, directories.snap);
   const isRestart = await logExists(logOptions(options));
-  const opened = isRestart ? await openExisting(options) : await openNew(options);
+  const opened = isRestart ? await openRepaired(options) : await openNew(options);
   return { ...opened, isRestart };
 }
 
@@ -46,6 +48,18 @@ async function openNew(options: OpenMemberOptions): Promise<CreatedMember> {
   await makeDurableDirectory(options.fs, options.directories.wal);
   await warnOfOtherFiles(options);
   return openFrom(options, await newLog(options));
+}
+
+/** Ends with an error if the database is damaged again and again, because repairs are limited. */
+async function openRepaired(options: OpenMemberOptions): Promise<CreatedMember> {
+  for (;;) {
+    try {
+      return await openExisting(options);
+    } catch (error) {
+      if (!needsRepair(error)) throw error;
+      await repairDatabase(options, error);
+    }
+  }
 }
 
 async function openExisting(options: OpenMemberOptions): Promise<CreatedMember> {
@@ -69,10 +83,19 @@ async function openExisting(options: OpenMemberOptions): Promise<CreatedMember> 
 
 async function openFrom(options: OpenMemberOptions, source: LogSource): Promise<CreatedMember> {
   const cleanups = new CleanupStack();
+  // Damage that is found before the member exists fails the opening, so that it can be repaired.
+  let damage: unknown;
+  let isOpen = false;
+  const onFatal = (error: unknown): void => {
+    if (isOpen || damageIn(error) === undefined) options.onFatal(error);
+    else damage ??= error;
+  };
   try {
-    const backend = await openBackend(options, source.start, cleanups);
-    const state = await restoreState(options, source, backend, cleanups);
+    const backend = await openBackend({ ...options, onFatal }, source.start, cleanups);
+    const state = await restoreState({ ...options, onFatal }, source, backend, cleanups);
     const log = await openLog(options, source, state, cleanups);
+    if (damage !== undefined) throw damage;
+    isOpen = true;
     const created = createMember(options, source, state, log);
     cleanups.release();
     return created;

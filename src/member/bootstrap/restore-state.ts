@@ -14,6 +14,9 @@ import type { LogSource } from './log-source.js';
 import { type OpenMemberOptions, requestMillis } from './open-member-options.js';
 import { requireSupportedVersions } from './version-rules.js';
 
+/** Thrown if the database lacks entries that the log no longer has. */
+export class DatabaseBehindError extends DataDirectoryError {}
+
 /** The replicated state of a member, loaded from its backend. */
 export interface RestoredState {
   readonly backend: Backend;
@@ -96,7 +99,7 @@ function requireNotBehind(
   snapshotIndex: number,
 ): void {
   if (consistentIndex >= snapshotIndex) return;
-  throw new DataDirectoryError(
+  throw new DatabaseBehindError(
     `database file (in ${directories.snap}, index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex})`,
   );
 }

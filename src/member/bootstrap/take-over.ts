@@ -215,7 +215,10 @@ interface Past {
  * Reads the `.snap` file and the entries after it. Returns undefined if they are lost, so that only
  * the database lists the members.
  */
-async function pastOf(options: TakeOverOptions, log: ExistingLog): Promise<Past | undefined> {
+export async function pastOf(
+  options: TakeOverOptions,
+  log: ExistingLog,
+): Promise<Past | undefined> {
   const { fs, clock, logger, directories } = options;
   if (log.start.index === 0) return { store: undefined, entries: log.entries };
   const snapshotter = new Snapshotter(fs, directories.snap, { clock, logger });

@@ -43,12 +43,18 @@ export interface RpcStatus {
   readonly message: string;
 }
 
+/** An error whose own text is for the operator. Clients get `status` instead. */
+export abstract class InternalError extends Error {
+  abstract get status(): RpcStatus;
+}
+
 /**
  * Converts any error to a gRPC status. As in etcd, an error other than {@link RpcError} becomes
  * Unknown with its own text.
  */
 export function statusOf(error: unknown): RpcStatus {
   if (error instanceof RpcError) return { code: error.code, message: error.message };
+  if (error instanceof InternalError) return error.status;
   const message = errorMessage(error);
   return { code: GrpcCode.Unknown, message };
 }

@@ -155,6 +155,7 @@ export class PortMultiplexer {
 
   /** Starts to serve connections. */
   start(): void {
+    if (this.#started) return;
     this.#started = true;
     for (const [socket, security] of this.#undecided) this.#decide(socket, security);
   }

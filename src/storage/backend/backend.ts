@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import { GrpcCode, InternalError, type RpcStatus } from '../../protocol/proto/errors.js';
 import type { DeferredRows } from './sorted-rows.js';
 
 /**
@@ -63,8 +64,13 @@ export class BackendOpenError extends Error {
  * Thrown if the stored data is not what was written. An open backend then fails like after a failed
  * commit, and answers no more reads.
  */
-export class BackendDamageError extends Error {
+export class BackendDamageError extends InternalError {
   override readonly name: string = 'BackendDamageError';
+
+  /** The client can try another member. It may not be allowed to see the damaged key. */
+  get status(): RpcStatus {
+    return { code: GrpcCode.Unavailable, message: 'etcdserver: the database is damaged' };
+  }
 }
 
 /** Returns the damage that is an error or one of its causes; undefined if there is none. */

@@ -4,13 +4,11 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { finish } from '../../base/steps.js';
 import { AlarmStore } from '../../member/alarm/alarm-store.js';
-import { Quota } from '../../member/alarm/quota.js';
-import { Applier } from '../../member/apply/applier.js';
 import { ConsistentIndex } from '../../member/apply/consistent-index.js';
-import { EntryApplier } from '../../member/apply/entry-applier.js';
+import type { EntryApplier } from '../../member/apply/entry-applier.js';
+import { replayingApplier } from '../../member/apply/replaying-applier.js';
 import { decodeLoggedRequest } from '../../member/apply/store-request.js';
 import { AuthStore } from '../../member/auth/auth-store.js';
-import { Authorizer } from '../../member/auth/authorizer.js';
 import { noTokens } from '../../member/auth/no-tokens.js';
 import { FollowStore } from '../../member/follow/follow-store.js';
 import { Lessor } from '../../member/lease/lessor.js';
@@ -113,20 +111,8 @@ class Replay {
       consistentIndex,
       alarms: new AlarmStore(backend),
       cluster: new Cluster(0n, 0n, backend),
-      quota: new Quota(-1, () => 0),
-      authorizer: new Authorizer(auth, lessor),
     };
-    const ignore = (): void => {};
-    const entries = new EntryApplier({
-      applier: new Applier(state, logger),
-      pending: { take: () => undefined, takeKnown: () => undefined },
-      consistentIndex,
-      clock,
-      observer: { applied: ignore, refused: ignore },
-      applyConfChange: () => NO_VOTERS,
-      onLeaderConfirmed: ignore,
-      onQuotaExceeded: ignore,
-    });
+    const entries = replayingApplier(state, logger, { clock, applyConfChange: () => NO_VOTERS });
     return new Replay(backend, store, entries);
   }
 

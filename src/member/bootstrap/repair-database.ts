@@ -1,0 +1,130 @@
+import { join } from 'node:path';
+import { CleanupStack } from '../../base/cleanup-stack.js';
+import { errorMessage } from '../../base/errors.js';
+import { EMPTY_CONF_STATE, EntryType } from '../../raft/types.js';
+import { damageIn } from '../../storage/backend/backend.js';
+import { saveSnapshotDatabase } from '../../storage/snap/snapshot-database.js';
+import { removeSnapshotDatabasesBefore } from '../../storage/wal/purge.js';
+import { MemberRemovedError } from '../member-removed-error.js';
+import { decodeMember, type Member } from '../membership/member.js';
+import {
+  DAMAGED_DATABASE,
+  listDamage,
+  MAX_REPAIRS,
+  REPAIRS,
+  recentRepairs,
+  setAside,
+} from '../repair/damaged-file.js';
+import { StateFetch } from '../repair/state-fetch.js';
+import { createNode } from './create-member.js';
+import { DataDirectoryError } from './directories.js';
+import { logOptions } from './log-source.js';
+import { loggedMembership } from './logged-membership.js';
+import { NewDatabase } from './new-database.js';
+import { type ExistingLog, readLog } from './open-log.js';
+import type { OpenMemberOptions } from './open-member-options.js';
+import { DatabaseBehindError } from './restore-state.js';
+import { pastOf } from './take-over.js';
+
+/** Whether a start failed because the database is damaged or has lost commits. */
+export function needsRepair(error: unknown): boolean {
+  return error instanceof DatabaseBehindError || damageIn(error) !== undefined;
+}
+
+/**
+ * Replaces the database of a member with the state of another member. The log, the term and the vote
+ * stay. The new database may be ahead of the log; the leader then sends the missing entries.
+ *
+ * Nothing marks a repair as unfinished: after a crash, the next start finds either the damaged
+ * database or one that is behind the log.
+ *
+ * @param cause an error for which {@link needsRepair} is true
+ * @throws DataDirectoryError if there is no other member, or if there were too many repairs
+ */
+export async function repairDatabase(options: OpenMemberOptions, cause: unknown): Promise<void> {
+  const { fs, clock, logger, directories } = options;
+  const { snap } = directories;
+  const log = await readLog(logOptions(options));
+  const peers = options.forceNewCluster === true ? [] : await peersOf(options, log);
+  if (peers.length === 0) throw await unrepairable(options, cause);
+  const error = errorMessage(cause);
+  if ((await recentRepairs(fs, snap, clock.wallMillis())).length >= MAX_REPAIRS) {
+    throw new DataDirectoryError(
+      `${error}; the database was repaired ${MAX_REPAIRS} times in 24 hours, so the disk or the memory is probably failing. Replace the member, or remove ${join(snap, REPAIRS)} to allow another repair`,
+      { cause },
+    );
+  }
+  logger.error('the database is damaged; fetching the state from another member', { error });
+  options.onRepair?.();
+  const database = new NewDatabase(options, log.identity, () =>
+    setAside(fs, snap, clock.wallMillis(), !(cause instanceof DatabaseBehindError)),
+  );
+  const cleanups = new CleanupStack();
+  cleanups.add(() => database.close());
+  try {
+    const snapshot = await (await newFetch(options, log, peers, database, cleanups)).run();
+    if (snapshot !== undefined) await database.install(snapshot);
+  } finally {
+    await cleanups.unwind();
+  }
+  await removeSnapshotDatabasesBefore(fs, snap, Number.MAX_SAFE_INTEGER);
+  logger.warn('repaired the database', { 'damaged-file': join(snap, DAMAGED_DATABASE) });
+}
+
+async function newFetch(
+  options: OpenMemberOptions,
+  log: ExistingLog,
+  peers: readonly Member[],
+  database: NewDatabase,
+  cleanups: CleanupStack,
+): Promise<StateFetch> {
+  const { fs, clock, directories, settings } = options;
+  const storage = log.storage(EMPTY_CONF_STATE);
+  const wal = await log.resume();
+  cleanups.add(() => wal.close());
+  return new StateFetch({
+    ...options,
+    ...settings,
+    identity: log.identity,
+    peers,
+    node: createNode(options, log.identity.memberId, storage),
+    storage,
+    wal,
+    neededIndex: log.start.index,
+    apply: (entries) => database.apply(entries),
+    saveDatabase: (index, blocks) =>
+      saveSnapshotDatabase({ fs, clock, directory: directories.snap }, index, blocks),
+    removedError: () => new MemberRemovedError(),
+  });
+}
+
+/** Returns the other members, from the `.snap` file and the log. */
+async function peersOf(options: OpenMemberOptions, log: ExistingLog): Promise<Member[]> {
+  const past = await pastOf(options, log);
+  if (past === undefined) return [];
+  const changes = past.entries.filter(({ type }) => type !== EntryType.Normal);
+  const commit = log.storage(EMPTY_CONF_STATE).initialState().hardState?.commit ?? 0;
+  const peers = new Map<bigint, Member>();
+  // The changes after the saved commit index may or may not be committed.
+  for (const upTo of [commit, log.lastIndex]) {
+    for (const [, row] of loggedMembership(log.identity, past.store, changes, upTo).members) {
+      const { isPromote: _, ...member } = decodeMember(row.toString());
+      peers.set(member.id, member);
+    }
+  }
+  peers.delete(log.identity.memberId);
+  return [...peers.values()];
+}
+
+async function unrepairable(
+  { fs, directories }: OpenMemberOptions,
+  cause: unknown,
+): Promise<unknown> {
+  if (cause instanceof DatabaseBehindError) return cause;
+  const first = errorMessage(cause);
+  const more = (await listDamage(fs, directories.snap)).filter((fault) => !first.includes(fault));
+  return new DataDirectoryError(
+    `${[first, ...more].join('; ')}. There is no other member to repair the database from. Restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"; "etcdkit db verify ${directories.data}" shows what is still readable`,
+    { cause },
+  );
+}

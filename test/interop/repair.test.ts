@@ -1,0 +1,56 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
+import { flipText, REPAIRED, timesLogged } from '../support/damaged-member.js';
+import { hasRealEtcd } from '../support/real-etcd.js';
+import { tempDir } from '../support/temp-dir.js';
+
+/** Until its first snapshot, after this many entries, etcd has its whole log. */
+const SNAPSHOT_ENTRIES = 500;
+
+it.skipIf(!hasRealEtcd)(
+  'a damaged member gets the state from etcd, as entries or as a snapshot',
+  {
+    timeout: 300_000,
+  },
+  async () => {
+    const flagsOf = (name: string) => [
+      `--snapshot-count=${name === 'm2' ? 100 : SNAPSHOT_ENTRIES}`,
+    ];
+    const plan = { kinds: 'rro', flagsOf };
+    const cluster = await ClusterProcesses.start(await tempDir(), plan);
+    onTestFinished(() => cluster.stop());
+    const [first, second, ours] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
+    const client = cluster.client([first]);
+    const write = async (count: number): Promise<void> => {
+      for (let done = 0; done < count; done += 250) {
+        const keys = Array.from({ length: 250 }, (_, n) => Buffer.from(`key-${done + n}`));
+        await Promise.all(keys.map((key) => client.kv.put({ key, value: key })));
+      }
+    };
+    const repair = async (times: number): Promise<void> => {
+      await cluster.moveLeader(first);
+      await client.kv.put({ key: Buffer.from('k'), value: Buffer.from(`balance=${times}`) });
+      const before = await cluster.requireEqualHashes();
+      await ours.end('SIGTERM');
+      expect(flipText(ours, `balance=${times}`)).toBe(true);
+      ours.start();
+      await ours.until('is repaired', () => timesLogged(ours, REPAIRED) === times);
+      await ours.untilServing();
+      expect(await cluster.requireEqualHashes()).toEqual(before);
+      const members = async (each: ClusterMember) =>
+        (await each.client.cluster.memberList(true)).members;
+      expect(await members(ours)).toEqual(await members(first));
+    };
+
+    await write(250);
+    await repair(1);
+    expect(timesLogged(ours, 'received the state')).toBe(0);
+
+    // Without a successor, the leader must be elected again, with the vote of the damaged member.
+    await write(SNAPSHOT_ENTRIES);
+    await cluster.requireEqualHashes();
+    await second.end();
+    await repair(2);
+    expect(timesLogged(ours, 'received the state')).toBe(1);
+  },
+);
