@@ -62,6 +62,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   link: { 1: 'another program has one of the names' },
   lock: { other: 'the code of the program that ran under the lock' },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
+  'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': { 1: 'none of the members can start with its data' },
   'snapshot diff': LIKE_DIFF,
   'snapshot save': { 5: 'any failure after the arguments were checked' },

@@ -7,6 +7,8 @@ import { type Block, isShell, missingLine, parseBlocks } from './shell-blocks.js
 const OTHER_LANGUAGES = 'crontab csv dockerfile ini js json jsonl text toml ts yaml'.split(' ');
 const NEEDS = /\b(cluster|cloud|root|container|network)\b/;
 const COMMAND_LINE = /^(\$ |(etcdkit|etcdctl|etcdutl|npm|npx|curl|kubectl|helm) [a-z-]+( |$))/;
+/** One line that is not complete, and so cannot be run. */
+const SYNOPSIS = /^etcdkit .* \.\.\.\n$/;
 
 /** Says why no test would notice if the commands of a block stopped working. */
 function problemOf(page: string, block: Block): string | undefined {
@@ -14,8 +16,8 @@ function problemOf(page: string, block: Block): string | undefined {
   if (!isShell(block)) {
     if (!OTHER_LANGUAGES.includes(language)) return 'use sh, console or text as the language';
     // The reference shows the examples of the help pages.
-    const isCommand = COMMAND_LINE.test(text) && !page.startsWith('docs/reference/');
-    return isCommand ? 'commands belong into a sh or console block' : undefined;
+    if (page.startsWith('docs/reference/') || SYNOPSIS.test(text)) return undefined;
+    return COMMAND_LINE.test(text) ? 'commands belong into a sh or console block' : undefined;
   }
   if (mark === undefined) return undefined;
   if (mark.kind === 'needs') return NEEDS.test(mark.text) ? undefined : `the mark lacks ${NEEDS}`;
