@@ -19,7 +19,9 @@ describe('etcd-dump-logs', () => {
   it("parses its command line like Go's flag package", async () => {
     const help = await run('etcd-dump-logs', '-h');
     expect(help).toMatchObject({ stdout: '', exitCode: 0 });
-    expect(help.stderr).toMatch(/^Usage of etcd-dump-logs:\n {2}-end-index uint\n {4}\t/);
+    expect(help.stderr).toMatch(
+      /^Usage of etcd-dump-logs:\n {2}-encryption-provider-config string\n {4}\t.*\n {2}-end-index uint\n {4}\t/,
+    );
     expect(help.stderr).toContain(
       '\n  -raw\n    \tprint the records as they are stored, not the entries\n  -show-secrets\n    \tprint the contents of Kubernetes Secrets\n  -start-index uint\n',
     );
