@@ -15,6 +15,7 @@ export const COMMON_EXIT_CODES: ExitCodes = {
 };
 
 const LIKE_DIFF = { 0: 'nothing differs', 1: 'something differs', 2: 'an error' };
+const INCOMPLETE = 'the restore of Kubernetes objects is incomplete';
 const SOUND = { 0: 'the data is sound', 1: 'the data is damaged, or cannot be read' };
 
 /** The codes that have a special meaning for a command, by the command's words. */
@@ -31,6 +32,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'backup restore': {
     1: 'the backup is missing or damaged; with `--into`, a key was not put back',
     3: 'the backup is encrypted, and the key is missing or wrong',
+    7: INCOMPLETE,
   },
   'backup run': {
     0: 'the backup is complete',
@@ -71,6 +73,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     0: 'the transaction ran, whether or not its conditions held',
     3: 'the input is invalid or ends early, and nothing was sent',
   },
+  undelete: { 7: INCOMPLETE },
   verify: SOUND,
   'wal grep': { 0: 'an entry was found', 1: 'no entry was found', 2: 'an error' },
   'wal replay': { 1: 'the user may not make all writes of the log, or an error' },

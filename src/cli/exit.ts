@@ -9,6 +9,8 @@ export const ExitCode = {
   BadFeature: 4,
   Interrupted: 5,
   Io: 6,
+  /** Only etcdkit: some Kubernetes objects were not restored. */
+  Incomplete: 7,
   BadArguments: 128,
 } as const;
 

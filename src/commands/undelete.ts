@@ -1,13 +1,22 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { namedSource, requireNoBackups, type SourceOptions } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import type { Session } from '../cli/connection/session.js';
+import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
+import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
+import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
+import { selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
+import type { RecoveryTarget } from '../tools/backup/segments/recovery-plan.js';
+import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
+import type { Selection } from '../tools/kubernetes/object-selector.js';
+import type { KeySource } from '../tools/sources/source.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -19,24 +28,30 @@ const FLAGS = {
   'from-key': boolFlag('bring back all keys from this one on'),
   ...WRITE_FLAGS,
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
+  ...OBJECT_RESTORE_FLAGS,
   ...SOURCE_FLAGS,
   rev: {
     ...SOURCE_FLAGS.rev,
-    description: 'revision at which the keys existed (default: the latest of --from)',
+    description:
+      'revision at which the keys existed (default: the latest of --from; for --namespace and --name, the last before their deletion)',
   },
 };
+
+const KEY_FLAGS = ['exact', 'from-key', 'with-leases', 'without-leases'];
 
 type Input = ParsedArguments<typeof FLAGS>;
 
 /** `undelete`, which only etcdkit has: restores deleted keys. */
 export default class Undelete extends SourceCommand<typeof FLAGS> {
-  static override summary = 'Brings back the deleted keys with a prefix as they were at a revision';
+  static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at the revision of --rev and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption.';
+    'Writes the keys that existed at the revision of --rev and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --namespace, --kind and --name select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override usage = 'undelete [options] <prefix> [range_end] --rev <revision>';
   static override examples = [
     '<%= config.bin %> undelete /app/ --rev 1200',
     '# Older than the last compaction\n<%= config.bin %> undelete /app/ --from backup.db',
+    '# A Kubernetes namespace, as it was before its deletion began\n<%= config.bin %> undelete --namespace shop',
+    '<%= config.bin %> undelete --namespace shop --kind deployment --name web --dry-run',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -51,26 +66,60 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     throw badArguments(message, { hint });
   }
 
-  protected override async execute({ flags, positionals }: Input): Promise<void> {
+  protected override async execute({ flags, positionals, given }: Input): Promise<void> {
+    const selection = restoredSelection(flags, given, KEY_FLAGS);
+    if (selection === undefined) return this.#restoreKeys(flags, positionals);
+    if (positionals.length > 0) {
+      throw badArguments('--namespace, --kind and --name exclude a prefix');
+    }
+    return this.#restoreObjects(flags, selection);
+  }
+
+  async #restoreObjects(flags: Input['flags'], selection: Selection): Promise<void> {
+    const options = this.#sourceOptions(flags);
+    const { revision } = options.state;
+    const isNamed = selection.namespaces.length + selection.names.length > 0;
+    if (!isNamed && revision === undefined && flags.from === '') {
+      throw badArguments('--kind needs --name, or --rev: the revision before the deletion');
+    }
+    const decoding = await decodeOptions(flags);
+    const { restoreSelection } = await import('../cli/kubernetes/restore-objects.js');
+    const { olderBackups } = await import('../cli/backup/older-backups.js');
+    const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
+    const scope = selectionScope(selection);
+    await this.withSources(names, scope, async ([cluster, source = cluster], session) => {
+      if (cluster === undefined || source === undefined) return;
+      await this.stateOf(source, revision);
+      const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
+      const requireSound = (read: KeySource) => this.tellDamage(read);
+      const request = { selection, source, revision, olderSources, requireSound };
+      await restoreSelection(request, await this.#target(cluster, session, flags, decoding));
+    });
+  }
+
+  async #restoreKeys(flags: Input['flags'], positionals: readonly string[]): Promise<void> {
     const [key, end] = positionals;
     if (key === undefined || positionals.length > 2) {
-      throw badArguments('undelete needs a prefix and an optional range_end');
+      throw badArguments('undelete needs a prefix and an optional range_end', {
+        hint: '--namespace, --kind and --name select Kubernetes objects instead',
+      });
     }
-    const state = chosenState(flags);
-    if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const options = this.#sourceOptions(flags);
+    const { state, format } = options;
     if (state.revision === undefined && flags.from === '') {
       throw badArguments('undelete needs --rev: the revision before the deletion');
     }
     if (flags['with-leases'] && (flags.from === '' || flags['without-leases'])) {
       throw badArguments('--with-leases needs --from, and excludes --without-leases');
     }
-    const format = this.requireFormat('simple', 'json');
     const range = keyRange(key, end, {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
       'from-key': flags['from-key'],
     });
     const { restoringWrites } = await import('../tools/sources/restore-keys.js');
-    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const kubernetes = await import('../cli/kubernetes/restore-objects.js');
+    const { RegistryWrites } = await import('../tools/kubernetes/restore/registry-writes.js');
+    const decoding = await decodeOptions(flags);
     const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
     await this.withSources(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
@@ -95,11 +144,44 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         },
       });
       const leaseSource = flags['with-leases'] ? other : undefined;
-      const counts = await writeKeys(writes, session, this.terminal, flags, leaseSource);
-      counts.newer += kept;
+      const keepsLeased = flags['with-leases'] || flags['without-leases'];
+      const objects = new RegistryWrites({ past, witness: past, options: decoding, keepsLeased });
+      const others = kubernetes.otherWrites(objects, writes);
+      const counts = await writeKeys(others, session, this.terminal, flags, leaseSource);
+      const target = await this.#target(cluster, session, flags, decoding);
+      const reports = await kubernetes.restoreTaken(objects, range, target);
+      counts.written += kubernetes.restoredCount(reports);
+      counts.newer += kept + objects.keptBitmaps;
       const done = flags['dry-run'] ? 'would be restored' : 'restored';
-      await this.write(format === 'json' ? countsJson(counts) : countsText(counts, done));
+      const json = countsJson(counts, kubernetes.reportsJson(reports));
+      await this.write(format === 'json' ? json : countsText(counts, done));
       await this.tellDamage(other);
+      kubernetes.requireComplete(reports);
     });
+  }
+
+  #sourceOptions(flags: Input['flags']): SourceOptions & { readonly state: RecoveryTarget } {
+    const state = chosenState(flags);
+    if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const format = this.requireFormat('simple', 'json');
+    return { terminal: this.terminal, flags, format, state, readsRevisions: true };
+  }
+
+  async #target(
+    cluster: KeySource,
+    session: Session,
+    flags: Input['flags'],
+    decoding: DecodeOptions,
+  ): Promise<RestoreTarget> {
+    return {
+      cluster,
+      client: await session.client(),
+      session,
+      flags,
+      decoding,
+      terminal: this.terminal,
+      isJson: this.requireFormat('simple', 'json') === 'json',
+      write: (text) => this.write(text),
+    };
   }
 }

@@ -10,13 +10,24 @@ import {
   keyDifferences,
 } from '../../tools/backup/partial/key-differences.js';
 import { isRestored, restoreKeys } from '../../tools/backup/partial/restore-keys.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { RegistryWrites } from '../../tools/kubernetes/restore/registry-writes.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { DatabaseSource } from '../../tools/sources/database-source.js';
 import { LeaseCopies } from '../../tools/sources/lease-copies.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import {
+  otherWrites,
+  reportsJson,
+  requireComplete,
+  restoredCount,
+  restoreTaken,
+} from '../kubernetes/restore-objects.js';
+import { objectCount } from '../kubernetes/restore-report.js';
 import { JsonObject } from '../printers/go-json.js';
+import type { Terminal } from '../terminal/terminal.js';
 import type { RecoveredSnapshot, RecoverOptions } from './recovered-snapshot.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 
@@ -39,6 +50,8 @@ export interface PutBackOptions {
   readonly session: Session;
   /** A temporary directory. */
   readonly directory: string;
+  readonly decoding: DecodeOptions;
+  readonly terminal: Terminal;
   readonly isJson: boolean;
   readonly write: (text: string) => Promise<void>;
   readonly reading: RecoverOptions['reading'];
@@ -62,6 +75,7 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
     const backup = await DatabaseSource.open({
       fs: nodeFs,
       path,
+      name: 'the backup',
       temporary,
       scope: range,
       onProgress,
@@ -78,7 +92,15 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       const leases = carriesLeases(options, header?.clusterId ?? 0n)
         ? new LeaseCopies(backup, { lease: client.lease, callOptions })
         : undefined;
+      // A cluster without namespaces has no controllers at work, and gets an exact copy.
+      const objects = new RegistryWrites({
+        past: stored,
+        witness: { source: cluster, revision: shownRevision },
+        options: options.decoding,
+        keepsLeased: flags['with-leases'] || flags['without-leases'],
+      });
       const failed = await writeKeys(differences(), options, leases, {
+        filter: (writes) => otherWrites(objects, writes),
         kv: client.kv,
         lease: client.lease,
         supplyLease: leases?.supply,
@@ -88,6 +110,12 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
         deletesCreated: flags['delete-created'],
         shownRevision,
       });
+      const reports = await restoreTaken(objects, range, { ...options, cluster, client });
+      if (reports.length > 0) {
+        const text = `${objectCount(restoredCount(reports))} restored\n`;
+        await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
+      }
+      requireComplete(reports);
       if (refused + failed === 0) return;
       const hint = refused === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
       const message = `${refused + failed} keys were not put back`;

@@ -1,5 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import { badArguments } from '../exit.js';
+import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { RESTORE_FLAGS } from './member-flags.js';
 import { SOURCE_FLAGS } from './source-flags.js';
 
@@ -15,6 +17,10 @@ const CLUSTER_FLAGS = {
     { values: ['kubernetes'] },
   ),
 };
+
+/** `--name` is also a flag of `snapshot restore`, and has its type. */
+const { name: _names, ...OBJECT_FLAGS } = OBJECT_RESTORE_FLAGS;
+const KEY_FLAGS = ['prefix', 'all-keys', 'with-leases', 'without-leases', 'delete-created'];
 
 /** Flags of a restore into a running cluster. */
 const PARTIAL_FLAGS = {
@@ -34,16 +40,35 @@ const PARTIAL_FLAGS = {
   ),
   'without-leases': boolFlag('with --into: put back keys whose lease has ended, without a lease'),
   'delete-created': boolFlag('with --into: also delete keys that were created since the backup'),
+  ...OBJECT_FLAGS,
 };
 
 export const BACKUP_RESTORE_FLAGS = {
   ...RESTORE_FLAGS,
+  name: {
+    ...RESTORE_FLAGS.name,
+    description: `${RESTORE_FLAGS.name.description}; with --into: only Kubernetes objects with these names, separated by commas`,
+  },
   ...CLUSTER_FLAGS,
   ...PARTIAL_FLAGS,
   ...SOURCE_FLAGS,
 };
 
 export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
+
+/**
+ * Returns the Kubernetes objects to put back, or undefined if none are selected.
+ * @throws CommandFailure
+ */
+export function selectionToPutBack(
+  flags: BackupRestoreFlags,
+  given: ReadonlySet<string>,
+): Selection | undefined {
+  if (flags.into === '') return undefined;
+  const name = given.has('name') ? flags.name.split(',') : [];
+  if (name.includes('')) throw badArguments('--name must not be empty');
+  return restoredSelection({ ...flags, name }, given, KEY_FLAGS);
+}
 
 /**
  * Checks that the flags can be used together.
@@ -57,10 +82,13 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
     }
   } else {
     const whole = { ...RESTORE_FLAGS, ...CLUSTER_FLAGS };
-    const [other] = Object.keys(whole).filter((name) => given.has(name));
+    const [other] = Object.keys(whole).filter((name) => name !== 'name' && given.has(name));
     if (other !== undefined) throw badArguments(`--into excludes --${other}`);
-    if (given.has('prefix') === flags['all-keys']) {
-      throw badArguments('--into needs the --prefix of the keys to put back, or else --all-keys');
+    const isSelected = selectionToPutBack(flags, given) !== undefined;
+    if (!isSelected && given.has('prefix') === flags['all-keys']) {
+      throw badArguments('--into needs the --prefix of the keys to put back, or else --all-keys', {
+        hint: '--namespace, --kind and --name select Kubernetes objects instead',
+      });
     }
     if (flags['with-leases'] && flags['without-leases']) {
       throw badArguments('--with-leases excludes --without-leases');

@@ -81,13 +81,15 @@ export function countsText(counts: WriteCounts, done: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-export function countsJson(counts: WriteCounts): string {
+/** @param kubernetes the reports on restored Kubernetes objects, as JSON */
+export function countsJson(counts: WriteCounts, kubernetes?: string): string {
   const json = new JsonObject()
     .requiredNumber('written', counts.written)
     .requiredNumber('unchanged', counts.unchanged)
     .requiredNumber('newer', counts.newer)
     .requiredNumber('without_lease', counts['no-lease'])
-    .raw('granted_leases', counts.grantedLeases?.toString());
+    .raw('granted_leases', counts.grantedLeases?.toString())
+    .raw('kubernetes', kubernetes);
   return `${json}\n`;
 }
 

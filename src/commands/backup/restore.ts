@@ -5,19 +5,30 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { unpacking, withSourceName } from '../../cli/backup/named-source.js';
+import { type SourceOptions, unpacking, withSourceName } from '../../cli/backup/named-source.js';
+import type { PutBackOptions } from '../../cli/backup/partial-restore.js';
 import type { RecoveredSnapshot } from '../../cli/backup/recovered-snapshot.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
   BACKUP_RESTORE_FLAGS as FLAGS,
+  selectionToPutBack,
 } from '../../cli/backup/restore-flags.js';
 import { chosenState } from '../../cli/backup/source-flags.js';
 import { RestoreCommand } from '../../cli/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { isJson, withProgress } from '../../cli/reading.js';
 import { RpcError } from '../../protocol/proto/errors.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+
+/** Where the backup came from, and how its values are read. */
+interface Origin {
+  readonly location: string;
+  readonly sourceOptions: SourceOptions;
+  readonly decoding: DecodeOptions;
+}
 
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
@@ -26,12 +37,13 @@ import { RpcError } from '../../protocol/proto/errors.js';
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Creates data directories from a backup, or puts keys back';
   static override description =
-    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. With --into, puts the keys with a prefix back into a running cluster instead.';
+    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. With --into, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into a running cluster instead.';
   static override usage = 'backup restore <directory or file> --data-dir {output dir} [options]';
   static override examples = [
     '<%= config.bin %> backup restore backups --data-dir restored.etcd',
     '# All members of a Kubernetes cluster, as of a time\n<%= config.bin %> backup restore backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --data-dir restored',
     '# Only some keys\n<%= config.bin %> backup restore backups --into 127.0.0.1:2379 --prefix /app/ --dry-run',
+    '# A Kubernetes namespace\n<%= config.bin %> backup restore backups --into 127.0.0.1:2379 --namespace shop',
   ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -45,18 +57,20 @@ export default class BackupRestore extends RestoreCommand {
     const state = chosenState(flags);
     // A restore into a directory prints its text for all formats but JSON.
     const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
+    const sourceOptions = { terminal: this.terminal, flags, format, state };
+    const decoding = await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { recoverSnapshot } = await import('../../cli/backup/recovered-snapshot.js');
     const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
     const temporary = await temporaryDirectory('etcdkit-backup-');
     try {
-      const snapshot = await unpacking({ terminal: this.terminal, flags, format }, (settings) =>
+      const snapshot = await unpacking(sourceOptions, (settings) =>
         recoverSnapshot({ ...settings, location, state, directory: temporary.path }),
       );
       const restoring =
         flags.into === ''
           ? this.#restore(snapshot, input)
-          : this.#putBack(snapshot, flags, temporary.path);
+          : this.#putBack(snapshot, flags, temporary.path, { location, sourceOptions, decoding });
       await restoring.catch((error: unknown) => {
         throw withSourceName(backupFailure(error), snapshot.path, location);
       });
@@ -124,8 +138,10 @@ export default class BackupRestore extends RestoreCommand {
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
     directory: string,
+    { location, sourceOptions, decoding }: Origin,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
+    const { putBackSelection } = await import('../../cli/backup/selected-restore.js');
     const { callFailure, Session } = await import('../../cli/connection/session.js');
     const { PROGRAMS } = await import('../../cli/catalog/programs.js');
     const { flags: values, given } = this.parsedArguments;
@@ -138,7 +154,9 @@ export default class BackupRestore extends RestoreCommand {
       loggerName: 'etcd-client',
     });
     try {
-      await putBackKeys({
+      const options: PutBackOptions = {
+        decoding,
+        terminal: this.terminal,
         snapshot,
         flags,
         given,
@@ -147,7 +165,10 @@ export default class BackupRestore extends RestoreCommand {
         isJson: isJson(this.format),
         write: (text) => this.write(text),
         reading: (label, work) => this.#reading(label, work),
-      });
+      };
+      const selection = selectionToPutBack(flags, given);
+      if (selection === undefined) await putBackKeys(options);
+      else await putBackSelection(selection, location, sourceOptions, options);
     } catch (error) {
       throw error instanceof RpcError ? await session.explained(callFailure(error)) : error;
     } finally {

@@ -61,7 +61,7 @@ export class DatabaseSource implements KeySource {
   readonly kind = 'database';
   readonly name: string;
   readonly #options: DatabaseSourceOptions;
-  readonly #scope: RangeBounds;
+  #scope: RangeBounds;
   readonly #database: ReadableDatabase;
   #index: Promise<Index> | undefined;
   /**
@@ -162,6 +162,13 @@ export class DatabaseSource implements KeySource {
       const row = await (await findBucket(database, 'lease'))?.get(key);
       return row && Lease.decode(row).TTL;
     });
+  }
+
+  liftScope(): void {
+    const all = boundsOf(ALL_KEYS);
+    if (this.#scope.start <= all.start && this.#scope.end === undefined) return;
+    this.#scope = all;
+    this.#index = undefined;
   }
 
   async close(): Promise<void> {

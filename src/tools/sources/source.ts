@@ -132,6 +132,8 @@ export interface KeySource {
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
   /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
   leaseSeconds(id: bigint): Promise<number | undefined>;
+  /** Makes all keys readable, if the source was opened for some only. */
+  liftScope?(): void;
   /** The unreadable parts that have been found so far. */
   readonly damage: readonly SourceDamage[];
   /**

@@ -16,6 +16,8 @@ export interface RestoreKeysOptions extends BulkWriteOptions {
    * alone, whatever the other options say.
    */
   readonly shownRevision: number;
+  /** Passes on the writes that are to be made. Default: all. */
+  readonly filter?: (writes: AsyncIterable<GuardedWrite[]>) => AsyncIterable<GuardedWrite[]>;
 }
 
 /**
@@ -27,7 +29,8 @@ export function restoreKeys(
   differences: AsyncIterable<KeyDifference>,
   options: RestoreKeysOptions,
 ): AsyncGenerator<WriteOutcome[]> {
-  return bulkWrite(writes(differences, options), options);
+  const all = writes(differences, options);
+  return bulkWrite(options.filter?.(all) ?? all, options);
 }
 
 async function* writes(

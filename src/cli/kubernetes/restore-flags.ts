@@ -1,0 +1,49 @@
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { Selection } from '../../tools/kubernetes/object-selector.js';
+import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
+import { badArguments } from '../exit.js';
+import { SELECTION_FLAGS, type SelectionValues, selectionOf } from './selection-flags.js';
+
+/** The flags of the commands that restore Kubernetes objects. */
+export const OBJECT_RESTORE_FLAGS = {
+  ...SELECTION_FLAGS,
+  'with-dependencies': boolFlag(
+    'also restore the deleted Kubernetes objects that the selected ones need, such as volumes and definitions',
+  ),
+  settle: valueFlag(
+    'duration',
+    '2s',
+    'time that Kubernetes gets after each step of a restore, and before the objects are checked',
+  ),
+  ...PROVIDER_CONFIG_FLAG,
+};
+
+export type ObjectRestoreFlags = Omit<
+  FlagValues<typeof OBJECT_RESTORE_FLAGS>,
+  keyof SelectionValues
+> & {
+  readonly overwrite: boolean;
+  readonly 'dry-run': boolean;
+};
+
+/**
+ * Returns the objects to restore, or undefined if keys are to be restored.
+ * @param keyFlags the flags that only make sense for keys
+ * @throws CommandFailure
+ */
+export function restoredSelection(
+  flags: SelectionValues & Pick<ObjectRestoreFlags, 'settle'>,
+  given: ReadonlySet<string>,
+  keyFlags: readonly string[],
+): Selection | undefined {
+  if (flags.settle < 0) throw badArguments('--settle must not be negative');
+  const selection = selectionOf(flags);
+  if (selection === undefined) return undefined;
+  const { namespaces, kinds, names } = selection;
+  if (namespaces.length + kinds.length + names.length === 0) {
+    throw badArguments('--registry-prefix needs --namespace, --kind or --name');
+  }
+  const other = keyFlags.find((name) => given.has(name));
+  if (other !== undefined) throw badArguments(`--namespace, --kind and --name exclude --${other}`);
+  return selection;
+}

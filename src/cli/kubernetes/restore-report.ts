@@ -1,0 +1,140 @@
+import type { PlainObject } from '../../base/plain-value.js';
+import { addTo } from '../../tools/kubernetes/restore/object-set.js';
+import type { RestoreResult } from '../../tools/kubernetes/restore/object-writer.js';
+import type { Finding, RestorePlan } from '../../tools/kubernetes/restore/restore-plan.js';
+import {
+  NAMESPACES,
+  type StoredObject,
+  shownObject,
+  shownText,
+} from '../../tools/kubernetes/restore/stored-object.js';
+
+/** More objects than this that share a line are counted instead of named. */
+const MAX_NAMED = 5;
+
+export interface RestoreReport {
+  /** The name of the source. */
+  readonly source: string;
+  readonly plan: RestorePlan;
+  /** Undefined for a dry run. */
+  readonly result: RestoreResult | undefined;
+}
+
+/** @param listsAll whether to name every object that is to be written */
+export function planText(source: string, plan: RestorePlan, listsAll: boolean): string {
+  const objects = [...plan.writes.keys()];
+  const revisions = [...new Set(objects.map(({ revision }) => revision))].sort((a, b) => a - b);
+  const when =
+    revisions.length === 1
+      ? `revision ${revisions[0]}`
+      : `revisions ${revisions[0]} to ${revisions.at(-1)}`;
+  const lines = [
+    objects.length === 0
+      ? 'Plan: no objects to write'
+      : `Plan: ${objectCount(objects.length)} from ${when} of ${source}`,
+  ];
+  for (const [index, step] of plan.steps.entries()) {
+    lines.push(`  step ${index + 1}: ${countsOf(step.flat())}`);
+    for (const object of listsAll ? step.flat() : []) {
+      lines.push(`    ${plan.writes.get(object) === 0 ? '+' : '~'} ${shownObject(object)}`);
+    }
+  }
+  const replaced = objects.filter((object) => plan.writes.get(object) !== 0);
+  if (replaced.length > 0) lines.push(`Overwritten: ${summaryOf(replaced)}`);
+  if (plan.present.length > 0) lines.push(`Already there: ${summaryOf(plan.present)}`);
+  const dependencies = plan.dependencies.map(({ object, neededBy }) => {
+    const need = `${shownObject(object)}, for ${shownObject(neededBy)}`;
+    return `${plan.writes.has(object) ? 'Also restored' : 'Needed, but not selected'}: ${need}`;
+  });
+  return linesText([
+    lines,
+    findingLines('Left out', plan.leftOut),
+    dependencies,
+    findingLines('Warning', plan.warnings),
+    findingLines('Cannot work', plan.impaired),
+    findingLines('Not restored', plan.refused),
+  ]);
+}
+
+export function failuresText({ failed }: RestoreResult): string {
+  return linesText([findingLines('Not restored', failed)]);
+}
+
+export function objectCount(count: number): string {
+  return `${count} ${count === 1 ? 'object' : 'objects'}`;
+}
+
+/** Returns the warning for a restore that no selection limits. */
+export function namespacesWarning(plan: RestorePlan): string {
+  const all = [...plan.writes.keys()].map(({ directory, namespace, name }) =>
+    directory === NAMESPACES ? name : namespace,
+  );
+  const names = [...new Set(all)].filter((name) => name !== '').sort();
+  if (names.length === 0) return '';
+  const shown = names.slice(0, MAX_NAMED).map(shownText);
+  const list = `${shown.join(', ')}${names.length > MAX_NAMED ? ', ...' : ''}`;
+  const count = `${names.length} Kubernetes ${names.length === 1 ? 'namespace' : 'namespaces'}`;
+  return `Warning: these keys touch ${count} (${list}), and include what was deleted on purpose; --namespace, --kind and --name select objects\n`;
+}
+
+/** Returns the dependencies that are missing after the restore. */
+export function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
+  return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
+}
+
+export function isComplete({ plan, result }: RestoreReport): boolean {
+  const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
+  return lacks.every(({ length }) => length === 0);
+}
+
+export function reportObject(report: RestoreReport): PlainObject {
+  const { source, plan, result } = report;
+  const findings = (list: readonly Finding[]) =>
+    list.map(({ object, reason }) => ({ ...objectOf(object), reason }));
+  return {
+    source,
+    complete: isComplete(report),
+    dry_run: result === undefined,
+    restored: result?.restored.length ?? 0,
+    steps: plan.steps.map((step) => step.flat().map(objectOf)),
+    present: plan.present.length,
+    left_out: findings(plan.leftOut),
+    dependencies: plan.dependencies.map(({ object, neededBy }) => ({
+      ...objectOf(object),
+      needed_by: objectOf(neededBy),
+      planned: plan.writes.has(object),
+    })),
+    warnings: findings(plan.warnings),
+    impaired: findings(plan.impaired),
+    not_restored: findings([...plan.refused, ...(result?.failed ?? [])]),
+  };
+}
+
+function objectOf({ resource, namespace, name, uid, revision }: StoredObject): PlainObject {
+  return { resource, namespace, name, uid, revision };
+}
+
+/** Returns one line for each reason. */
+function findingLines(label: string, findings: readonly Finding[]): string[] {
+  const groups = new Map<string, StoredObject[]>();
+  for (const { object, reason } of findings) addTo(groups, reason, object);
+  return [...groups].map(([reason, objects]) => `${label}: ${summaryOf(objects)}: ${reason}`);
+}
+
+function summaryOf(objects: readonly StoredObject[]): string {
+  return objects.length > MAX_NAMED ? countsOf(objects) : objects.map(shownObject).join(', ');
+}
+
+/** Returns `secrets (3), pods (40)`. */
+function countsOf(objects: readonly StoredObject[]): string {
+  const counts = new Map<string, number>();
+  for (const { resource } of objects) counts.set(resource, (counts.get(resource) ?? 0) + 1);
+  return [...counts].map(([resource, count]) => `${shownText(resource)} (${count})`).join(', ');
+}
+
+function linesText(groups: readonly (readonly string[])[]): string {
+  return groups
+    .flat()
+    .map((line) => `${line}\n`)
+    .join('');
+}

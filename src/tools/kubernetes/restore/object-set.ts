@@ -1,0 +1,55 @@
+import type { StoredObject } from './stored-object.js';
+
+/** A restore keeps its objects in memory, so that a compaction cannot stop it half-way. */
+export const MAX_RESTORED_OBJECTS = 250_000;
+export const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
+
+/** A restore would be larger than a limit. Nothing of it was written. */
+export class RestoreTooLargeError extends Error {
+  override readonly name = 'RestoreTooLargeError';
+}
+
+/** Objects by their paths. */
+export class ObjectSet {
+  readonly #objects = new Map<string, StoredObject>();
+  #bytes = 0;
+
+  get size(): number {
+    return this.#objects.size;
+  }
+
+  get(path: string): StoredObject | undefined {
+    return this.#objects.get(path);
+  }
+
+  /**
+   * Adds an object, or replaces the one with its path.
+   * @throws RestoreTooLargeError
+   */
+  add(object: StoredObject): void {
+    this.delete(object.path);
+    this.#objects.set(object.path, object);
+    this.#bytes += object.keyValue.value.length;
+    if (this.size <= MAX_RESTORED_OBJECTS && this.#bytes <= MAX_RESTORED_BYTES) return;
+    throw new RestoreTooLargeError(
+      `one restore takes at most ${MAX_RESTORED_OBJECTS} Kubernetes objects and ${MAX_RESTORED_BYTES / 2 ** 30} GiB`,
+    );
+  }
+
+  delete(path: string): void {
+    this.#bytes -= this.#objects.get(path)?.keyValue.value.length ?? 0;
+    this.#objects.delete(path);
+  }
+
+  /** Returns a copy, so that the set may change while it is visited. */
+  all(): StoredObject[] {
+    return [...this.#objects.values()];
+  }
+}
+
+/** Appends a value to the list that a map has for a key. */
+export function addTo<Key, Value>(map: Map<Key, Value[]>, key: Key, value: Value): void {
+  const list = map.get(key);
+  if (list === undefined) map.set(key, [value]);
+  else list.push(value);
+}

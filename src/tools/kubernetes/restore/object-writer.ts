@@ -1,0 +1,181 @@
+import type { CallOptions } from '../../../client/caller.js';
+import type { KvClient } from '../../../client/kv-client.js';
+import { compare, operation } from '../../../client/transactions.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import type { ConditionalPut } from './allocations.js';
+import type { Finding, RestorePlan } from './restore-plan.js';
+import {
+  isSameObject,
+  NAMESPACES,
+  SERVICES,
+  type StoredObject,
+  shownObject,
+} from './stored-object.js';
+import { type Transaction, transactionsOf } from './transactions.js';
+import type { Step } from './write-order.js';
+
+/** How often a transaction is tried while API servers keep changing the bitmaps. */
+const MAX_ATTEMPTS = 20;
+/** How often an object is written again after the control plane has deleted it. */
+const MAX_REWRITES = 2;
+
+export interface WriterOptions {
+  readonly kv: Pick<KvClient, 'txn'>;
+  readonly callOptions: () => CallOptions;
+  /** Gives the control plane time to see what was written. */
+  readonly pause: () => Promise<void>;
+}
+
+export interface RestoreResult {
+  /** Written, and still there at the check. */
+  readonly restored: readonly StoredObject[];
+  /** Not written after all, or gone again. */
+  readonly failed: readonly Finding[];
+}
+
+/** Carries out a plan. After an interruption, a new plan continues where this one has stopped. */
+export class ObjectWriter {
+  readonly #plan: RestorePlan;
+  readonly #options: WriterOptions;
+  /** The objects that are still to be written, with the mod_revision that their keys must have. */
+  readonly #pending: Map<StoredObject, number>;
+  readonly #written = new Set<StoredObject>();
+  readonly #failed = new Map<StoredObject, string>();
+
+  constructor(plan: RestorePlan, options: WriterOptions) {
+    this.#plan = plan;
+    this.#options = options;
+    this.#pending = new Map(plan.writes);
+  }
+
+  get writtenCount(): number {
+    return this.#written.size;
+  }
+
+  /** @throws RpcError */
+  async run(): Promise<RestoreResult> {
+    const { steps } = this.#plan;
+    for (const [index, step] of steps.entries()) {
+      // Until their namespace exists, no controller can take the place of lost objects.
+      if (step[0]?.[0]?.directory === NAMESPACES) await this.#rewriteLost(steps.slice(0, index));
+      await this.#writeStep(step);
+    }
+    await this.#rewriteLost(steps);
+    const objects = [...this.#written];
+    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
+    for (const object of objects) {
+      const reason = lossOf(object, current.get(object.path));
+      if (reason !== undefined) this.#fail(object, reason);
+    }
+    const failed = [...this.#failed].map(([object, reason]) => ({ object, reason }));
+    return { restored: [...this.#written], failed };
+  }
+
+  /** A garbage collector that is still busy with the deletion, or far behind, deletes some again. */
+  async #rewriteLost(steps: readonly Step[]): Promise<void> {
+    for (let round = 0; round < MAX_REWRITES; round++) {
+      const objects = [...this.#written];
+      const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
+      const lost = objects.filter(({ path }) => !current.has(path));
+      if (lost.length === 0) return;
+      for (const object of lost) {
+        this.#written.delete(object);
+        this.#pending.set(object, 0);
+      }
+      for (const step of steps) await this.#writeStep(step);
+    }
+  }
+
+  async #writeStep(step: Step): Promise<void> {
+    const before = this.#written.size;
+    const families = step.map((family) => family.filter((object) => this.#pending.has(object)));
+    for (const group of transactionsOf(families, this.#plan.predecessors)) {
+      const outcomes = await Promise.allSettled(group.map((objects) => this.#write(objects)));
+      for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+    }
+    if (this.#written.size > before) await this.#options.pause();
+  }
+
+  async #write(batch: Transaction): Promise<void> {
+    const { allocations } = this.#plan;
+    const { kv, callOptions } = this.#options;
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const objects = this.#stillWanted(batch);
+      if (objects.length === 0) return;
+      const services = objects.filter(({ directory }) => directory === SERVICES);
+      const reservation = await allocations.reserve(services);
+      for (const [service, reason] of reservation.refused) this.#fail(service, reason);
+      if (reservation.refused.size > 0) continue;
+      const puts = [...objects.map((object) => this.#putOf(object)), ...reservation.puts];
+      const request = {
+        compare: puts.map(({ key, modRevision }) => compare(key, 'modRevision', '=', modRevision)),
+        success: puts.map(({ key, value }) => operation.put({ key, value })),
+      };
+      try {
+        if ((await kv.txn(request, callOptions())).succeeded) {
+          allocations.written(services, reservation);
+          for (const object of objects) this.#succeed(object);
+          return;
+        }
+      } catch (error) {
+        const isLarge = isEtcdError(error, 'TooManyOps') || isEtcdError(error, 'RequestTooLarge');
+        if (!isLarge || objects.length === 1) throw error;
+        const half = Math.ceil(objects.length / 2);
+        await this.#write(objects.slice(0, half));
+        return this.#write(objects.slice(half));
+      }
+      await this.#dropChanged(objects);
+    }
+    for (const object of this.#stillWanted(batch)) {
+      this.#fail(object, 'the allocations of the cluster kept changing; repeat the command');
+    }
+  }
+
+  /** Returns the pending objects, and gives up those whose predecessors have failed. */
+  #stillWanted(objects: readonly StoredObject[]): StoredObject[] {
+    return objects.filter((object) => {
+      if (!this.#pending.has(object)) return false;
+      const failed = this.#plan.predecessors.get(object)?.find((one) => this.#failed.has(one));
+      if (failed) this.#fail(object, `it needs ${shownObject(failed)}, which is not restored`);
+      return failed === undefined;
+    });
+  }
+
+  /** Settles the objects whose keys another client has written since the plan was made. */
+  async #dropChanged(objects: readonly StoredObject[]): Promise<void> {
+    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
+    for (const object of objects) {
+      const found = current.get(object.path);
+      const expected = this.#pending.get(object);
+      if ((found?.keyValue.modRevision ?? 0) === expected) continue;
+      // A second restore may run at the same time.
+      if (expected === 0 && lossOf(object, found) === undefined) this.#succeed(object);
+      else this.#fail(object, 'another client has written it meanwhile');
+    }
+  }
+
+  #putOf(object: StoredObject): ConditionalPut {
+    const { key, value } = object.keyValue;
+    return { key, value, modRevision: this.#pending.get(object) ?? 0 };
+  }
+
+  #succeed(object: StoredObject): void {
+    this.#pending.delete(object);
+    this.#written.add(object);
+  }
+
+  #fail(object: StoredObject, reason: string): void {
+    this.#pending.delete(object);
+    this.#written.delete(object);
+    this.#failed.set(object, reason);
+  }
+}
+
+function lossOf(object: StoredObject, current: StoredObject | undefined): string | undefined {
+  if (current === undefined) return 'it was written, but has been deleted again';
+  if (current.isTerminating) return 'it was written, but is being deleted again';
+  // Without UIDs, only the first version of a key can be told from the one that was written.
+  const isUpdate = object.uid === '' && current.keyValue.version > 1;
+  if (isUpdate || isSameObject(object, current)) return undefined;
+  return 'it was written, but another object has taken its place';
+}

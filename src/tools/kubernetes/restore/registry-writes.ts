@@ -1,0 +1,103 @@
+import { isUtf8 } from 'node:buffer';
+import type { GuardedWrite } from '../../../client/bulk-write.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { prefixRange } from '../../sources/source.js';
+import type { SourceState } from '../../sources/source-diff.js';
+import { type DecodeOptions, decodeValue } from '../decode-value.js';
+import { parseObjectKey } from '../object-key.js';
+import { BITMAPS } from './allocation-bitmap.js';
+import { addTo, ObjectSet } from './object-set.js';
+import { Registry } from './registry.js';
+import { NAMESPACES } from './stored-object.js';
+
+/** Maximum number of prefixes that are remembered as being no registry. */
+const MAX_REJECTED_PREFIXES = 10_000;
+
+export interface RegistryWritesSettings {
+  readonly past: SourceState;
+  /** A prefix counts as a registry if this state has namespaces below it. */
+  readonly witness: SourceState;
+  readonly options: DecodeOptions;
+  /** Whether keys with a lease, such as events, are restored like those of other programs. */
+  readonly keepsLeased: boolean;
+}
+
+/** Takes the Kubernetes objects out of the writes that restore a range of keys. */
+export class RegistryWrites {
+  /** The objects that were taken, for each registry of the past state. */
+  readonly taken = new Map<Registry, ObjectSet>();
+  /** Number of bitmaps of allocations that were not overwritten. */
+  keptBitmaps = 0;
+  readonly #settings: RegistryWritesSettings;
+  readonly #rejected = new Set<string>();
+
+  constructor(settings: RegistryWritesSettings) {
+    this.#settings = settings;
+  }
+
+  /**
+   * Yields the other writes.
+   * @throws RestoreTooLargeError
+   */
+  async *others(batches: AsyncIterable<readonly GuardedWrite[]>): AsyncGenerator<GuardedWrite[]> {
+    for await (const writes of batches) {
+      const others: GuardedWrite[] = [];
+      const paths = new Map<Registry, string[]>();
+      for (const write of writes) {
+        const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
+        const registry = key === undefined ? undefined : await this.#registryOf(key);
+        if (key !== undefined && registry !== undefined) {
+          addTo(paths, registry, key.slice(registry.prefix.length));
+        } else if (write.notAfter !== 0 && BITMAPS.some((path) => key?.endsWith(`/${path}`))) {
+          // An old bitmap would free what has been allocated since.
+          this.keptBitmaps++;
+        } else {
+          others.push(write);
+        }
+      }
+      for (const [registry, some] of paths) {
+        const objects = await registry.getAll(some, this.#settings.past.revision);
+        for (const object of objects.values()) this.taken.get(registry)?.add(object);
+      }
+      yield others;
+    }
+  }
+
+  #isKubernetes({ key, content }: GuardedWrite): boolean {
+    if (content === undefined || (content.lease !== 0n && this.#settings.keepsLeased)) return false;
+    return decodeValue(key, content.value) !== undefined && isUtf8(key);
+  }
+
+  async #registryOf(key: string): Promise<Registry | undefined> {
+    const { past, options } = this.#settings;
+    const known = [...this.taken.keys()].find(({ prefix }) => parseObjectKey(key, prefix));
+    if (known !== undefined) return known;
+    for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
+      const prefix = key.slice(0, end + 1);
+      if (this.#rejected.has(prefix) || parseObjectKey(key, prefix) === undefined) continue;
+      if (await this.#hasNamespaces(prefix)) {
+        const registry = new Registry(past.source, prefix, options);
+        this.taken.set(registry, new ObjectSet());
+        return registry;
+      }
+      if (this.#rejected.size >= MAX_REJECTED_PREFIXES) this.#rejected.clear();
+      this.#rejected.add(prefix);
+    }
+    return undefined;
+  }
+
+  async #hasNamespaces(prefix: string): Promise<boolean> {
+    const { past, witness } = this.#settings;
+    const { source, revision } = witness;
+    const range = prefixRange(Buffer.from(`${prefix}${NAMESPACES}/`));
+    past.source.liftScope?.();
+    try {
+      const page = await source.page({ range, revision, limit: 1, keysOnly: true });
+      return page.keyValues.length > 0;
+    } catch (error) {
+      // A user who may only read some keys restores them as they are.
+      if (isEtcdError(error, 'PermissionDenied')) return false;
+      throw error;
+    }
+  }
+}

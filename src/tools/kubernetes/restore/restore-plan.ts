@@ -1,0 +1,369 @@
+import { Allocations } from './allocations.js';
+import { EncryptionCheck } from './encryption-check.js';
+import { addTo, type ObjectSet } from './object-set.js';
+import type { PastObjects } from './past-objects.js';
+import type { Registry } from './registry.js';
+import {
+  ADDRESSES,
+  containersOf,
+  hasLivedOn,
+  isContainer,
+  isSameObject,
+  NAMESPACES,
+  type OwnerReference,
+  PODS,
+  pathOf,
+  SERVICES,
+  type StoredObject,
+  shownObject,
+  shownText,
+  VOLUMES,
+} from './stored-object.js';
+import { type Step, writeOrder } from './write-order.js';
+
+const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
+/** Objects that a running controller replaces. */
+const REPLACED_DIRECTORIES = new Set([PODS, 'endpointslices']);
+const REPLACED = 'their owners replace them';
+
+/** Something that a user should know about an object. Names in the reason are escaped. */
+export interface Finding {
+  readonly object: StoredObject;
+  readonly reason: string;
+}
+
+/** An object that is gone and not selected, but that a selected one needs. */
+export interface Dependency {
+  readonly object: StoredObject;
+  readonly neededBy: StoredObject;
+}
+
+export interface RestorePlan {
+  /** The registry that gets the objects. */
+  readonly now: Registry;
+  readonly steps: readonly Step[];
+  /** The objects to write, each with the mod_revision of the key now; 0 if it does not exist. */
+  readonly writes: ReadonlyMap<StoredObject, number>;
+  /** For an object to write, those that must have been written for it to stay. */
+  readonly predecessors: ReadonlyMap<StoredObject, readonly StoredObject[]>;
+  readonly allocations: Allocations;
+  /** The objects that exist with their UID, and are kept as they are. */
+  readonly present: readonly StoredObject[];
+  /** Not written, which is no loss. */
+  readonly leftOut: readonly Finding[];
+  /** Not written, which makes the restore incomplete. */
+  readonly refused: readonly Finding[];
+  /** Written, but unable to work, which also makes the restore incomplete. */
+  readonly impaired: readonly Finding[];
+  readonly warnings: readonly Finding[];
+  /** Unless they are among the writes, the restore is incomplete. */
+  readonly dependencies: readonly Dependency[];
+}
+
+export interface PlanOptions {
+  readonly past: Registry;
+  readonly now: Registry;
+  readonly nowMillis: number;
+  readonly overwrites: boolean;
+  readonly addsDependencies: boolean;
+  /** Whether to leave out the pods of controllers that were never deleted. */
+  readonly skipsReplaced: boolean;
+}
+
+/**
+ * Decides what to write, and in which order. Only reads.
+ * @throws RestoreTooLargeError
+ */
+export function planRestore(found: PastObjects, options: PlanOptions): Promise<RestorePlan> {
+  return new Planner(found, options).plan();
+}
+
+/** Where something that an object needs comes from. `unknown`: the past state lacks it, too. */
+type Supply = StoredObject | 'present' | 'unknown';
+
+class Planner {
+  readonly #options: PlanOptions;
+  readonly #objects: ObjectSet;
+  readonly #tooLate: ReadonlySet<string>;
+  readonly #allocations: Allocations;
+  readonly #encryption: EncryptionCheck;
+  /** What the cluster has at the paths that were looked up. */
+  readonly #current = new Map<string, StoredObject | undefined>();
+  /** What the past has at the paths, outside the selection, that were looked up. */
+  readonly #unselected = new Map<string, StoredObject | undefined>();
+  readonly #writes = new Map<StoredObject, number>();
+  readonly #present: StoredObject[] = [];
+  readonly #leftOut = new Map<StoredObject, string>();
+  readonly #refused = new Map<StoredObject, string>();
+  readonly #impaired: Finding[] = [];
+  readonly #warnings: Finding[] = [];
+  readonly #dependencies = new Map<StoredObject, Dependency>();
+  /** For each object, lists of alternatives: one object of each list must be written. */
+  readonly #requirements = new Map<StoredObject, StoredObject[][]>();
+  readonly #predecessors = new Map<StoredObject, StoredObject[]>();
+
+  constructor({ objects, tooLate }: PastObjects, options: PlanOptions) {
+    this.#options = options;
+    this.#objects = objects;
+    this.#tooLate = tooLate;
+    this.#allocations = new Allocations(options.past, options.now);
+    this.#encryption = new EncryptionCheck(options.now);
+  }
+
+  async plan(): Promise<RestorePlan> {
+    const objects = this.#objects.all();
+    const current = await this.#options.now.getAll(objects.map(({ path }) => path));
+    for (const { path } of objects) this.#current.set(path, current.get(path));
+    for (const object of objects) await this.#admit(object);
+    // This also visits the dependencies that are added on the way.
+    for (const object of this.#writes.keys()) await this.#link(object);
+    this.#dropUnsupported();
+    const writes = this.#writes;
+    const predecessors = new Map(
+      [...writes.keys()].map((object) => {
+        const all = this.#predecessors.get(object) ?? [];
+        return [object, all.filter((predecessor) => writes.has(predecessor))];
+      }),
+    );
+    const order = writeOrder([...writes.keys()], (object) => predecessors.get(object) ?? []);
+    for (const object of order.cyclic) this.#refuse(object, 'its owners form a cycle');
+    const findings = (reasons: ReadonlyMap<StoredObject, string>): Finding[] =>
+      [...reasons].map(([object, reason]) => ({ object, reason }));
+    const isWritten = ({ object }: Finding): boolean => writes.has(object);
+    return {
+      now: this.#options.now,
+      steps: order.steps,
+      writes,
+      predecessors,
+      allocations: this.#allocations,
+      present: this.#present,
+      leftOut: findings(this.#leftOut),
+      refused: findings(this.#refused),
+      impaired: this.#impaired.filter(isWritten),
+      warnings: this.#warnings.filter(isWritten),
+      dependencies: [...this.#dependencies.values()].filter(
+        ({ object, neededBy }) =>
+          writes.has(object) || !(this.#leftOut.has(neededBy) || this.#refused.has(object)),
+      ),
+    };
+  }
+
+  /** Decides about an object by itself. */
+  async #admit(object: StoredObject): Promise<void> {
+    const { overwrites, nowMillis } = this.#options;
+    const { directory, keyValue, hiddenBy } = object;
+    const current = await this.#currentAt(object.path);
+    const isSame = current !== undefined && isSameObject(object, current);
+    const isRemade = REMADE_DIRECTORIES.has(directory) || keyValue.lease !== 0n;
+    if (isSame && !current.isTerminating) {
+      const isKept = !overwrites || isRemade || current.keyValue.value.equals(keyValue.value);
+      if (isKept) return void this.#present.push(object);
+    }
+    if (isRemade) return this.#leaveOut(object, 'Kubernetes makes them again');
+    if (directory === ADDRESSES && object.holder !== undefined) {
+      return this.#leaveOut(object, 'an address returns with its Service');
+    }
+    if (object.fault !== undefined) return this.#refuse(object, object.fault);
+    if (this.#tooLate.has(object.path)) {
+      return this.#refuse(object, 'its deletion began before the oldest revision of the source');
+    }
+    if (object.isTerminating) return this.#leaveOut(object, 'their deletion had begun earlier');
+    if (object.expiresMillis !== undefined && object.expiresMillis <= nowMillis) {
+      return this.#leaveOut(object, 'the Job has finished, and its time to live is over');
+    }
+    // The controller that empties a namespace would not notice that the deletion is taken back.
+    if (current?.isTerminating && (!overwrites || isContainer(object))) {
+      return this.#refuse(object, 'it is still being deleted; repeat the command when it is gone');
+    }
+    if (current !== undefined && !overwrites) {
+      const isSibling = current.owners.some(({ uid }) => uid === object.owners[0]?.uid);
+      if (isSibling && this.#isReplaceable(object)) return this.#leaveOut(object, REPLACED);
+      return this.#refuse(object, 'it exists again, as another object');
+    }
+    const doubt = await this.#encryption.doubt(object);
+    if (doubt !== undefined && hiddenBy?.provider !== 'kms') {
+      const remedy = '--encryption-provider-config shows that the API server has it';
+      return this.#refuse(object, `${doubt}; ${remedy}`);
+    }
+    const obstacle = directory === SERVICES ? await this.#allocations.admit(object) : undefined;
+    if (obstacle !== undefined) return this.#refuse(object, obstacle);
+    if (hiddenBy !== undefined) {
+      const reason = doubt ?? 'not decrypted, so owners and deletionTimestamp are unknown';
+      this.#warnings.push({ object, reason });
+    }
+    this.#writes.set(object, current?.keyValue.modRevision ?? 0);
+  }
+
+  /** Finds what an object needs. */
+  async #link(object: StoredObject): Promise<void> {
+    const { directory, namespace, name, node } = object;
+    const service = directory === 'services/endpoints' ? [pathOf(SERVICES, namespace, name)] : [];
+    for (const path of [...containersOf(object), ...service]) {
+      const current = await this.#currentAt(path);
+      if (current?.isTerminating) {
+        return this.#refuse(object, `${shownObject(current)} is still being deleted`);
+      }
+      const supply = await this.#supply(object, path);
+      if (typeof supply === 'string') continue;
+      addTo(this.#requirements, object, [supply]);
+      if (supply.directory !== NAMESPACES) this.#follow(object, supply);
+    }
+    if (node !== undefined && (await this.#isNodeGone(object, `minions/${node}`))) {
+      if (object.owners.length > 0) return this.#leaveOut(object, 'their nodes are gone');
+      return this.#refuse(object, `its node ${shownText(node)} is gone`);
+    }
+    await this.#linkOwners(object);
+    if (!this.#writes.has(object)) return;
+    for (const path of object.references) {
+      await this.#supply(object, path);
+      if (path.startsWith(`${VOLUMES}/`)) await this.#checkVolume(object, path);
+    }
+    if (directory === VOLUMES) await this.#linkClaim(object);
+  }
+
+  /** The garbage collector keeps an object as long as one of its owners exists. */
+  async #linkOwners(object: StoredObject): Promise<void> {
+    const supplies: Supply[] = [];
+    for (const owner of object.owners) supplies.push(await this.#supplyOwner(object, owner));
+    const owners = supplies.filter((supply) => typeof supply !== 'string');
+    for (const owner of owners) this.#follow(object, owner);
+    const [first] = object.owners;
+    if (first === undefined || supplies.includes('present')) return;
+    if (owners.length > 0) return addTo(this.#requirements, object, owners);
+    const owner = shownText(`${first.kind} ${first.name}`);
+    const reason = `its owner ${owner} is neither in the cluster nor at revision ${object.revision}`;
+    this.#refuse(object, reason);
+  }
+
+  async #supplyOwner(object: StoredObject, owner: OwnerReference): Promise<Supply> {
+    const { past, now } = this.#options;
+    const isIt = (found: StoredObject | undefined): found is StoredObject =>
+      found !== undefined && (found.uid === owner.uid || found.hiddenBy !== undefined);
+    for (const path of await past.ownerPaths(owner, object.namespace, object.revision)) {
+      const earlier = await this.#pastAt(path, object.revision);
+      if (!isIt(earlier)) continue;
+      const current = await this.#currentAt(path);
+      if (!isIt(current) || current.isTerminating) return this.#depend(object, earlier);
+      if (this.#isReplaceable(object) && hasLivedOn(earlier, current)) {
+        this.#leaveOut(object, REPLACED);
+      }
+      return 'present';
+    }
+    for (const path of await now.ownerPaths(owner, object.namespace)) {
+      const current = await this.#currentAt(path);
+      if (isIt(current) && !current.isTerminating) return 'present';
+    }
+    return 'unknown';
+  }
+
+  async #supply(object: StoredObject, path: string): Promise<Supply> {
+    if ((await this.#currentAt(path)) !== undefined) return 'present';
+    const earlier = await this.#pastAt(path, object.revision);
+    return earlier === undefined ? 'unknown' : this.#depend(object, earlier);
+  }
+
+  /** Notes that an object needs one from the past, and returns that one. */
+  async #depend(neededBy: StoredObject, object: StoredObject): Promise<StoredObject> {
+    if (this.#objects.get(object.path) === object || this.#dependencies.has(object)) return object;
+    this.#dependencies.set(object, { object, neededBy });
+    if (this.#options.addsDependencies) {
+      this.#objects.add(object);
+      await this.#admit(object);
+    }
+    return object;
+  }
+
+  /** A node is not offered: its object would not bring the machine back. */
+  async #isNodeGone({ revision }: StoredObject, path: string): Promise<boolean> {
+    if ((await this.#currentAt(path)) !== undefined) return false;
+    const node = await this.#pastAt(path, revision);
+    return node !== undefined && !this.#writes.has(node);
+  }
+
+  async #checkVolume(claim: StoredObject, path: string): Promise<void> {
+    const volume = await this.#currentAt(path);
+    const selected = this.#objects.get(path);
+    if (volume === undefined || (selected !== undefined && this.#writes.has(selected))) return;
+    const { holder = claim.path, holderUid = claim.uid, isTerminating } = volume;
+    const isTaken = holder !== claim.path || holderUid !== claim.uid;
+    if (!isTaken && !isTerminating) return;
+    const state = isTaken ? 'now belongs to another claim' : 'is being deleted';
+    this.#impaired.push({ object: claim, reason: `${shownObject(volume)} ${state}` });
+  }
+
+  /** A volume that appears without its claim is released, and by its policy perhaps erased. */
+  async #linkClaim(volume: StoredObject): Promise<void> {
+    const { holder, holderUid, isReclaimed } = volume;
+    if (holder === undefined || holderUid === undefined) return;
+    if (isReclaimed && this.#writes.get(volume) === 0) {
+      const reason = 'its reclaim policy is not Retain, so its data may have been erased';
+      this.#warnings.push({ object: volume, reason });
+    }
+    const current = await this.#currentAt(holder);
+    if (current?.uid === holderUid && !current.isTerminating) return;
+    const claim = this.#objects.get(holder);
+    if (claim?.uid === holderUid) {
+      this.#follow(volume, claim);
+      if (isReclaimed) addTo(this.#requirements, volume, [claim]);
+    } else if (isReclaimed) {
+      this.#refuse(volume, 'without its claim, Kubernetes would erase it');
+    }
+  }
+
+  /** Drops the objects that would not stay, because something that they require is not written. */
+  #dropUnsupported(): void {
+    const supported = new Map<StoredObject, StoredObject[]>();
+    for (const [object, lists] of this.#requirements) {
+      for (const required of lists.flat()) addTo(supported, required, object);
+    }
+    /** The first missing object of each chain. */
+    const causes = new Map<StoredObject, StoredObject>();
+    const queue = [...this.#requirements.keys()];
+    for (const object of queue) {
+      if (!this.#writes.has(object)) continue;
+      const lists = this.#requirements.get(object) ?? [];
+      const [missing] = lists.find((list) => !list.some((one) => this.#writes.has(one))) ?? [];
+      if (missing === undefined) continue;
+      const cause = causes.get(missing) ?? missing;
+      causes.set(object, cause);
+      const harmless = this.#leftOut.get(cause);
+      if (harmless !== undefined) this.#leaveOut(object, harmless);
+      else this.#refuse(object, `it needs ${shownObject(cause)}, which is not restored`);
+      for (const dependent of supported.get(object) ?? []) queue.push(dependent);
+    }
+  }
+
+  #isReplaceable({ directory }: StoredObject): boolean {
+    return this.#options.skipsReplaced && REPLACED_DIRECTORIES.has(directory);
+  }
+
+  #follow(object: StoredObject, predecessor: StoredObject): void {
+    addTo(this.#predecessors, object, predecessor);
+  }
+
+  #leaveOut(object: StoredObject, reason: string): void {
+    this.#writes.delete(object);
+    this.#leftOut.set(object, reason);
+  }
+
+  #refuse(object: StoredObject, reason: string): void {
+    this.#writes.delete(object);
+    this.#refused.set(object, reason);
+  }
+
+  async #currentAt(path: string): Promise<StoredObject | undefined> {
+    if (!this.#current.has(path)) this.#current.set(path, await this.#options.now.get(path));
+    return this.#current.get(path);
+  }
+
+  async #pastAt(path: string, revision: number): Promise<StoredObject | undefined> {
+    const selected = this.#objects.get(path);
+    if (selected !== undefined) return selected;
+    if (!this.#unselected.has(path)) {
+      const { past } = this.#options;
+      const found = await past.get(path, revision);
+      this.#unselected.set(path, found && (await past.beforeDeletion(found)));
+    }
+    return this.#unselected.get(path);
+  }
+}
