@@ -8,6 +8,8 @@ const TABLE_COUNT = 16;
 const WORDS_FROM_BYTES = 1024;
 /** For inputs of at least this length, the native implementation is faster. */
 const NATIVE_FROM_BYTES = 512;
+/** The same without `subarray`, which costs as much as the native call. */
+const NATIVE_WITHOUT_SUBARRAY_FROM_BYTES = 192;
 
 /**
  * Table 0 advances the CRC by one byte. Table k advances it by one byte followed by k zero bytes.
@@ -67,8 +69,13 @@ export function crc32cRange(
   seed = 0,
   view?: DataView,
 ): number {
-  if (end - start >= NATIVE_FROM_BYTES && native !== undefined) {
-    return native(bytes.subarray(start, end), seed >>> 0);
+  const length = end - start;
+  if (length >= NATIVE_WITHOUT_SUBARRAY_FROM_BYTES && native !== undefined) {
+    if (view !== undefined) {
+      return native(new Uint8Array(view.buffer, view.byteOffset + start, length), seed >>> 0);
+    }
+    if (length === bytes.length) return native(bytes, seed >>> 0);
+    if (length >= NATIVE_FROM_BYTES) return native(bytes.subarray(start, end), seed >>> 0);
   }
   let crc = ~seed;
   let at = start;

@@ -25,7 +25,7 @@ export type LmdbTable = Database<Buffer, KeyText | Uint8Array> & {
 export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 
 /** Shorter values are verified in lmdb-js's buffer, longer ones in their copy; each is faster. */
-const LONG_VALUE_BYTES = 512;
+const LONG_VALUE_BYTES = 192;
 
 export interface LmdbViewParts {
   readonly path: string;
