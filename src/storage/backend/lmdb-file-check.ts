@@ -8,22 +8,18 @@ import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
-  flagsOf,
   LMDB_PAGE_BYTES,
   LmdbFileError,
   type LmdbMeta,
   type LmdbPage,
-  LmdbPageKind,
   type LmdbTree,
   lmdbError,
   META_PAGES,
   newestMeta,
   type OverflowValue,
-  overflowPagesOf,
   PAGE_HEADER_BYTES,
-  pageNumberOf,
-  requireNotNewer,
   requireTreePage,
+  requireValuePage,
 } from './lmdb-page.js';
 
 /*
@@ -224,13 +220,7 @@ class LmdbFileChecker {
     const heads = new PageSet(this.#used.pages);
     for (const first of this.#values.keys()) heads.add(first);
     for await (const page of this.#pagesOf(heads)) {
-      const { bytes, number } = page;
-      const isRight =
-        pageNumberOf(bytes) === number &&
-        (flagsOf(bytes) & LmdbPageKind.overflow) !== 0 &&
-        overflowPagesOf(bytes) === this.#values.get(number);
-      if (!isRight) throw lmdbError(page, 0, `page ${number} is not the first page of a value`);
-      requireNotNewer(page, this.#transaction);
+      requireValuePage(page, this.#values.get(page.number), this.#transaction);
     }
   }
 

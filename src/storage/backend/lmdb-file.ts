@@ -7,22 +7,18 @@ import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
-  flagsOf,
   LMDB_PAGE_BYTES,
   type LmdbFileError,
   type LmdbLeafNode,
   type LmdbMeta,
   type LmdbPage,
-  LmdbPageKind,
   type LmdbTree,
   lmdbError,
   META_PAGES,
   type OverflowValue,
-  overflowPagesOf,
   PAGE_HEADER_BYTES,
-  pageNumberOf,
-  requireNotNewer,
   requireTreePage,
+  requireValuePage,
   transactionOf,
 } from './lmdb-page.js';
 import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
@@ -290,12 +286,7 @@ export class LmdbFile {
     this.#requireInFile(first, pages);
     options.visit?.(first, pages, 'value');
     const head = await this.#read(first, options.windows);
-    const isRight =
-      pageNumberOf(head.bytes) === first &&
-      (flagsOf(head.bytes) & LmdbPageKind.overflow) !== 0 &&
-      overflowPagesOf(head.bytes) === pages;
-    if (!isRight) throw lmdbError(head, 0, `page ${first} is not the first page of a value`);
-    requireNotNewer(head, this.meta.transaction);
+    requireValuePage(head, pages, this.meta.transaction);
     if (bytes > MAX_VALUE_BYTES)
       throw lmdbError(head, 0, `a value has ${bytes} bytes, more than ${MAX_VALUE_BYTES}`);
     if (pages === 1) return head.bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + bytes);

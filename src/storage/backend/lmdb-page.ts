@@ -19,6 +19,9 @@ const MAGIC_OFFSET = 24;
 /** Page types, as bits of the flags in the page header. */
 export const LmdbPageKind = { branch: 0x01, leaf: 0x02, overflow: 0x04, meta: 0x08 } as const;
 
+/** The flags that decide how LMDB reads a page: its type, and two for keys with several values. */
+const LAYOUT_FLAGS = 0x6f;
+
 /**
  * Page header: page number (8 bytes), transaction (8), padding (2), flags (2), lower (2), upper
  * (2). `lower` and `upper` bound the free space. These bounds and the node offsets that follow the
@@ -167,10 +170,21 @@ export function newestMeta(file: string, first: LmdbMeta, second: LmdbMeta): Lmd
 
 /** Checks the header of a page of a tree. `last` is the number of the last transaction. */
 export function requireTreePage(page: LmdbPage, name: 'branch' | 'leaf', last: number): void {
-  const kind = flagsOf(page.bytes) & (LmdbPageKind.branch | LmdbPageKind.leaf);
+  const kind = flagsOf(page.bytes) & LAYOUT_FLAGS;
   if (pageNumberOf(page.bytes) !== page.number || kind !== LmdbPageKind[name]) {
     throw lmdbError(page, 0, `page ${page.number} is not a ${name} page`);
   }
+  requireNotNewer(page, last);
+}
+
+/** Checks the header of the first page of a value. `last` is the number of the last transaction. */
+export function requireValuePage(page: LmdbPage, pages: number | undefined, last: number): void {
+  const { bytes, number } = page;
+  const isRight =
+    pageNumberOf(bytes) === number &&
+    (flagsOf(bytes) & LAYOUT_FLAGS) === LmdbPageKind.overflow &&
+    overflowPagesOf(bytes) === pages;
+  if (!isRight) throw lmdbError(page, 0, `page ${number} is not the first page of a value`);
   requireNotNewer(page, last);
 }
 
@@ -178,7 +192,7 @@ export function requireTreePage(page: LmdbPage, name: 'branch' | 'leaf', last: n
  * Checks that a page is not newer than the last transaction. LMDB would treat such a page as its own
  * uncommitted copy and write to it.
  */
-export function requireNotNewer(page: LmdbPage, last: number): void {
+function requireNotNewer(page: LmdbPage, last: number): void {
   const transaction = transactionOf(page.bytes);
   if (transaction <= last) return;
   const written = `page ${page.number} was written by transaction ${transaction}`;

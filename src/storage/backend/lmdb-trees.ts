@@ -17,6 +17,7 @@ import {
   type OverflowValue,
   PAGE_HEADER_BYTES,
   requireTreePage,
+  requireValuePage,
 } from './lmdb-page.js';
 
 /** Leaves are read in windows of this many bytes, because neighbours are usually read together. */
@@ -81,11 +82,17 @@ export class LmdbTrees {
   /** Returns `key` followed by a value that has pages of its own. */
   largeRow(key: Buffer, { first, pages, bytes }: OverflowValue): Buffer {
     this.#requireInFile(first, pages);
-    const row = Buffer.allocUnsafeSlow(key.length + bytes);
-    row.set(key);
-    const value = this.#read(row.subarray(key.length), first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES);
-    if (value.length === bytes) return row;
-    throw lmdbError({ file: this.path, number: first }, 0, `a value of ${bytes} bytes is cut off`);
+    // The key takes the place of the page's header once that is checked.
+    const valueAt = Math.max(key.length, PAGE_HEADER_BYTES);
+    const row = Buffer.allocUnsafeSlow(valueAt + bytes);
+    const stored = this.#read(row.subarray(valueAt - PAGE_HEADER_BYTES), first * LMDB_PAGE_BYTES);
+    const page = { file: this.path, number: first, bytes: stored };
+    if (stored.length < PAGE_HEADER_BYTES + bytes) {
+      throw lmdbError(page, 0, `a value of ${bytes} bytes is cut off`);
+    }
+    requireValuePage(page, pages, this.#meta.transaction);
+    row.set(key, valueAt - key.length);
+    return row.subarray(valueAt - key.length);
   }
 
   *#subtree(

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
@@ -24,6 +24,29 @@ function harm(path: string, kind: (typeof KINDS)[number], random: Random): void 
   if (kind === 'truncation') truncateSync(path, at);
   else if (kind === 'zeroed page') overwrite(path, at - (at % PAGE), Buffer.alloc(PAGE));
   else overwrite(path, at, Buffer.of(readFileSync(path).readUInt8(at) ^ (1 << random.integer(8))));
+}
+
+/** A fault of the medium does not change the file's ctime, which the record of a clean stop has. */
+function keepCleanStop(path: string): void {
+  const record = join(dirname(path), 'clean-stop');
+  writeFileSync(
+    record,
+    readFileSync(record, 'utf8').replace(/ \S+ /, ` ${statSync(path).ctimeMs} `),
+  );
+}
+
+/**
+ * Makes a member read every row, and then copy its file. No harmless fault is then left for the next
+ * round, and few free pages. Returns false if the member fails.
+ */
+async function isRewritten({ client }: ClusterMember): Promise<boolean> {
+  const bounds = { deadlineMillis: client.deadlineIn(10_000) };
+  const { maintenance } = client;
+  const rewriting = maintenance.hash(bounds).then(() => maintenance.defragment(bounds));
+  return rewriting.then(
+    () => true,
+    () => false,
+  );
 }
 
 /** The keys that the cluster must have. */
@@ -77,12 +100,11 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
     const kind = KINDS[fault % KINDS.length] ?? 'flip';
     const state = STATES[fault % STATES.length];
     const path = databaseOf(victim);
-    // Without free pages, most faults hit data.
-    if (random.integer(4) > 0) await victim.client.maintenance.defragment();
     rmSync(join(dirname(path), 'repairs'), { force: true });
     if (state !== 'running') await victim.end(state === 'stopped' ? 'SIGTERM' : 'SIGKILL');
     for (const each of cluster.members) each.log = '';
     harm(path, kind, random);
+    if (state === 'stopped') keepCleanStop(path);
     if (state !== 'running') victim.start();
 
     await model.check(victim);
@@ -99,15 +121,7 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
         victim.start();
         await victim.until('says why it ended', () => victim.log.includes('was not closed'));
       }
-      // The hash of the whole database reads every row.
-      const { client } = victim;
-      const hashed = () => client.maintenance.hash({ deadlineMillis: client.deadlineIn(5000) });
-      isWell =
-        (await model.check(victim)) &&
-        (await hashed().then(
-          () => true,
-          () => false,
-        ));
+      isWell = (await model.check(victim)) && (await isRewritten(victim));
       if (!isWell) await new Promise((resolve) => setTimeout(resolve, 50));
     }
     const { revision } = await cluster.requireEqualHashes();

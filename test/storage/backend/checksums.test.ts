@@ -134,6 +134,13 @@ describe('a damaged row', () => {
     }
   });
 
+  it('is also one whose pages LMDB would free wrongly', async () => {
+    const { backend, change } = await filled();
+    // The header of a large value's first page ends with its number of pages.
+    change('value-100-', (file, at) => flip(file, at - (at % PAGE) + 20));
+    expect(() => all(backend)).toThrow(/is not the first page of a value/);
+  });
+
   it('is not taken for a missing row if the damage is in its key', async () => {
     const { backend, change, directory } = await filled();
     change('authEnabled', flip);
