@@ -132,3 +132,30 @@ function missingCertificate(kind: ListenerGroup['kind'], url: MemberUrl): string
       return `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`;
   }
 }
+
+/**
+ * Returns the advertised client URLs. A URL with port 0 gets the actual address of the listener at
+ * the same position.
+ */
+export function advertisedClientUrls(config: ServerConfig, addresses: readonly string[]): string[] {
+  return config.advertiseClientUrls.map(({ text, scheme }, position) => {
+    const address = addresses[position];
+    return text.endsWith(':0') && address !== undefined ? `${scheme}://${address}` : text;
+  });
+}
+
+export function logTraffic(
+  config: ServerConfig,
+  addresses: readonly string[],
+  logger: Logger,
+): void {
+  const traffic = config.listenClientHttpUrls.length === 0 ? 'grpc+http' : 'grpc';
+  for (const [position, url] of config.listenClientUrls.entries()) {
+    logger.info(
+      isSecure(url)
+        ? 'serving client traffic securely'
+        : 'serving client traffic insecurely; this is strongly discouraged!',
+      { traffic, address: addresses[position] },
+    );
+  }
+}

@@ -35,7 +35,7 @@ import type { ServerConfig } from './config/server-config.js';
 import { ConnectionRoom } from './http/connection-room.js';
 import { versionSource } from './http-options.js';
 import { Joining } from './joining.js';
-import { isSecure, prepareTls, watchedFiles } from './listeners.js';
+import { advertisedClientUrls, logTraffic, prepareTls, watchedFiles } from './listeners.js';
 import { memberSettings } from './member-config.js';
 import { DescriptorWatch } from './metrics/descriptor-watch.js';
 import { monitorEventLoop } from './metrics/event-loop-monitor.js';
@@ -425,28 +425,5 @@ async function checkKeys(member: LocalMember, logger: Logger): Promise<void> {
   } catch (error) {
     logger.error('checkInitialHashKV failed', { error: errorMessage(error) });
     throw error;
-  }
-}
-
-/**
- * Returns the advertised client URLs. A URL with port 0 gets the actual address of the listener at
- * the same position.
- */
-function advertisedClientUrls(config: ServerConfig, addresses: readonly string[]): string[] {
-  return config.advertiseClientUrls.map(({ text, scheme }, position) => {
-    const address = addresses[position];
-    return text.endsWith(':0') && address !== undefined ? `${scheme}://${address}` : text;
-  });
-}
-
-function logTraffic(config: ServerConfig, addresses: readonly string[], logger: Logger): void {
-  const traffic = config.listenClientHttpUrls.length === 0 ? 'grpc+http' : 'grpc';
-  for (const [position, url] of config.listenClientUrls.entries()) {
-    logger.info(
-      isSecure(url)
-        ? 'serving client traffic securely'
-        : 'serving client traffic insecurely; this is strongly discouraged!',
-      { traffic, address: addresses[position] },
-    );
   }
 }
