@@ -42,7 +42,7 @@ const PROGRESS_MILLIS = 250;
 export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
-    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the keys with their values and history. With a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
+    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the clients, and to the keys with their values and history. With a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
   static override usage = 'top [options] [snapshot, data dir or endpoint]';
   static override examples = [
     '<%= config.bin %> top --endpoints 127.0.0.1:2379',
@@ -160,7 +160,16 @@ export default class Top extends SourceCommand<typeof FLAGS> {
           );
           const pageOf = (prefix: string) => new ListingPage(context, prefix);
           const browse = (prefix: string) => app.open(pageOf(prefix));
-          const pages: Page[] = [new ClusterPage({ monitor, navigation: app, browse })];
+          const { clientsPage } = await import('../cli/top/clients-page.js');
+          const showClients = () => {
+            const known = () => monitor.state().members.flatMap(({ endpoint }) => endpoint || []);
+            const members = () => (known().length === 0 ? endpoints : known());
+            const connect = (endpoint: string) => this.#connect(session, endpoint);
+            app.open(clientsPage({ navigation: app, endpoints: members, connect, callOptions }));
+          };
+          const pages: Page[] = [
+            new ClusterPage({ monitor, navigation: app, browse, showClients }),
+          ];
           if (startsWithKeys) pages.push(pageOf(latin1(flags.prefix)));
           await this.#run(app, pages);
         } else if (startsWithKeys) {

@@ -16,10 +16,13 @@ import { AccessControl } from './http/access-control.js';
 import { createClientHandler, createMetricsHandler } from './http/http-handler.js';
 import type { WebSocketListener } from './http/port-multiplexer.js';
 import { httpOptions } from './http-options.js';
+import { clientListMethod } from './limits/client-list.js';
 import { readCacheBytes } from './member-config.js';
+import { addClientMetrics } from './metrics/client-metrics.js';
 import { readMetrics } from './metrics/part-metrics.js';
 import { createRpcMetrics } from './metrics/rpc-metrics.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
+import type { EnforceLimits } from './open-limits.js';
 import type { ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
 import type { ClientHandlers } from './server-ports.js';
@@ -36,7 +39,7 @@ import type { OpenStreams } from './services/open-streams.js';
 import { refuseWrites } from './services/read-only-guard.js';
 import { ReadObserver } from './services/reads/read-observer.js';
 import { withRequestStats } from './services/request-stats.js';
-import { clientServices, MESSAGE_OVERHEAD_BYTES } from './services/services.js';
+import { clientServices, MESSAGE_OVERHEAD_BYTES, newCallers } from './services/services.js';
 import type { Tracing } from './tracing/tracing.js';
 
 export interface ClientHandlersOptions {
@@ -54,6 +57,8 @@ export interface ClientHandlersOptions {
   readonly audit: AuditLog | undefined;
   /** Why writes are refused; undefined if they are not. */
   readonly readOnlyReason: string | undefined;
+  /** Undefined without `--limits-file`. */
+  readonly enforceLimits: EnforceLimits | undefined;
   /** Undefined without `--follow`. */
   readonly following: Following | undefined;
   /** Undefined if tracing is disabled. */
@@ -77,6 +82,11 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     capacity: clientMemory(readCacheBytes(config)),
     logger: logger.at('clients/clients.ts'),
   });
+  addClientMetrics(metrics.registry, clients);
+  const trustsCertificates = config.clientTls.clientCertAuth;
+  const callers = newCallers({ member, tokens: options.tokens, clock, trustsCertificates });
+  const parts = { member, clients, callers, registry: metrics.registry };
+  const limits = options.enforceLimits?.(parts);
   const services = clientServices({
     ...config,
     member,
@@ -97,13 +107,15 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     tokens: options.tokens,
     following: options.following,
     passwordHasher,
-    trustsCertificates: config.clientTls.clientCertAuth,
+    trustsCertificates,
+    watcherQuota: limits?.watcherQuota,
     suspendsOnDefragment: config.features.StopGRPCServiceOnDefrag,
     trace: tracing === undefined ? undefined : (methods) => tracing.traceRequests(methods),
   });
   const { readOnlyReason } = options;
   const allowed = readOnlyReason === undefined ? services : refuseWrites(services, readOnlyReason);
-  const methods = options.leaderStreams.track(guardLearner(allowed, member));
+  const tracked = options.leaderStreams.track(guardLearner(allowed, member));
+  const methods = [...(limits?.wrap(tracked) ?? tracked), clientListMethod(parts, limits)];
   const checks = [clientVersionCheck, requireLeaderCheck(member), memoryShareCheck];
   // Calls refused by a check must be logged, too, so with an audit log the checks run inside its
   // wrapper.

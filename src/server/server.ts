@@ -43,6 +43,7 @@ import { partMetrics, promotionMetrics } from './metrics/part-metrics.js';
 import { refreshProcessMetrics } from './metrics/process-metrics.js';
 import { createServerMetrics, type ServerMetrics } from './metrics/server-metrics.js';
 import { openServerBackend } from './open-backend.js';
+import { openLimits } from './open-limits.js';
 import { PeerSide } from './peer-side.js';
 import { nodePlatform, type ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
@@ -154,6 +155,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
   const { cleanups } = shutdown;
 
   const backups = await openBackups(setup);
+  const enforceLimits = await openLimits(setup);
   const room = new ConnectionRoom(clock, logger);
   const descriptorLimit = await platform.descriptorLimit();
   room.setLimit(descriptorLimit);
@@ -243,6 +245,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
       tokens,
       audit,
       following,
+      enforceLimits,
       readOnlyReason: setup.readOnlyReason,
       tracing: setup.tracing,
       profiles,

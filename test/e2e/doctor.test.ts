@@ -244,6 +244,10 @@ describe('a greedy client', () => {
     });
     const [kill = ''] = remedy(diagnosis, id);
     expect(kill).toBe(`kill ${child.pid}`);
+    const steps = diagnosis.verdicts.find((verdict) => verdict.id === id)?.next ?? [];
+    expect(steps.flatMap(({ rule }) => rule ?? [])).toEqual(
+      isReal ? [] : [expect.stringContaining('address: "127.0.0.1"')],
+    );
     await shell.run(kill);
     await until('the client has ended', () => child.signalCode === 'SIGTERM');
     expect(await shell.diagnose(endpoint)).toEqual(HEALTHY);

@@ -43,6 +43,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   'tools/conformance': ['base/platform', 'protocol/proto', 'client'],
   'tools/doctor': [
     'base/platform',
+    'protocol/net',
     'protocol/proto',
     'protocol/tls',
     'storage',

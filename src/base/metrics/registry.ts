@@ -61,6 +61,16 @@ export class MetricRegistry {
     return family;
   }
 
+  /** Adds a metric whose values are read at each scrape. */
+  collected(
+    type: 'counter' | 'gauge',
+    name: string,
+    help: string,
+    read: () => readonly Omit<Sample, 'suffix'>[],
+  ): void {
+    this.#add([name, help], type, () => read().map((sample) => ({ ...sample, suffix: '' })));
+  }
+
   /**
    * Returns all metrics that have samples, sorted by name. As in Go's library, a labelled metric
    * has no samples until a label value is used.

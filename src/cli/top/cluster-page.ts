@@ -9,11 +9,12 @@ export interface ClusterPageOptions {
   readonly navigation: Navigation;
   /** Opens the list of the keys below `prefix`, which is a Latin-1 string. */
   readonly browse: (prefix: string) => void;
+  readonly showClients: () => void;
 }
 
 /** Shows the members of a cluster and the busiest prefixes. */
 export class ClusterPage implements Page {
-  readonly help = 'Enter keys';
+  readonly help = 'Enter keys  w clients';
   readonly #options: ClusterPageOptions;
   readonly #cursor = new ListCursor();
   /** The selected prefix; empty for all keys. */
@@ -41,7 +42,11 @@ export class ClusterPage implements Page {
   }
 
   press(key: string, size: Size): boolean {
-    const { monitor, browse } = this.#options;
+    const { monitor, browse, showClients } = this.#options;
+    if (key === 'w') {
+      showClients();
+      return true;
+    }
     const { prefixes } = monitor.state();
     if (this.#cursor.press(key, prefixes.length + 1, size.rows)) {
       this.#selected = prefixes[this.#cursor.position - 1]?.name ?? '';

@@ -72,6 +72,13 @@ export interface WatchMessage {
   readonly watcher: Watcher | undefined;
 }
 
+/** An operator's limits on watchers. The object with its options identifies a watcher. */
+export interface WatcherQuota {
+  /** Counts a watcher. Returns false to refuse it. */
+  add(options: WatcherOptions): boolean;
+  remove(options: WatcherOptions): void;
+}
+
 /** Returns the memory of a watcher. The index of ranges keeps a copy of the keys. */
 function bytesOf({ key, range }: WatcherOptions): number {
   return WATCHER_BYTES + 2 * (key.length + (range === 'key' ? 0 : (range.end?.length ?? 0)));
@@ -139,6 +146,7 @@ class EventMessage implements WatchMessage {
  */
 export class WatchStream implements WatcherStream {
   readonly client: WatchClient;
+  quota: WatcherQuota | undefined;
   readonly #hub: StreamRegistry;
   readonly #memory: QueueMemory;
   readonly #onReady: () => void;
@@ -201,7 +209,8 @@ export class WatchStream implements WatcherStream {
       this.reject('mvcc: watcher range is empty');
       return;
     }
-    if (!this.client.addWatcher(bytesOf(options))) {
+    if (this.quota?.add(options) === false || !this.client.addWatcher(bytesOf(options))) {
+      this.quota?.remove(options);
       this.reject(etcdError('RequestTooManyRequests').message);
       return;
     }
@@ -228,6 +237,7 @@ export class WatchStream implements WatcherStream {
     this.#watchers.delete(id);
     this.#watcherBytes -= bytesOf(watcher.options);
     this.client.removeWatchers(1, bytesOf(watcher.options));
+    this.quota?.remove(watcher.options);
     this.#hub.unregister(watcher);
     this.#push({ ...controlMessage(id, this.#hub.currentRevision), canceled: true });
   }
@@ -321,6 +331,8 @@ export class WatchStream implements WatcherStream {
     const watchers = this.#watchers;
     this.#watchers = new Map();
     this.client.removeWatchers(watchers.size, this.#watcherBytes);
+    const { quota } = this;
+    if (quota !== undefined) for (const { options } of watchers.values()) quota.remove(options);
     this.#watcherBytes = 0;
     this.#memory.close();
     this.#hub.unregisterAll(watchers.values());

@@ -1,3 +1,5 @@
+import { CLIENTS_METHODS } from '../../protocol/proto/clients-methods.js';
+import { FOLLOW_METHODS } from '../../protocol/proto/follow-methods.js';
 import { METHODS_BY_PATH, SERVICES } from '../../protocol/proto/services.js';
 import {
   type AuditField,
@@ -222,6 +224,7 @@ const READS: ReadonlySet<string> = new Set([
   health.check.path,
   health.list.path,
   health.watch.path,
+  CLIENTS_METHODS.list.path,
 ]);
 
 /**
@@ -233,7 +236,10 @@ export function isReadMethod(path: string): boolean {
 }
 
 /** Method paths. A record identifies its method by an index into this list. */
-export const METHOD_PATHS: readonly string[] = [...METHODS_BY_PATH.keys()];
+export const METHOD_PATHS: readonly string[] = [
+  ...METHODS_BY_PATH.keys(),
+  ...Object.values({ ...CLIENTS_METHODS, ...FOLLOW_METHODS }).map(({ path }) => path),
+];
 
 /** Returns the number that represents a method in records. */
 export function methodNumber(path: string): number {

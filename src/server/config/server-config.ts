@@ -149,6 +149,8 @@ export interface ServerConfig
   readonly enablePprof: boolean;
   readonly log: LogConfig;
   readonly audit: AuditConfig;
+  /** Empty if the operator sets no limits. */
+  readonly limitsFile: string;
   /** Undefined if the member makes no backups. */
   readonly backup: BackupConfig | undefined;
   /** Undefined without `--follow`. */

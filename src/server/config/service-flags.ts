@@ -150,6 +150,9 @@ export const OBSERVING = {
     'Parameters of the rotation of the log file.',
     { since: '3.5' },
   ),
+  'limits-file': valueFlag('string', '', 'File with limits for clients; read again on change.', {
+    field: 'limitsFile',
+  }),
   'audit-log': valueFlag('string', '', 'File for a line about each request, or - for stdout.'),
   'audit-log-reads': boolFlag('Write lines about reads, too.', { defaultOn: true }),
   'audit-log-rotation-config-json': valueFlag(

@@ -54,7 +54,6 @@ export class Callers {
   of(context: CallContext): Caller | Promise<Caller> {
     if (!this.#options.auth.enabled) return ANONYMOUS;
     const caller = this.#find(context);
-    if (context.identified === undefined) return caller;
     if (!(caller instanceof Promise)) return told(caller, context);
     return caller.then((found) => told(found, context));
   }
@@ -146,7 +145,10 @@ export class Callers {
 }
 
 function told(caller: Caller, context: CallContext): Caller {
-  if (caller.username !== '') context.identified?.(caller.username);
+  if (caller.username === '') return caller;
+  const { account } = context;
+  if (account !== undefined) account.user = caller.username;
+  context.identified?.(caller.username);
   return caller;
 }
 

@@ -34,7 +34,7 @@ export function requireLeaderCheck(member: Pick<LocalMember, 'leaderId'>): RpcCh
 }
 
 /** Methods that keep a client and its leases alive. They are served whatever the client holds. */
-const VITAL_METHODS: ReadonlySet<string> = new Set([
+export const VITAL_METHODS: ReadonlySet<string> = new Set([
   SERVICES.lease.leaseKeepAlive.path,
   SERVICES.maintenance.status.path,
   ...Object.values(SERVICES.health).map(({ path }) => path),

@@ -21,7 +21,7 @@ import { maintenanceService } from './maintenance-service.js';
 import type { OpenStreams } from './open-streams.js';
 import type { ReadObserver } from './reads/read-observer.js';
 import { ServingStatus } from './serving-status.js';
-import { type WatchSendMetrics, watchService } from './watch-service.js';
+import { type WatchSendMetrics, type WatchServiceOptions, watchService } from './watch-service.js';
 import { WriteTurns } from './write-turns.js';
 
 /** A gRPC message may exceed the maximum request size by this many bytes. */
@@ -46,6 +46,7 @@ export interface ServicesOptions extends ServiceSettings {
   readonly logger: Logger;
   readonly readObserver: ReadObserver;
   readonly watchMetrics: WatchSendMetrics;
+  readonly watcherQuota?: WatchServiceOptions['watcherQuota'];
   readonly tokens: TokenProvider;
   readonly passwordHasher: PasswordHasher;
   /** Whether the common name of a verified client certificate is the user name. */
@@ -80,6 +81,7 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
       progressIntervalMillis: options.watchProgressNotifyMillis,
       fragmentLimitBytes: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
       metrics: options.watchMetrics,
+      watcherQuota: options.watcherQuota,
     }),
     ...leaseService(member, callers, writes, following),
     ...clusterService({ member, membership: options.membership, callers }),

@@ -6,11 +6,11 @@ import type { Authorizer } from '../../member/auth/authorizer.js';
 import type { Caller } from '../../member/auth/caller.js';
 import { splitEvents } from '../../member/watch/fragments.js';
 import type { WatchHub } from '../../member/watch/watch-hub.js';
-import type { WatchMessage, WatchStream } from '../../member/watch/watch-stream.js';
+import type { WatcherQuota, WatchMessage, WatchStream } from '../../member/watch/watch-stream.js';
 import type { Watcher } from '../../member/watch/watcher.js';
 import type { WatcherOptions } from '../../member/watch/watcher-options.js';
 import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
-import type { RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
+import type { CallContext, RpcMethod, ServerStream } from '../../protocol/grpc/transport.js';
 import {
   EtcdError,
   type EtcdErrorName,
@@ -48,6 +48,8 @@ export interface WatchServiceOptions {
   /** Responses larger than this many bytes are split if the watcher allows fragments. */
   readonly fragmentLimitBytes: number;
   readonly metrics?: WatchSendMetrics | undefined;
+  /** Returns the limits on the watchers of a stream; undefined without `--limits-file`. */
+  readonly watcherQuota?: ((context: CallContext) => WatcherQuota) | undefined;
 }
 
 /** Time spent sending responses, in seconds: etcd_debugging_server_watch_send_loop_*. */
@@ -128,6 +130,7 @@ class WatchSession implements Sender {
     this.#stream = stream;
     this.account = accountOf(stream.context);
     this.#watches = options.hub.newStream(() => turns.add(this), this.account);
+    this.#watches.quota = options.watcherQuota?.(stream.context);
     // Lengthen each interval by up to a tenth at random, so that streams do not all send at once.
     const interval = options.progressIntervalMillis * (1 + options.random.float() / 10);
     this.#progress = options.clock.setPeriodic(interval, () => this.#tickProgress());

@@ -71,6 +71,21 @@ export interface ClientTraffic {
   readonly receivedBytes: number;
 }
 
+/** The connections that have a user, or else a certificate, or else a host in common. */
+export interface ClientGroup {
+  readonly by: 'user' | 'certificate' | 'address';
+  readonly name: string;
+  /** The address of the busiest connection. */
+  readonly address: string;
+  readonly connections: number;
+  /** The fraction of the member's time that they took. */
+  readonly timeShare: number;
+  readonly requestsPerSecond: number;
+  readonly bytesPerSecond: number;
+  readonly watchers: number;
+  readonly heldBytes: number;
+}
+
 /** What is known about one server. */
 export interface ServerFacts {
   readonly endpoint: string;
@@ -86,6 +101,10 @@ export interface ServerFacts {
   readonly certificate: CertificateFacts | undefined;
   /** The busiest clients. Undefined if the server is on another machine. */
   readonly clients: readonly ClientTraffic[] | undefined;
+  /** The largest clients by the server's own list. Undefined if it has none, as etcd. */
+  readonly clientGroups?: readonly ClientGroup[] | undefined;
+  /** The server's limits file, and why it is invalid; `error` is empty if it is valid. */
+  readonly limits?: { readonly file: string; readonly error: string } | undefined;
 }
 
 /** A URL at which members reach each other over TLS. */

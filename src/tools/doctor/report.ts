@@ -47,10 +47,11 @@ function verdictLines({ title, evidence, next }: Verdict, number: number): reado
   ];
 }
 
-function stepLines({ text, command }: Step): readonly Line[] {
-  return command === undefined
+function stepLines({ text, command, rule }: Step): readonly Line[] {
+  const pasted = command ?? rule;
+  return pasted === undefined
     ? [`   ${text}.`]
-    : [`   ${text}:`, { text: `     ${command}`, colour: 'cyan' }];
+    : [`   ${text}:`, { text: `     ${pasted}`, colour: 'cyan' }];
 }
 
 function healthyLines(facts: Facts): readonly Line[] {

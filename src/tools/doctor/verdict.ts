@@ -5,6 +5,8 @@ export interface Step {
   readonly text: string;
   /** The command to paste; undefined if there is none. */
   readonly command?: string | undefined;
+  /** A rule to paste into the limits file. */
+  readonly rule?: string | undefined;
 }
 
 /** A cause of trouble. */

@@ -107,6 +107,9 @@ export const TABLE: readonly Row[] = [
     result: json(({ checks }) => checks.map(({ state }: { state: string }) => state)),
   }),
   cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json'),
+  cluster('endpoint clients', '--interval=100ms -w=json', {
+    result: json(([{ clients, rules }]) => [Array.isArray(clients), rules]),
+  }),
   cluster('top', 'LINK --interval=500ms -w=json', {
     result: json(({ members: [{ failure, problems, role, keys }], ...rest }) => {
       return [failure, problems, role, keys, Object.keys(rest)];

@@ -88,6 +88,7 @@ describe('defaults', () => {
       enableGrpcGateway: true,
       metrics: 'basic',
       enablePprof: false,
+      limitsFile: '',
       log: {
         level: 'info',
         format: 'json',

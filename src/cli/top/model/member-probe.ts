@@ -22,7 +22,7 @@ const WRITES = ['Put', 'DeleteRange', 'Txn'];
 
 /** A connection to one member. */
 export interface MemberConnection {
-  readonly client: Pick<Client, 'maintenance'>;
+  readonly client: Pick<Client, 'maintenance' | 'call'>;
   /** Returns the text of `/metrics`. */
   readMetrics(timeoutMillis: number): Promise<string>;
   close(): void;

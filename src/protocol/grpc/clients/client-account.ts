@@ -33,6 +33,10 @@ export class ClientAccount {
   readonly id: number;
   readonly link: ClientLink;
   readonly budget: MemoryBudget<ClientAccount>;
+  /** The user of the latest call that had one. */
+  user = '';
+  /** Common name of the client's verified certificate; undefined if it has none. */
+  commonName: string | undefined;
   /** Number of unary calls so far. */
   requests = 0;
   /** Number of unary calls in progress. */

@@ -3,6 +3,7 @@ import type { Logger } from '../../../base/logger.js';
 import { memoryLimit } from '../../../base/platform/process/memory-limit.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { remoteAddressOf } from '../../net/address.js';
+import { verifiedCommonName } from '../../tls/server/verified-common-name.js';
 import { ClientAccount, type ClientLink } from './client-account.js';
 import { MemoryBudget } from './memory-budget.js';
 
@@ -56,10 +57,13 @@ export class Clients implements Iterable<ClientAccount> {
   readonly budget: MemoryBudget<ClientAccount>;
   /** Number of clients that were cut off. */
   cutOffs = 0;
+  /** Called with each new client. */
+  onOpen: ((account: ClientAccount) => void) | undefined;
   readonly #options: ClientsOptions;
   readonly #accounts = new Map<ClientAccount, Progress>();
   readonly #bySocket = new WeakMap<Socket, ClientAccount>();
   #lastId = 0;
+  #formerRefusals = 0;
   #isChecking = false;
   #isReclaiming = false;
 
@@ -74,17 +78,29 @@ export class Clients implements Iterable<ClientAccount> {
     return this.#accounts.keys();
   }
 
+  get size(): number {
+    return this.#accounts.size;
+  }
+
+  /** The refusals of all clients, including those that have left. */
+  get refusals(): number {
+    let sum = this.#formerRefusals;
+    for (const account of this) sum += account.refusals;
+    return sum;
+  }
+
   /** Adds a client. Call {@link close} when its connection has ended. */
   open(link: ClientLink, id: number = ++this.#lastId): ClientAccount {
     const account = new ClientAccount(id, link, this.budget);
     this.#accounts.set(account, { unreadBytes: 0, movedBytes: 0, stalledChecks: 0 });
+    this.onOpen?.(account);
     return account;
   }
 
   /** Removes a client. Its memory counts until those who hold it have released it. */
   close(account: ClientAccount): void {
     account.isGone = true;
-    this.#accounts.delete(account);
+    if (this.#accounts.delete(account)) this.#formerRefusals += account.refusals;
   }
 
   /** Returns the account of a socket, and opens it if necessary. It is closed with the socket. */
@@ -98,6 +114,7 @@ export class Clients implements Iterable<ClientAccount> {
       destroy: () => socket.destroy(),
     };
     const account = this.open(link, id);
+    account.commonName = verifiedCommonName(socket);
     this.#bySocket.set(socket, account);
     if (socket.destroyed) this.close(account);
     else socket.once('close', () => this.close(account));

@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Timer } from '../../../base/platform/time/clock.js';
 import { localAddressOf } from '../../net/address.js';
-import { verifiedCommonName } from '../../tls/server/verified-common-name.js';
 import type { ClientAccount } from '../clients/client-account.js';
 import { ConnectionMemory } from '../clients/connection-memory.js';
 import {
@@ -89,7 +88,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#memory = new ConnectionMemory(this.account);
     this.maxHeldBytes = core.maxHeldBytes;
     this.peer = this.account.address;
-    this.commonName = verifiedCommonName(socket);
+    this.commonName = this.account.commonName;
     this.#outgoing = new Outgoing(socket, () => this.#endTurn());
     this.writer = new ResponseWriter(
       this.#outgoing,

@@ -103,7 +103,9 @@ export class CallDispatcher implements RecordReceiver {
     switch (kind) {
       case RecordKind.Connection: {
         const { id, ...connection } = JSON.parse(bytes.toString('utf8', start, end));
-        const account = accountOf(this.#clients.get(id) ?? {});
+        const client = this.#clients.get(id);
+        if (client !== undefined) client.account.commonName = connection.commonName;
+        const account = accountOf(client ?? {});
         this.#connections[number] = { ...connection, account };
         return;
       }

@@ -1,5 +1,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { errorText } from '../../../client/errors.js';
 import { serverCertificates } from '../../../client/server-certificates.js';
+import { isUnanswered } from '../../../client/unanswered.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { Facts, HashFacts, MemberFacts, PeerFacts, ServerFacts } from '../facts.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
@@ -85,6 +87,11 @@ export async function examineCluster(
     const { endpoint, metricsProblem } = server;
     if (metricsProblem !== undefined) {
       omissions.add(`metrics of ${endpoint}: ${metricsProblem}`, server.hasLostMetrics);
+    }
+    const { clientListError: error } = server;
+    // A user without the role root still gets a verdict on everything else.
+    if (error !== undefined) {
+      omissions.add(`clients of ${endpoint}: ${errorText(error)}`, isUnanswered(error));
     }
     const seconds = formerlySlowSeconds(factsSoFar(server));
     if (seconds === undefined) continue;

@@ -2,6 +2,11 @@ import { errorMessage } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import {
+  type ClientList,
+  NoClientListError,
+  readClientList,
+} from '../../../client/client-loads.js';
 import { SILENCE } from '../../../client/diagnosis.js';
 import { addressOf } from '../../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../../client/errors.js';
@@ -14,6 +19,7 @@ import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rp
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
 import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
+import { clientGroups } from './client-groups.js';
 import { leaderlessStatus } from './status-from-metrics.js';
 
 /** How to reach the servers of a cluster. */
@@ -56,6 +62,10 @@ export class ExaminedServer {
   metricsProblem: string | undefined;
   /** Whether the metrics did not arrive. False if the server just has none at this address. */
   hasLostMetrics = false;
+  readonly #clientLists: ClientList[] = [];
+  /** Why the clients could not be listed. A server that has no such list is no error. */
+  clientListError: unknown;
+  #hasClientList = true;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
     this.endpoint = endpoint;
@@ -118,10 +128,36 @@ export class ExaminedServer {
   /** Discards all samples of the metrics except the newest. */
   restartWindow(): void {
     this.#samples.splice(0, this.#samples.length - 1);
+    this.#clientLists.splice(0, this.#clientLists.length - 1);
   }
 
-  /** Reads the metrics, and compares the clocks. */
+  /** Reads the metrics and the list of clients, and compares the clocks. */
   async sample(): Promise<void> {
+    await Promise.all([this.#readMetrics(), this.#listClients()]);
+  }
+
+  async #listClients(): Promise<void> {
+    if (this.client === undefined || !this.#hasClientList) return;
+    try {
+      this.#clientLists.push(await readClientList(this.client, this.#access.callOptions));
+    } catch (error) {
+      this.#hasClientList = false;
+      if (!(error instanceof NoClientListError)) this.clientListError = error;
+    }
+  }
+
+  #clientFacts(): Pick<ServerFacts, 'clientGroups' | 'limits'> {
+    const [first] = this.#clientLists;
+    const last = this.#clientLists.at(-1);
+    if (first === undefined || last === undefined) return {};
+    const { limitsFile: file, limitsError: error } = last;
+    return {
+      clientGroups: clientGroups(first, last),
+      limits: file === '' ? undefined : { file, error },
+    };
+  }
+
+  async #readMetrics(): Promise<void> {
     const { tls, environment, connectMillis } = this.#access;
     const source = { endpoint: this.endpoint, path: '/metrics', tls, environment };
     const askedMillis = nodeClock.wallMillis();
@@ -181,6 +217,7 @@ export class ExaminedServer {
       clock: this.#clock,
       certificate: this.#certificate,
       clients,
+      ...this.#clientFacts(),
     };
   }
 }

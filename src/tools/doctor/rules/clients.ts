@@ -3,6 +3,7 @@ import { answering, serverName } from '../advice.js';
 import type { ClientTraffic, ServerFacts } from '../facts.js';
 import { increase, type MetricsWindow, total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
+import { limitSteps } from './limit-steps.js';
 import { rangeTexts } from './space.js';
 
 /** Reads are reported if their responses total this many bytes and are also large on average. */
@@ -14,9 +15,8 @@ const LARGE_RESPONSE_BYTES = 1024 * 1024;
 export const largeReads: Rule = (facts) =>
   answering(facts).flatMap((server) => {
     const { metrics } = server;
-    if (metrics === undefined) return [];
-    const { bytes, responses, size } = reads(metrics);
-    if (bytes < LARGE_READS_BYTES || size < LARGE_RESPONSE_BYTES) return [];
+    if (metrics === undefined || !hasLargeReads(server)) return [];
+    const { bytes, responses } = reads(metrics);
     return [
       {
         id: 'large-reads',
@@ -28,10 +28,17 @@ export const largeReads: Rule = (facts) =>
         next: [
           ...clientSteps(server, ({ receivedBytes }) => receivedBytes),
           { text: 'Make the client paginate: set a limit, and continue after the last key' },
+          ...limitSteps(server, 'bytesPerSecond'),
         ],
       },
     ];
   });
+
+export function hasLargeReads({ metrics }: ServerFacts): boolean {
+  if (metrics === undefined) return false;
+  const { bytes, size } = reads(metrics);
+  return bytes >= LARGE_READS_BYTES && size >= LARGE_RESPONSE_BYTES;
+}
 
 /**
  * Whether a server has sent large responses since it started, but no response between the samples.
@@ -78,7 +85,7 @@ const WATCH_REQUESTS_PER_SECOND = 5000;
  * With at least this many open watches, even a low rate of new watches is reported: each watch
  * takes memory, and each change is compared with every watch.
  */
-const MANY_WATCHES = 100_000;
+export const MANY_WATCHES = 100_000;
 const MORE_WATCHES_PER_SECOND = 10;
 
 /** Reports a client that keeps opening new watches. */
@@ -95,7 +102,10 @@ export const runawayWatcher: Rule = (facts) =>
         evidence: [
           `${serverName(facts, server)}: ${open} watches are open, and ${Math.round(perSecond)} requests for watches arrive each second`,
         ],
-        next: clientSteps(server, ({ sentBytes }) => sentBytes),
+        next: [
+          ...clientSteps(server, ({ sentBytes }) => sentBytes),
+          ...limitSteps(server, isGrowing ? 'watchers' : 'bytesPerSecond'),
+        ],
       },
     ];
   });

@@ -8,6 +8,7 @@ import { damagedDirectories, fullDirectories, removedMembers } from './directori
 import { slowDisk } from './disk.js';
 import { laggingCopy, lateWrites } from './following.js';
 import { differentKeys } from './keys.js';
+import { invalidLimits, noisyClient } from './noisy-client.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
 import { versions } from './versions.js';
@@ -32,11 +33,13 @@ const RULES: readonly Rule[] = [
   slowDisk,
   largeReads,
   runawayWatcher,
+  noisyClient,
   missingCompaction,
   fragmentation,
   clocks,
   versions,
   nearlyFull,
+  invalidLimits,
   expiringCertificates,
 ];
 

@@ -1,0 +1,72 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import { type ClientList, loadsBetween, readClientList } from '../../client/client-loads.js';
+import { clientLines } from './client-report.js';
+import { failureText } from './model/member-probe.js';
+import type { Navigation, Page } from './page.js';
+import { TextPage } from './text-page.js';
+
+/** Time between the first two lists of a member, ms. */
+const FIRST_WINDOW_MILLIS = 500;
+
+export interface ClientsPageOptions {
+  readonly navigation: Navigation;
+  /** Returns an endpoint of each member. */
+  readonly endpoints: () => readonly string[];
+  /** Opens a connection to one member. */
+  readonly connect: (endpoint: string) => Promise<Connection>;
+  readonly callOptions: () => CallOptions;
+}
+
+interface Connection {
+  readonly client: Pick<Client, 'call'>;
+  close(): void;
+}
+
+/** Shows the clients of each member, the busiest first. */
+export function clientsPage(options: ClientsPageOptions): Page {
+  const connections = new Map<string, Connection>();
+  const lists = new Map<string, ClientList>();
+  const texts = new Map<string, readonly string[]>();
+  const asking = new Set<string>();
+  let isClosed = false;
+
+  const linesOf = async (endpoint: string): Promise<string[]> => {
+    const connection = connections.get(endpoint) ?? (await options.connect(endpoint));
+    connections.set(endpoint, connection);
+    // The page may have been closed during the login.
+    if (isClosed) connection.close();
+    const read = () => readClientList(connection.client, options.callOptions);
+    const before = lists.get(endpoint) ?? (await read());
+    if (!lists.has(endpoint)) await sleep(FIRST_WINDOW_MILLIS);
+    const list = await read();
+    lists.set(endpoint, list);
+    return clientLines({ endpoint, list, loads: loadsBetween(before, list) }, false);
+  };
+
+  /** Each member is asked by itself, so that one that is silent does not hold up the others. */
+  const update = async (endpoint: string, page: TextPage): Promise<void> => {
+    if (asking.has(endpoint)) return;
+    asking.add(endpoint);
+    const failed = (error: unknown) => [`${endpoint}: ${failureText(error)}`];
+    texts.set(endpoint, await linesOf(endpoint).catch(failed));
+    asking.delete(endpoint);
+    if (isClosed) return;
+    page.show(options.endpoints().flatMap((each) => [...(texts.get(each) ?? []), '']));
+    options.navigation.redraw();
+  };
+
+  return new TextPage({
+    navigation: options.navigation,
+    title: 'Clients',
+    help: '',
+    progress: () => undefined,
+    reload: 'regularly',
+    load: (page) => Promise.race(options.endpoints().map((each) => update(each, page))),
+    onClose() {
+      isClosed = true;
+      for (const connection of connections.values()) connection.close();
+    },
+  });
+}

@@ -1,0 +1,90 @@
+import { EMPTY_BYTES, keyText } from '../../base/bytes.js';
+import { FROM_KEY, ONE_KEY } from '../../base/key-range.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import type {
+  DeleteRangeRequest,
+  RangeRequest,
+  TxnRequest,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
+import type { KeySpan } from './rule-settings.js';
+
+/** Keys that a request names. */
+export interface RequestSpan extends KeySpan {
+  /** The request returns or deletes at most this many of them. */
+  readonly mostKeys: number;
+}
+
+const ANY_NUMBER = Number.POSITIVE_INFINITY;
+
+/** Returns the keys that `key` and `range_end` of a request select. */
+export function spanOf(key: Buffer, rangeEnd: Buffer = EMPTY_BYTES, mostKeys = 0): RequestSpan {
+  const start = keyText(key);
+  const end = keyText(rangeEnd);
+  if (end === ONE_KEY) return { start, end: `${start}\0`, mostKeys: Math.min(mostKeys, 1) };
+  return { start, end: end === FROM_KEY ? undefined : end, mostKeys };
+}
+
+export function overlap(a: KeySpan, b: KeySpan): boolean {
+  return (a.end === undefined || b.start < a.end) && (b.end === undefined || a.start < b.end);
+}
+
+function ofRange({ key, rangeEnd, limit, countOnly }: RangeRequest): RequestSpan[] {
+  return [spanOf(key, rangeEnd, countOnly ? 0 : limit > 0 ? limit : ANY_NUMBER)];
+}
+
+function ofDelete({ key, rangeEnd }: DeleteRangeRequest): RequestSpan[] {
+  return [spanOf(key, rangeEnd, ANY_NUMBER)];
+}
+
+/** Both branches count, because it is not yet known which one will run. */
+function ofTxn({ compare, success, failure }: TxnRequest): RequestSpan[] {
+  const operations = [...success, ...failure].flatMap(({ request }): RequestSpan[] => {
+    if (request === undefined) return [];
+    if (request.$case === 'requestRange') return ofRange(request.value);
+    if (request.$case === 'requestDeleteRange') return ofDelete(request.value);
+    return request.$case === 'requestTxn' ? ofTxn(request.value) : [spanOf(request.value.key)];
+  });
+  return [...compare.map(({ key, rangeEnd }) => spanOf(key, rangeEnd)), ...operations];
+}
+
+/** The keys of a lock or an election begin with its name and a slash. */
+function ofName({ name }: { readonly name: Buffer }): RequestSpan[] {
+  const text = keyText(name);
+  return [{ start: `${text}/`, end: `${text}0`, mostKeys: 0 }];
+}
+
+function reader<Request, Response>(
+  { path, request }: RpcDefinition<Request, Response>,
+  spans: (request: Request) => RequestSpan[],
+): [string, (bytes: Buffer) => RequestSpan[]] {
+  return [path, (bytes) => spans(request.decode(bytes))];
+}
+
+const { kv, lock, election } = SERVICES;
+
+const READERS = new Map([
+  reader(kv.range, ofRange),
+  reader(kv.rangeStream, ofRange),
+  reader(kv.put, ({ key }) => [spanOf(key)]),
+  reader(kv.deleteRange, ofDelete),
+  reader(kv.txn, ofTxn),
+  reader(lock.lock, ofName),
+  reader(lock.unlock, ({ key }) => [spanOf(key)]),
+  reader(election.campaign, ofName),
+  reader(election.leader, ofName),
+  reader(election.observe, ofName),
+  reader(election.proclaim, ({ leader }) => (leader === undefined ? [] : [spanOf(leader.key)])),
+  reader(election.resign, ({ leader }) => (leader === undefined ? [] : [spanOf(leader.key)])),
+]);
+
+/** Returns the keys that an encoded request names. */
+export function requestSpans(path: string, bytes: Buffer): readonly RequestSpan[] {
+  try {
+    return READERS.get(path)?.(bytes) ?? [];
+  } catch (error) {
+    // The service refuses a malformed request.
+    if (error instanceof DecodeError) return [];
+    throw error;
+  }
+}

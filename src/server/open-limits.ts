@@ -1,0 +1,33 @@
+import type { Logger } from '../base/logger.js';
+import type { ServerConfig } from './config/server-config.js';
+import type { Limits, LimitsParts } from './limits/enforce-limits.js';
+import type { ServerPlatform } from './platform.js';
+import type { Shutdown } from './shutdown.js';
+
+/** Puts the rules of the limits file in force. */
+export type EnforceLimits = (parts: LimitsParts) => Limits;
+
+/**
+ * Reads `--limits-file`. Without that flag the result is undefined, and no code for limits is
+ * loaded or runs for a request.
+ * @throws Error if the file is missing or invalid
+ */
+export async function openLimits(setup: {
+  readonly config: ServerConfig;
+  readonly platform: ServerPlatform;
+  readonly logger: Logger;
+  readonly shutdown: Shutdown;
+}): Promise<EnforceLimits | undefined> {
+  const { config, platform, logger, shutdown } = setup;
+  if (config.limitsFile === '') return undefined;
+  const { LimitsFile } = await import('./limits/limits-file.js');
+  const { enforceLimits } = await import('./limits/enforce-limits.js');
+  const file = await LimitsFile.open({
+    path: config.limitsFile,
+    readFile: platform.readConfigFile,
+    clock: platform.clock,
+    logger: logger.at('limits/limits-file.ts'),
+  });
+  shutdown.cleanups.add(() => file.close());
+  return (parts) => enforceLimits(file, parts);
+}
