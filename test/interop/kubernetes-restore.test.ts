@@ -176,13 +176,17 @@ async function deleteAndRestore({ api, directory, url, encryption, run }: Site):
       const both = [api.get(`${claims}/data`), api.get(`${VOLUMES}/${namespace}-data`)];
       return (await Promise.all(both)).every(({ status }) => status?.phase === 'Bound');
     });
-    const { clusterIP } = (await api.get(`${services}/web-1`)).spec ?? {};
-    const sameAddress = { metadata: { name: 'rival' }, spec: { clusterIP, ports: [{ port: 80 }] } };
-    for (const rival of [service('rival', 'rival', port), sameAddress]) {
+    const sameAddresses = (await api.list(services)).map(({ spec }) => ({
+      metadata: { name: 'rival' },
+      spec: { clusterIP: spec?.clusterIP, ports: [{ port: 80 }] },
+    }));
+    for (const rival of [service('rival', 'rival', port), ...sameAddresses]) {
       expect((await api.send('POST', OTHER.services, rival)).body).toContain('already allocated');
     }
   }
-  // The apiserver can still read and change its bitmap.
+  // The apiserver can read what the restore has made itself, and change its bitmap.
+  const addresses = await api.list('/apis/networking.k8s.io/v1/ipaddresses');
+  expect(addresses).toHaveLength((await api.list('/api/v1/services')).length);
   await api.create(OTHER.services, service('neighbour', 'blog', NODE_PORTS.depot + 1));
 }
 

@@ -223,6 +223,7 @@ async function carryOut(
   const writer = new ObjectWriter(plan, {
     kv: client.kv,
     callOptions: () => session.deadline(),
+    wallMillis: () => nodeClock.wallMillis(),
     pause: () => sleep(flags.settle),
   });
   const result = await writer.run().catch((error: unknown) => {

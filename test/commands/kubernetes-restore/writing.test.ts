@@ -49,7 +49,8 @@ async function planned(scene: Scene) {
   const plan = await planRestore(found, { past: now, now, nowMillis: 0, ...rules });
   /** Returns the failures by path. */
   return async (pause = async () => {}, kv: Pick<typeof client.kv, 'txn'> = client.kv) => {
-    const { failed } = await new ObjectWriter(plan, { kv, callOptions: () => ({}), pause }).run();
+    const options = { kv, callOptions: () => ({}), wallMillis: () => 1500, pause };
+    const { failed } = await new ObjectWriter(plan, options).run();
     return Object.fromEntries(failed.map(({ object, reason }) => [object.path, reason]));
   };
 }
@@ -68,6 +69,21 @@ describe('a Service', () => {
       SERVICE,
     ]);
     expect(await scene.value(PORTS)).toBe(ports(0b10, 1));
+  });
+
+  it('gets an IPAddress that is too young to be cleaned up', async () => {
+    const scene = await deletedService();
+    const run = await planned(scene);
+    expect(await run()).toEqual({});
+    expect(await scene.value(ADDRESS)).toContain('"creationTimestamp":"1970-01-01T00:00:01Z"');
+  });
+
+  it('is reported if its IPAddress does not stay', async () => {
+    const scene = await deletedService();
+    const run = await planned(scene);
+    expect(await run(() => scene.delete(ADDRESS))).toEqual({
+      [SERVICE]: 'it was written, but its address 10.96.0.3 is no longer reserved for it',
+    });
   });
 
   it('gets its address in the bitmap of an older Kubernetes', async () => {

@@ -1,5 +1,8 @@
+import { plainJson } from '../../../base/plain-value.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { keyAt } from '../../sources/source.js';
+import { decodeValue } from '../decode-value.js';
+import { objectAt } from '../object-fields.js';
 import { AllocationBitmap, BITMAPS, PORT_BITMAP } from './allocation-bitmap.js';
 import type { Registry } from './registry.js';
 import { ADDRESSES, SERVICES, type StoredObject, shownObject, shownText } from './stored-object.js';
@@ -77,7 +80,7 @@ export class Allocations {
   }
 
   /** Reads the present reservations, and returns the puts that add those of admitted Services. */
-  async reserve(services: readonly StoredObject[]): Promise<Reservation> {
+  async reserve(services: readonly StoredObject[], nowMillis: number): Promise<Reservation> {
     const puts: ConditionalPut[] = [];
     const refused = new Map<StoredObject, string>();
     const items: Item[] = [];
@@ -95,7 +98,8 @@ export class Allocations {
       const present = await this.#now.get(`${ADDRESSES}/${item}`);
       // If another Service has just taken the address, the condition fails.
       const isThere = present !== undefined && present.holder === this.#holders.get(item)?.path;
-      if (!isThere) puts.push({ key: address.key, value: address.value, modRevision: 0 });
+      if (isThere) continue;
+      puts.push({ key: address.key, value: createdAt(address, nowMillis), modRevision: 0 });
     }
     for (const { stored, bitmap } of pools) {
       const bits = items.flatMap((item) => bitmap?.bitOf(item) ?? []);
@@ -113,6 +117,16 @@ export class Allocations {
       const put = puts.find(({ key }) => key.equals(this.#now.keyOf(path)));
       if (put !== undefined && this.#trusted.has(path)) this.#trusted.set(path, put.value);
     }
+  }
+
+  /** Returns what is wrong if a restored Service has lost the reservation of an address. */
+  async lossOf(service: StoredObject): Promise<string | undefined> {
+    for (const address of service.addresses.filter((item) => this.#addresses.has(item))) {
+      const present = await this.#now.get(`${ADDRESSES}/${address}`);
+      if (present?.holder === service.path) continue;
+      return `it was written, but ${itemText(address)} is no longer reserved for it`;
+    }
+    return undefined;
   }
 
   async #load(): Promise<Pool[]> {
@@ -171,6 +185,18 @@ export class Allocations {
     }
     return undefined;
   }
+}
+
+/**
+ * Returns an IPAddress with a new `creationTimestamp`. An API server that sees it before its Service
+ * would delete it, if it were older than a minute. API servers read JSON wherever they write protobuf.
+ */
+function createdAt({ key, value }: KeyValue, millis: number): Buffer {
+  const decoded = decodeValue(key, value);
+  if (decoded === undefined || decoded.encryption !== undefined) return value;
+  const creationTimestamp = new Date(millis).toISOString().replace(/\.\d+/, '');
+  const metadata = { ...objectAt(decoded.object, 'metadata'), creationTimestamp };
+  return Buffer.from(plainJson({ ...decoded.object, metadata }));
 }
 
 function itemsOf({ ports, addresses }: StoredObject): Item[] {

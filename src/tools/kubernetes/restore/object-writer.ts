@@ -22,6 +22,7 @@ const MAX_REWRITES = 2;
 export interface WriterOptions {
   readonly kv: Pick<KvClient, 'txn'>;
   readonly callOptions: () => CallOptions;
+  readonly wallMillis: () => number;
   /** Gives the control plane time to see what was written. */
   readonly pause: () => Promise<void>;
 }
@@ -64,7 +65,8 @@ export class ObjectWriter {
     const objects = [...this.#written];
     const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
     for (const object of objects) {
-      const reason = lossOf(object, current.get(object.path));
+      const reason =
+        lossOf(object, current.get(object.path)) ?? (await this.#plan.allocations.lossOf(object));
       if (reason !== undefined) this.#fail(object, reason);
     }
     const failed = [...this.#failed].map(([object, reason]) => ({ object, reason }));
@@ -98,12 +100,12 @@ export class ObjectWriter {
 
   async #write(batch: Transaction): Promise<void> {
     const { allocations } = this.#plan;
-    const { kv, callOptions } = this.#options;
+    const { kv, callOptions, wallMillis } = this.#options;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const objects = this.#stillWanted(batch);
       if (objects.length === 0) return;
       const services = objects.filter(({ directory }) => directory === SERVICES);
-      const reservation = await allocations.reserve(services);
+      const reservation = await allocations.reserve(services, wallMillis());
       for (const [service, reason] of reservation.refused) this.#fail(service, reason);
       if (reservation.refused.size > 0) continue;
       const puts = [...objects.map((object) => this.#putOf(object)), ...reservation.puts];
