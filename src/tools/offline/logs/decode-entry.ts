@@ -11,6 +11,7 @@ import {
   INTERNAL_RAFT_REQUEST,
   V2_REQUEST,
 } from '../../../protocol/proto/text/request-schemas.js';
+import { withCopiedChanges } from './copied-changes.js';
 
 /** The decoded content of a log entry. */
 export type EntryContent =
@@ -35,7 +36,7 @@ export function decodeEntryContent({ type, data }: EntryFields): EntryContent {
 
 function tryDecode(schema: MessageSchema, bytes: Uint8Array): DecodedMessage | undefined {
   try {
-    return decodeMessage(schema, bytes);
+    return withCopiedChanges(decodeMessage(schema, bytes));
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
