@@ -2,7 +2,9 @@ import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { FollowState } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { LmdbBackend } from '../../storage/backend/lmdb.js';
+import { FOLLOW_STATE_KEY } from '../../storage/follow-rows.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
 import { openKeyspace } from '../offline/database/keyspace.js';
 import { hasTrailingHash } from '../offline/database/snapshot-checksum.js';
@@ -125,6 +127,12 @@ async function amend(
     if (withoutAuth) backend.put('auth', AUTH_ENABLED, Buffer.of(0));
     if (atRevision === undefined) return;
     const start = encodeMainRevision(atRevision + 1);
+    const [change] = backend.range('key', encodeMainRevision(atRevision), start, 1);
+    if (change === undefined) {
+      // The history of a cluster that has followed another has revisions without a row.
+      const state = FollowState.create({ revision: atRevision });
+      backend.put('meta', FOLLOW_STATE_KEY, FollowState.encode(state).finish());
+    }
     for (;;) {
       const rows = [...backend.range('key', start, undefined, CHUNK_ROWS)];
       for (const [key] of rows) backend.delete('key', key);

@@ -1,7 +1,8 @@
+import { FollowState } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type DatabaseRowsOptions, databaseRows } from '../../../storage/bbolt/database-rows.js';
-import { isFollowRow } from '../../../storage/follow-rows.js';
+import { FOLLOW_STATE_KEY, isFollowRow } from '../../../storage/follow-rows.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { userKeyOf } from '../keys/key-rows.js';
 
@@ -45,6 +46,15 @@ export async function latestRevision(file: BboltFile): Promise<number> {
     return mainRevisionOf(last.key);
   }
   return 0;
+}
+
+/**
+ * Returns the revision that a following cluster had reached, or 0 for any other cluster. It is above
+ * that of the last row if the source has changed only other keys since.
+ */
+export function followedRevision(meta: readonly Row[]): number {
+  const row = meta.find(([key]) => key.equals(FOLLOW_STATE_KEY));
+  return row === undefined ? 0 : FollowState.decode(row[1]).revision;
 }
 
 /**

@@ -28,6 +28,7 @@ import { type RestoreSource, restoreSource } from './restore-source.js';
 import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-target.js';
 import { writeRestoredLog } from './restored-log.js';
 import {
+  followedRevision,
   latestRevision,
   metaRows,
   planChanges,
@@ -310,11 +311,12 @@ async function planOf(file: BboltFile, options: SnapshotRestoreOptions): Promise
   return plan(await metaRows(file), latest, options);
 }
 
-/** @param latest the latest revision; only used if revisions are bumped */
-function plan(meta: readonly Row[], latest: number, options: SnapshotRestoreOptions): RowChanges {
+/** @param stored the latest revision of the keys; only used if revisions are bumped */
+function plan(meta: readonly Row[], stored: number, options: SnapshotRestoreOptions): RowChanges {
   const { logger, bumpRevision, cluster } = options;
   logger.info('Trimming membership information from the backend...');
   if (bumpRevision === 0n) return planChanges(meta, cluster, undefined);
+  const latest = Math.max(stored, followedRevision(meta));
   const bumped = BigInt(latest) + bumpRevision;
   if (bumped > BigInt(Number.MAX_SAFE_INTEGER)) {
     throw new RestoreError(`--bump-revision ${bumpRevision} is too large`);
