@@ -13,6 +13,7 @@ import type { Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { abortedBySignals } from '../../cli/terminal/interruption.js';
 import { RpcError } from '../../protocol/proto/errors.js';
+import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Outcome } from '../../tools/backup/backup-metrics.js';
 import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import type { Manifest } from '../../tools/backup/manifest.js';
@@ -88,7 +89,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         const store = await openStore(flags.to);
         const client = await session.client();
         const plan = { session, store, keys, rules, metrics };
-        await client.maintenance.status(session.deadline());
+        requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
         await store.prepare();
         this.#warn(await encryptionWarning(store, keys));
         await new Follower({
@@ -164,6 +165,14 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
     }
   }
+}
+
+/** In a cluster that follows only some keys, each gap in the revisions would start a full backup. */
+function requireAllRevisions(follow: FollowStatus | undefined): void {
+  if (follow === undefined || follow.phase === 'promoted' || follow.prefixes.length === 0) return;
+  const message = 'this cluster follows some keys of another, so its revisions have gaps';
+  const hint = `Until the promotion, run backup follow on ${follow.endpoints.join(',')}, or use backup run here.`;
+  throw new CommandFailure(ExitCode.Error, message, { hint });
 }
 
 function success(): Outcome {

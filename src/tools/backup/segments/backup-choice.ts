@@ -234,7 +234,7 @@ export class BackupChoice {
     const { client, clock } = this.#options;
     try {
       const deadlineMillis = clock.monotonicMillis() + HASH_MILLIS;
-      const answer = await client.maintenance.hashKv(revision, { deadlineMillis });
+      const answer = await client.maintenance.hashKv(revision, { deadlineMillis, expected: 'any' });
       return answer.compactRevision === compactRevision && answer.hash === hashKv;
     } catch (error) {
       if (isEtcdError(error, 'Compacted') || isEtcdError(error, 'FutureRev')) return false;
