@@ -150,6 +150,7 @@ export class Joining {
     const clients = this.#clients(join, signal);
     const entry = new ClusterEntry({
       join,
+      follow: config.follow,
       clients,
       signal,
       clock: platform.clock,

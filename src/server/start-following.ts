@@ -1,6 +1,5 @@
-import { shownKey } from '../base/shown-key.js';
 import type { LocalMember } from '../member/local-member.js';
-import type { FollowConfig } from './config/follow-config.js';
+import { type FollowConfig, followFlagsRefusal } from './config/follow-config.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { OpenFollowerOptions } from './open-follower.js';
 import type { Following } from './services/following.js';
@@ -43,22 +42,10 @@ export async function startFollowing(setup: FollowingSetup): Promise<Following |
 
 function requireFitting(member: LocalMember, follow: FollowConfig | undefined): void {
   const { isActive, isPromoted, state } = member.following;
-  const flags = state.prefixes.map((prefix) => ` --follow-prefix ${shownKey(prefix)}`).join('');
-  if (follow === undefined) {
-    if (!isActive) return;
-    throw new Error(
-      `this cluster follows another; start it with --follow ENDPOINTS${flags} until it is promoted`,
-    );
-  }
   if (!isActive && !isPromoted) {
-    if (member.store.currentRevision === 1) return;
+    if (follow === undefined || member.store.currentRevision === 1) return;
     throw new Error('--follow needs a new cluster, and this one has keys of its own');
   }
-  const isSame =
-    follow.prefixes.length === state.prefixes.length &&
-    follow.prefixes.every((prefix, at) => state.prefixes[at]?.equals(prefix));
-  if (isSame) return;
-  throw new Error(
-    `the prefixes of a cluster cannot change; this one began with${flags || ' no --follow-prefix'}`,
-  );
+  const refusal = followFlagsRefusal(follow, state.prefixes, isPromoted);
+  if (refusal !== undefined) throw new Error(refusal);
 }

@@ -32,3 +32,21 @@ export function parseFollow(settings: Settings): FollowConfig | undefined {
   }
   return { source, prefixes };
 }
+
+/** Says why the flags do not fit a cluster that follows, or has followed, these prefixes. */
+export function followFlagsRefusal(
+  follow: FollowConfig | undefined,
+  prefixes: readonly Buffer[],
+  isPromoted: boolean,
+): string | undefined {
+  const flags = prefixes.map((prefix) => ` --follow-prefix ${shownKey(prefix)}`).join('');
+  if (follow === undefined) {
+    if (isPromoted) return undefined;
+    return `this cluster follows another; start it with --follow ENDPOINTS${flags} until it is promoted`;
+  }
+  const isSame =
+    follow.prefixes.length === prefixes.length &&
+    follow.prefixes.every((prefix, at) => prefixes[at]?.equals(prefix));
+  if (isSame) return undefined;
+  return `the prefixes of a cluster cannot change; this one began with${flags || ' no --follow-prefix'}`;
+}

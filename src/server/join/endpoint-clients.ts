@@ -4,6 +4,7 @@ import type { Client, ClientOptions } from '../../client/client.js';
 import { diagnosisText } from '../../client/diagnosis.js';
 import { diagnosesOf } from '../../client/errors.js';
 import { type EtcdErrorName, isEtcdError } from '../../protocol/proto/errors.js';
+import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { JoinError } from './join-error.js';
 
 /** How long an endpoint may take to accept a connection, in ms. */
@@ -31,6 +32,8 @@ export interface Contact {
   readonly memberId: bigint;
   readonly leaderId: bigint;
   readonly isLearner: boolean;
+  /** Undefined if the member runs without `--follow`. */
+  readonly follow: FollowStatus | undefined;
 }
 
 export interface Survey {
@@ -81,9 +84,10 @@ export class EndpointClients {
   }
 
   async #ask(endpoint: string, client: Client): Promise<Contact> {
-    const { header, leader, isLearner } = await client.maintenance.status(this.bounds({ client }));
+    const status = await client.maintenance.status(this.bounds({ client }));
+    const { header, leader, isLearner, follow } = status;
     const { clusterId = 0n, memberId = 0n } = header ?? {};
-    return { endpoint, client, clusterId, memberId, leaderId: leader, isLearner };
+    return { endpoint, client, clusterId, memberId, leaderId: leader, isLearner, follow };
   }
 
   async #client(endpoint: string): Promise<Client> {

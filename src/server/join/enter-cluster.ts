@@ -11,6 +11,7 @@ import {
 import { formatId, type Member } from '../../member/membership/member.js';
 import type { PeerCalls, PeerVersion } from '../../member/ports/peer-calls.js';
 import type { Member as WireMember } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { type FollowConfig, followFlagsRefusal } from '../config/follow-config.js';
 import type { JoinConfig } from '../config/join-config.js';
 import { type AttemptOptions, untilSuccess } from './attempts.js';
 import {
@@ -33,6 +34,7 @@ const FIRST_WITH_LEARNERS: Release = { major: 3, minor: 4 };
 
 export interface EnterOptions extends AttemptOptions {
   readonly join: JoinConfig;
+  readonly follow: FollowConfig | undefined;
   readonly applicant: Applicant;
   readonly initialCluster: InitialCluster;
   readonly clients: EndpointClients;
@@ -84,6 +86,7 @@ export class ClusterEntry {
     if (stranger !== undefined) {
       throw new JoinError(`${contact.endpoint} and ${stranger.endpoint} are different clusters`);
     }
+    requireSameFollowing(contact, this.#options.follow);
     if (contact.leaderId === 0n) throw new Error('the cluster has no leader; a majority must run');
     const running = new Set([contact.leaderId, ...survey.contacts.map(({ memberId }) => memberId)]);
     const { cluster } = contact.client;
@@ -178,6 +181,16 @@ export class ClusterEntry {
     const { record } = this.#options.file;
     return record?.cluster_id === formatId(clusterId) ? record : undefined;
   }
+}
+
+/** A member with other flags would be added, and then refuse to run. */
+function requireSameFollowing({ endpoint, follow }: Contact, own: FollowConfig | undefined): void {
+  if (follow === undefined) {
+    if (own === undefined) return;
+    throw new JoinError(`${endpoint} does not run with --follow, so leave the flag out here too`);
+  }
+  const refusal = followFlagsRefusal(own, follow.prefixes, follow.phase === 'promoted');
+  if (refusal !== undefined) throw new JoinError(refusal);
 }
 
 /**
