@@ -2,7 +2,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { RpcDefinition } from '../../protocol/proto/rpc-definition.js';
-import type { Session } from '../connection/session.js';
+import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const PROBE_MILLIS = 1000;
@@ -25,10 +25,11 @@ export interface FollowingClient {
  * @throws CommandFailure if that member does not run with `--follow`
  */
 export async function followingClient(session: Session): Promise<FollowingClient> {
-  const { endpoint, status } = await Promise.any(
+  const { endpoint, status, errors } = await Promise.any(
     session.endpoints.map(async (each) => {
       const { maintenance } = await session.client([each]);
-      return { endpoint: each, status: (await maintenance.status(session.deadline())).follow };
+      const { follow, errors } = await maintenance.status(session.deadline());
+      return { endpoint: each, status: follow, errors };
     }),
   ).catch((error: AggregateError) => Promise.reject(error.errors[0]));
   if (status === undefined) {
@@ -54,6 +55,12 @@ export async function followingClient(session: Session): Promise<FollowingClient
           client.call(method, request, { signal, expected: 'any' }),
           probe(),
         ]);
+      } catch (error) {
+        // A cluster that cannot reach its source says only that it has no copy yet.
+        if (status.phase !== 'copying' || errors.length === 0) throw error;
+        const { exitCode, message } = callFailure(error);
+        const hint = `${endpoint} reports: ${errors.join('; ')}`;
+        throw new CommandFailure(exitCode, message, { cause: error, hint });
       } finally {
         ended.abort();
       }

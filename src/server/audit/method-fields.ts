@@ -151,6 +151,14 @@ export const REQUEST_FIELDS: ReadonlyMap<string, readonly AuditField[]> = new Ma
   [election.leader.path, LEADER],
   [election.observe.path, LEADER],
   [election.resign.path, auditFields('v3electionpb.ResignRequest', { leader: LEADER_KEY })],
+  [
+    FOLLOW_METHODS.promote.path,
+    auditFields('etcdkitpb.PromoteRequest', { source_is_lost: flagField('source_is_lost') }),
+  ],
+  [
+    FOLLOW_METHODS.deleteAtSource.path,
+    auditFields('etcdkitpb.DeleteAtSourceRequest', { dry_run: flagField('dry_run'), start: KEY }),
+  ],
   [health.check.path, HEALTH],
   [health.watch.path, HEALTH],
 ]);

@@ -51,7 +51,7 @@ async function count(
   }
   if (changed.count === 0) return { keys: total, next: EMPTY_BYTES };
   throw refusal(
-    `these keys were written at the source after the promotion; copy or delete them first: ${changed.text}`,
+    `these keys were written at the source after the promotion; save what you need, and delete them there first: ${changed.text}`,
   );
 }
 

@@ -15,7 +15,10 @@ export const lateWrites: Rule = (facts) =>
         id: 'late-writes',
         title: 'The former source still accepts writes of the keys that were moved here',
         evidence: follow.problems,
-        next: [{ text }],
+        next: [
+          { text },
+          { text: 'The report ends when the members are restarted without --follow' },
+        ],
       },
     ];
   });
