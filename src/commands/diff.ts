@@ -146,7 +146,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
 
 /**
  * Yields the differences of the selected objects whose keys begin with `prefix`.
- * @throws CommandFailure if neither state has a selected object
+ * @throws CommandFailure if a part of the selection matches nothing in both states
  */
 async function* objectDifferences(
   [before, after]: readonly [SourceState, SourceState],
@@ -155,11 +155,18 @@ async function* objectDifferences(
   options: DecodeOptions & { readonly comparesRevisions: boolean },
 ): AsyncGenerator<ContentDifference[]> {
   const { sourceDifferences } = await import('../tools/sources/source-diff.js');
-  const { hasSelected, selectKeys } = await import('../tools/sources/selected-objects.js');
+  const { findMatches, selectKeys } = await import('../tools/sources/selected-objects.js');
+  const { SelectionMatches } = await import('../tools/kubernetes/selection-matches.js');
   const keys = await selectKeys([before, after], selection, options);
   requireKnownKinds(keys);
-  if (!(await hasSelected(before, keys)) && !(await hasSelected(after, keys))) {
-    throw nothingSelected(keys.selector, 'in either state');
+  const matches = new SelectionMatches(selection);
+  for (const state of [before, after]) await findMatches(state, keys, matches);
+  const unmatched = matches.unmatched();
+  if (unmatched !== undefined) {
+    throw nothingSelected(
+      { selection: unmatched, prefix: keys.selector.prefix },
+      'in either state',
+    );
   }
   const isWanted = ({ key }: ContentDifference) =>
     keys.selector.matches(key) && key.subarray(0, prefix.length).equals(prefix);

@@ -58,6 +58,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const { withManifestDirectory } = await import('../cli/kubernetes/manifest-directory.js');
     const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
     const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
+    const { SelectionMatches } = await import('../tools/kubernetes/selection-matches.js');
     const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
     const named = name === undefined ? undefined : namedSource(name, options);
@@ -75,14 +76,18 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
           write,
           onProblem: (line) => this.terminal.error(`${line}\n`),
         });
-        for await (const object of selectedObjects(past, keys))
+        const matches = new SelectionMatches(selection);
+        for await (const object of selectedObjects(past, keys)) {
+          matches.see(object);
           await writer.add(object, object.keyValue);
-        const result = await writer.finish();
-        if (result.selected > 0) return result;
+        }
+        const unmatched = matches.unmatched();
+        if (unmatched === undefined) return writer.finish();
         await this.tellDamage(source);
         const hint =
           '"etcdkit history" with the same selection shows when objects were deleted, and --rev takes the revision before';
-        throw nothingSelected(keys.selector, `in ${source.name} at revision ${revision}`, hint);
+        const where = `in ${source.name} at revision ${revision}`;
+        throw nothingSelected({ selection: unmatched, prefix: keys.selector.prefix }, where, hint);
       });
       const report = { ...summary, directory, revision };
       await this.write(format === 'json' ? manifestJson(report) : manifestText(report));

@@ -9,9 +9,10 @@ import {
   type ObjectSelector,
   type Selection,
 } from '../../tools/kubernetes/object-selector.js';
+import { SelectionMatches } from '../../tools/kubernetes/selection-matches.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
-import { hasSelected, selectKeys } from '../../tools/sources/selected-objects.js';
+import { findMatches, selectKeys } from '../../tools/sources/selected-objects.js';
 import {
   type KeySource,
   keyAt,
@@ -39,15 +40,16 @@ export class ObjectHistory {
   readonly #decoding: DecodeOptions;
   readonly #lives: ReadonlyMap<string, NamespaceLife>;
   readonly #directories = new Set<string>();
+  readonly #matches: SelectionMatches;
   #selector: ObjectSelector | undefined;
   #unknownKinds: readonly string[];
-  #hasMatch = false;
 
   /** @param keyPrefix further limits the keys */
   constructor(selection: Selection, keyPrefix: Buffer, decoding: DecodeOptions) {
     this.#selection = selection;
     this.#keyPrefix = keyPrefix;
     this.#decoding = decoding;
+    this.#matches = new SelectionMatches(selection);
     this.#unknownKinds = selection.kinds;
     this.#lives = new Map(selection.namespaces.map((name) => [name, new NamespaceLife(decoding)]));
   }
@@ -85,7 +87,7 @@ export class ObjectHistory {
       }
       const object = selector.select(key);
       if (object === undefined) return false;
-      this.#hasMatch = true;
+      this.#matches.see(object);
       if (hasDefinitions) this.#directories.add(object.directory);
       return key.subarray(0, this.#keyPrefix.length).equals(this.#keyPrefix);
     };
@@ -94,7 +96,7 @@ export class ObjectHistory {
     const range = prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
     yield* keyHistory(source, { range, from, to: last }, revisions, isWanted);
     for (const life of this.#lives.values()) life.unchangedUpTo(last);
-    this.#hasMatch ||= await hasSelected(start, keys);
+    await findMatches(start, keys, this.#matches);
   }
 
   /**
@@ -122,16 +124,17 @@ export class ObjectHistory {
     );
   }
 
-  /** @throws CommandFailure if a kind is unknown, or no selected object has existed */
+  /** @throws CommandFailure if a kind is unknown, or a part of the selection has matched nothing */
   requireMatch(source: string, compacted: number): void {
     const selector = this.#selector;
     if (selector === undefined) return;
     const unseen = selector.unknownKinds(this.#directories);
     requireKnownKinds({ unknownKinds: this.#unknownKinds.filter((kind) => unseen.includes(kind)) });
-    if (this.#hasMatch) return;
+    const unmatched = this.#matches.unmatched();
+    if (unmatched === undefined) return;
     const hint = `what was deleted before revision ${compacted} is compacted; --from reads backups`;
     throw nothingSelected(
-      selector,
+      { selection: unmatched, prefix: selector.prefix },
       `in these revisions of ${source}`,
       compacted > 0 ? hint : undefined,
     );

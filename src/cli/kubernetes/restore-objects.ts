@@ -26,13 +26,13 @@ import type { Terminal } from '../terminal/terminal.js';
 import type { ObjectRestoreFlags } from './restore-flags.js';
 import {
   failuresText,
+  incompleteHint,
   isComplete,
   namespacesWarning,
   objectCount,
   planText,
   type RestoreReport,
   reportObject,
-  unmetDependencies,
 } from './restore-report.js';
 import { findSelectedKeys, requireKnownKinds } from './selection-flags.js';
 
@@ -134,9 +134,7 @@ export function reportsJson(reports: readonly RestoreReport[]): string | undefin
 export function requireComplete(reports: readonly RestoreReport[]): void {
   const incomplete = reports.filter((report) => report.result && !isComplete(report));
   if (incomplete.length === 0) return;
-  const hint = incomplete.some(({ plan }) => unmetDependencies(plan).length > 0)
-    ? 'to restore what is needed too, repeat the command with --with-dependencies'
-    : 'remove the causes and repeat the command; it keeps what is already there';
+  const hint = incompleteHint(incomplete.map(({ plan }) => plan));
   throw new CommandFailure(ExitCode.Incomplete, 'the restore is incomplete', { hint });
 }
 
@@ -155,10 +153,15 @@ async function planFromAnySource(
     const planned = await planFrom(older, request, target);
     if (!(planned instanceof StateNotFoundError)) return planned;
   }
-  const hint =
+  const lines = [
     request.source === target.cluster
       ? '--rev takes a revision at which the objects existed, and --from a backup that has them'
-      : 'name an older backup; "etcdkit history --from" with the same selection shows when the objects existed';
+      : 'name an older backup; "etcdkit history --from" with the same selection shows when the objects existed',
+  ];
+  if (request.revision === undefined && request.selection.names.length === 0) {
+    lines.push('--name selects an object that was deleted without its namespace');
+  }
+  const hint = lines.join('\n');
   throw new CommandFailure(ExitCode.Error, first.message, { cause: first, hint });
 }
 
@@ -190,7 +193,7 @@ async function planFrom(
   await requireSound?.(source);
   if (found.hiddenCount > 0) {
     terminal.error(
-      `Warning: the selected objects may own some of ${objectCount(found.hiddenCount)} that are deleted and encrypted; --encryption-provider-config shows their owners\n`,
+      `Warning: the selected objects may own deleted objects that are encrypted (${found.hiddenCount}); --encryption-provider-config shows their owners\n`,
     );
   }
   return { source: source.name, plan };

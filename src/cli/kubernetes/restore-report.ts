@@ -1,7 +1,11 @@
 import type { PlainObject } from '../../base/plain-value.js';
 import { addTo } from '../../tools/kubernetes/restore/object-set.js';
 import type { RestoreResult } from '../../tools/kubernetes/restore/object-writer.js';
-import type { Finding, RestorePlan } from '../../tools/kubernetes/restore/restore-plan.js';
+import {
+  EXISTS_AGAIN,
+  type Finding,
+  type RestorePlan,
+} from '../../tools/kubernetes/restore/restore-plan.js';
 import {
   NAMESPACES,
   type StoredObject,
@@ -78,13 +82,28 @@ export function namespacesWarning(plan: RestorePlan): string {
 }
 
 /** Returns the dependencies that are missing after the restore. */
-export function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
+function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
   return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
 }
 
 export function isComplete({ plan, result }: RestoreReport): boolean {
   const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
   return lacks.every(({ length }) => length === 0);
+}
+
+/** Says how to go on after incomplete restores. */
+export function incompleteHint(plans: readonly RestorePlan[]): string {
+  const next = plans.some((plan) => unmetDependencies(plan).length > 0)
+    ? 'to restore what is needed too, repeat the command with --with-dependencies'
+    : 'remove the causes and repeat the command; it keeps what is already there';
+  const displaced = plans.flatMap(({ refused }) =>
+    refused.filter(({ reason }) => reason === EXISTS_AGAIN),
+  );
+  const [revision, other] = new Set(displaced.map(({ object }) => object.revision));
+  if (revision === undefined) return next;
+  // Without a revision the last deletion is undone, which would then be that of the new object.
+  const flag = other === undefined ? `--rev ${revision}` : '--rev';
+  return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back`;
 }
 
 export function reportObject(report: RestoreReport): PlainObject {

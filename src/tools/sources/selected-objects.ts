@@ -11,6 +11,7 @@ import {
   SeveralRegistriesError,
 } from '../kubernetes/object-selector.js';
 import type { Resource } from '../kubernetes/resources.js';
+import type { SelectionMatches } from '../kubernetes/selection-matches.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
 /** Number of keys that are read to find the next directories. */
@@ -80,17 +81,21 @@ export async function* selectedObjects(
   }
 }
 
-/** Returns whether a state has any of the selected objects. */
-export async function hasSelected(
+/** Shows the selected objects of a state to `matches`, until no part is unmatched. */
+export async function findMatches(
   { source, revision }: ReadState,
   { selector, ranges }: SelectedKeys,
-): Promise<boolean> {
+  matches: SelectionMatches,
+): Promise<void> {
+  if (matches.unmatched() === undefined) return;
   for (const range of ranges) {
     for await (const { keyValues } of keyPages(source, { range, revision, keysOnly: true })) {
-      if (keyValues.some(({ key }) => selector.matches(key))) return true;
+      for (const object of keyValues.flatMap(({ key }) => selector.select(key) ?? [])) {
+        matches.see(object);
+      }
+      if (matches.unmatched() === undefined) return;
     }
   }
-  return false;
 }
 
 /**

@@ -110,6 +110,37 @@ Left out: events shop/started, leases shop/leader: Kubernetes makes them again
 });
 
 describe('undelete --name', () => {
+  it('gives the revision that brings back the old object after its successor is deleted', async () => {
+    const scene = await Scene.start();
+    const path = 'configmaps/shop/prices';
+    const revision = await scene.put({ [path]: {} });
+    await scene.delete(path);
+    expect((await scene.undelete('-n=shop', '--kind=cm')).stderr).toContain('--name selects');
+    await scene.put({ [path]: { metadata: { uid: 'new' } } });
+    expect(await scene.undelete('--name=prices')).toMatchObject({
+      exitCode: 7,
+      stderr: expect.stringContaining(`repeat the command with --rev ${revision},`),
+    });
+    await scene.delete(path);
+    await scene.undelete('--name=prices', `--rev=${revision}`);
+    expect(await scene.value(path)).toBe(objectAt(path));
+  });
+
+  it('writes nothing if one name or namespace of a list matches nothing', async () => {
+    const scene = await Scene.start();
+    const revision = await scene.put(WEB);
+    await scene.delete(...WEB_PATHS);
+    for (const [text, ...argv] of [
+      ['no deletion of a selected object named wbe', '--name=web,wbe'],
+      ['no selected object named wbe at', '--name=web,wbe', `--rev=${revision}`],
+      ['named web in the namespace shpo', '--name=web', '--namespace=shop,shpo'],
+      ['named web of the kind deplyo', '--name=web', '--kind=deplyo'],
+    ] as const) {
+      const stderr = expect.stringContaining(text);
+      expect(await scene.undelete(...argv)).toMatchObject({ exitCode: 1, written: [], stderr });
+    }
+  });
+
   it('brings back what the object owned, and nothing else', async () => {
     const scene = await Scene.start();
     await scene.put({ ...WEB, 'secrets/shop/web': {}, 'deployments/shop/api': {} });
@@ -157,7 +188,11 @@ describe('from backups', () => {
     await scene.delete(...WEB_PATHS);
     expect((await scene.undelete(`--from=${backups}`, '--name=web')).written).toEqual(WEB_PATHS);
     await scene.delete(...WEB_PATHS);
-    expect((await scene.restore(backups, '--name=web,api')).written).toEqual(WEB_PATHS);
+    expect(await scene.restore(backups, '--name=web,api')).toMatchObject({
+      exitCode: 1,
+      written: [],
+    });
+    expect((await scene.restore(backups, '--name=web,web-1')).written).toEqual(WEB_PATHS);
     expect(await scene.restore(backups, '--namespace=typo')).toMatchObject({ exitCode: 1 });
   });
 

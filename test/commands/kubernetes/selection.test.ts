@@ -4,6 +4,7 @@ import BackupRun from '../../../src/commands/backup/run.js';
 import DataDu from '../../../src/commands/data/du.js';
 import Diff from '../../../src/commands/diff.js';
 import History from '../../../src/commands/history.js';
+import Manifests from '../../../src/commands/manifests.js';
 import WalGrep from '../../../src/commands/wal/grep.js';
 import { definition } from '../../support/kubernetes-objects.js';
 import { runCommand } from '../../support/run-command.js';
@@ -88,6 +89,20 @@ describe('a registry with another prefix, and a deleted namespace', () => {
     });
     expect(await registry.run(History, '-n=shp')).toMatchObject({
       stderr: expect.stringContaining('no Kubernetes object under /k8s/ matches --namespace shp'),
+      exitCode: 1,
+    });
+  });
+
+  it.each([
+    ['--namespace=shop,shp', '--namespace shp in'],
+    ['--name=web,wbe', '--name wbe in'],
+  ])('%s fails for the item that matches nothing', async (flag, words) => {
+    const stderr = expect.stringContaining(`matches ${words}`);
+    const to = `--to=${join(await tempDir(), 'out')}`;
+    expect(await registry.run(History, flag)).toMatchObject({ stderr, exitCode: 1 });
+    expect(await registry.run(Diff, '9', flag)).toMatchObject({ stderr, exitCode: 2 });
+    expect(await registry.run(Manifests, '--rev=9', to, flag)).toMatchObject({
+      stderr,
       exitCode: 1,
     });
   });

@@ -39,7 +39,6 @@ export interface ManifestOptions {
 export type ResourceCounts = ReadonlyMap<string, number>;
 
 export interface ManifestSummary {
-  readonly selected: number;
   readonly written: ResourceCounts;
   /** Those of the written objects that are not selected, but needed. */
   readonly needed: ResourceCounts;
@@ -73,7 +72,6 @@ export class ManifestWriter {
   readonly #missing = new Map<string, number>();
   readonly #leftOut = new Map<OmissionReason, Map<string, number>>();
   readonly #unstableVersions = new Set<string>();
-  #selected = 0;
   #problems = 0;
   #hasDefinitions = false;
   #needsServerSide = false;
@@ -87,7 +85,6 @@ export class ManifestWriter {
     const { selector, decoding } = this.#options;
     const { resource } = key;
     const { kinds, names } = selector.selection;
-    this.#selected++;
     if (isTransient(resource) && kinds.length === 0) return this.#leaveOut('automatic', resource);
     if (resource === 'secrets' && !decoding.showSecrets) return this.#leaveOut('secret', resource);
     const object = this.#decode(key, keyValue);
@@ -128,7 +125,6 @@ export class ManifestWriter {
       count(this.#needed, found[0].resource);
     }
     return {
-      selected: this.#selected,
       written: this.#written,
       needed: this.#needed,
       missing: this.#missing,

@@ -46,7 +46,14 @@ export async function deletedObjects(
     if (object.isTerminating) objects.push(object);
   }
   if (objects.length > 0) return objects;
-  throw await noDeletion(past, `a selected object named ${shownText(selection.names.join())}`);
+  throw await noDeletion(past, `a ${selectionText(selection)}`);
+}
+
+/** Returns `selected object named web of the kind deploy in the namespace shop`. */
+export function selectionText({ namespaces, kinds, names }: Selection): string {
+  const part = (words: string, list: readonly string[]): string =>
+    list.length === 0 ? '' : ` ${words} ${shownText(list.join())}`;
+  return `selected object${part('named', names)}${part('of the kind', kinds)}${part('in the namespace', namespaces)}`;
 }
 
 /** @throws StateNotFoundError */

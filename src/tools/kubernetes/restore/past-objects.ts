@@ -1,9 +1,11 @@
 import type { Selection } from '../object-selector.js';
+import { SelectionMatches } from '../selection-matches.js';
 import {
   deletedNamespace,
   deletedObjects,
   requireBeforeDeletion,
   StateNotFoundError,
+  selectionText,
 } from './last-deletions.js';
 import { addTo, ObjectSet, RestoreTooLargeError } from './object-set.js';
 import type { Registry } from './registry.js';
@@ -59,13 +61,22 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
         ? (await requireBeforeDeletion(past, found)).revision
         : (search.revision ?? (await deletedNamespace(past, name)).revision);
       const count = await finder.select({ namespaces: [name] }, chosen);
-      if (count === 0) throw nothingAt(past, chosen, name);
+      if (count === 0) throw nothingAt(past, chosen, { ...selection, namespaces: [name] });
     }
-  } else if (revision === undefined || (await finder.select({}, revision)) === 0) {
-    if (revision !== undefined && (search.revision !== undefined || names.length === 0)) {
-      throw nothingAt(past, revision);
+  } else {
+    if (revision !== undefined) await finder.select({}, revision);
+    const matches = new SelectionMatches(selection);
+    for (const object of finder.objects.all()) matches.see(object);
+    // Each round either matches more of the selection, or throws.
+    for (let part = matches.unmatched(); part !== undefined; part = matches.unmatched()) {
+      if (revision !== undefined && (search.revision !== undefined || names.length === 0)) {
+        throw nothingAt(past, revision, part);
+      }
+      for (const object of await deletedObjects(past, part)) {
+        finder.objects.add(object);
+        matches.see(object);
+      }
     }
-    for (const object of await deletedObjects(past, selection)) finder.objects.add(object);
   }
   return finder.finish(kinds.length + names.length > 0);
 }
@@ -82,10 +93,9 @@ export function pastObjectsOfRange(
   return new Finder(past, now, EVERYTHING, isInRange, objects).finish(false);
 }
 
-function nothingAt({ source }: Registry, revision: number, namespace?: string): Error {
-  const where = namespace === undefined ? '' : ` of the namespace ${JSON.stringify(namespace)}`;
+function nothingAt({ source }: Registry, revision: number, part: Selection): Error {
   return new StateNotFoundError(
-    `${source.name} has no selected object${where} at revision ${revision}`,
+    `${source.name} has no ${selectionText(part)} at revision ${revision}`,
   );
 }
 

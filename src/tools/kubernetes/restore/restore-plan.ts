@@ -25,6 +25,7 @@ const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
 /** Objects that a running controller replaces. */
 const REPLACED_DIRECTORIES = new Set([PODS, 'endpointslices']);
 const REPLACED = 'their owners replace them';
+export const EXISTS_AGAIN = 'it exists again, as another object';
 
 /** Something that a user should know about an object. Names in the reason are escaped. */
 export interface Finding {
@@ -178,7 +179,7 @@ class Planner {
     if (current !== undefined && !overwrites) {
       const isSibling = current.owners.some(({ uid }) => uid === object.owners[0]?.uid);
       if (isSibling && this.#isReplaceable(object)) return this.#leaveOut(object, REPLACED);
-      return this.#refuse(object, 'it exists again, as another object');
+      return this.#refuse(object, EXISTS_AGAIN);
     }
     const doubt = await this.#encryption.doubt(object);
     if (doubt !== undefined && hiddenBy?.provider !== 'kms') {

@@ -1,0 +1,32 @@
+import type { ObjectKey } from './object-key.js';
+import { NAMESPACES_DIRECTORY, type Selection } from './object-selector.js';
+
+/** Finds the namespaces and names that select nothing, so that a typing error in a list shows. */
+export class SelectionMatches {
+  readonly #selection: Selection;
+  readonly #unseenNamespaces: Set<string>;
+  readonly #unseenNames: Set<string>;
+  #isEmpty = true;
+
+  constructor(selection: Selection) {
+    this.#selection = selection;
+    this.#unseenNamespaces = new Set(selection.namespaces);
+    this.#unseenNames = new Set(selection.names);
+  }
+
+  /** Notes a selected object. */
+  see({ directory, namespace, name }: ObjectKey): void {
+    this.#isEmpty = false;
+    this.#unseenNamespaces.delete(directory === NAMESPACES_DIRECTORY ? name : namespace);
+    this.#unseenNames.delete(name);
+  }
+
+  /** Returns a part of the selection that has matched no object, if there is one. */
+  unmatched(): Selection | undefined {
+    const selection = this.#selection;
+    if (this.#isEmpty) return selection;
+    if (this.#unseenNames.size > 0) return { ...selection, names: [...this.#unseenNames] };
+    if (this.#unseenNamespaces.size === 0) return undefined;
+    return { ...selection, namespaces: [...this.#unseenNamespaces] };
+  }
+}
