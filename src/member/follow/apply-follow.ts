@@ -1,6 +1,5 @@
 import { EMPTY_BYTES, keyText } from '../../base/bytes.js';
-import { ONE_KEY } from '../../base/key-range.js';
-import type { Steps } from '../../base/steps.js';
+import { finish, type Steps } from '../../base/steps.js';
 import {
   type BeginCopy,
   type ClearRows,
@@ -11,17 +10,20 @@ import {
   FollowState_Phase as Phase,
   type Promotion,
 } from '../../protocol/proto/gen/etcdkitpb/follow.js';
-import { keyOf, leaseOf } from '../../protocol/proto/hot/key-value.js';
+import { DeleteRangeRequest, PutRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Backend, Row } from '../../storage/backend/backend.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
+import { applyDeleteRange } from '../apply/kv/delete-range.js';
+import { applyPut } from '../apply/kv/put.js';
 import type { AuthStore } from '../auth/auth-store.js';
 import type { Lessor } from '../lease/lessor.js';
 import type { FollowStore } from './follow-store.js';
 import { addPart, takeParts } from './request-parts.js';
 
 /**
- * The promotion writes and deletes this key in one revision. etcd takes its revision from the last
+ * The promotion writes this key, and then deletes it. etcd takes its revision from the last
  * row, and the source's last revisions may have left no row here.
  */
 const PROMOTION_MARK = Buffer.from('etcdkit/promoted');
@@ -124,9 +126,9 @@ function* writeRows(parts: FollowParts, request: CopiedRows): Steps<boolean> {
   const { following, store, lessor } = parts;
   const { copy, afterRevision, revision, lastChange, completes, compactRevision } = request;
   if (following.state.copy !== copy || following.state.revision !== afterRevision) return false;
-  const touched = new Set<bigint>();
-  for (const [position, { value }] of request.rows.entries()) {
-    touched.add(lessor.leaseOf(keyText(keyOf(value)))).add(leaseOf(value));
+  const touched = new Set(request.leases.map(({ ID }) => ID));
+  for (const [position, { value }] of lessor.size === 0 ? [] : request.rows.entries()) {
+    touched.add(lessor.leaseOf(summaryOf(value).key));
     if (position % ROWS_PER_STEP === ROWS_PER_STEP - 1) yield;
   }
   for (const { ID, TTL } of request.leases) if (!lessor.has(ID)) lessor.grant(ID, TTL);
@@ -162,12 +164,10 @@ function* promote(parts: FollowParts, { hold, leases, revisionBump }: Promotion)
     void store.compact(store.currentRevision);
     following.onRevisionBump();
   }
-  const mark = store.write();
-  if (mark.lookUp(keyText(PROMOTION_MARK), mark.revision) === undefined) {
-    mark.put(PROMOTION_MARK, EMPTY_BYTES, 0n);
-    mark.deleteRange(keyText(PROMOTION_MARK), ONE_KEY);
+  if (store.reader.lookUp(keyText(PROMOTION_MARK), store.currentRevision) === undefined) {
+    applyPut(store, PutRequest.create({ key: PROMOTION_MARK }));
+    finish(applyDeleteRange(store, DeleteRangeRequest.create({ key: PROMOTION_MARK })));
   }
-  mark.end();
   following.update({
     phase: Phase.PROMOTED,
     hold: undefined,

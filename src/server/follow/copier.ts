@@ -9,7 +9,7 @@ import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
 import { ChangeFeed, type SourceRevision } from './change-feed.js';
 import { refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
-import { copyAll, leasesOf } from './full-copy.js';
+import { copyAll } from './full-copy.js';
 import { hasSameHistory, sourceChange } from './source-change.js';
 
 /**
@@ -114,15 +114,17 @@ async function requestOf(
   revisions: readonly SourceRevision[],
 ): Promise<CopiedRows> {
   const rows: CopiedRow[] = [];
+  const leaseIds = new Set<bigint>();
   for (const { revision, events } of revisions) {
     for (const [sub, { type, kv }] of events.entries()) {
       if (kv === undefined || !keys.isCopied(keyText(kv.key))) continue;
       const isDelete = type === Event_EventType.DELETE;
       const value = isDelete ? encodeTombstone(kv.key) : encodeKeyValue(kv);
+      if (kv.lease !== 0n) leaseIds.add(kv.lease);
       rows.push({ key: encodeRevisionKey(revision, sub, isDelete), value });
     }
   }
-  const unknown = leasesOf(rows).filter((id) => !member.lessor.has(id));
+  const unknown = [...leaseIds].filter((id) => !member.lessor.has(id));
   const ttls = new Map((await source.leases(unknown)).map(({ ID, TTL }) => [ID, TTL]));
   // If a lease has ended at the source, the deletion of its keys follows.
   const leases = unknown.map((ID) => ({ ID, TTL: ttls.get(ID) ?? 0, RemainingTTL: 0 }));

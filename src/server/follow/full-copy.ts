@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { EMPTY_BYTES, keyText } from '../../base/bytes.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { decodeLease } from '../../member/lease/lease-row.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
 import { type CopiedRow, CopiedRows } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { keyOfChecked, leaseOf } from '../../protocol/proto/hot/key-value.js';
+import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import { refusal } from './follow-errors.js';
@@ -112,6 +112,7 @@ async function copyRows(
 ): Promise<void> {
   const ttls = await leaseTtls(snapshot);
   let rows: CopiedRow[] = [];
+  let leaseIds = new Set<bigint>();
   let bytes = 0;
   let afterRevision = 1;
   let revision = 1;
@@ -126,7 +127,7 @@ async function copyRows(
   const send = async (fields: Partial<CopiedRows>): Promise<void> => {
     await committed();
     // Old revisions may name leases that have ended. Such a lease ends with its last key.
-    const leases = leasesOf(rows).map((ID) => ({ ID, TTL: ttls.get(ID) ?? 0, RemainingTTL: 0 }));
+    const leases = [...leaseIds].map((ID) => ({ ID, TTL: ttls.get(ID) ?? 0, RemainingTTL: 0 }));
     const value = CopiedRows.create({ copy, afterRevision, revision, rows, leases, ...fields });
     committing = log.require({ $case: 'rows', value }).then(
       () => undefined,
@@ -134,8 +135,10 @@ async function copyRows(
     );
     afterRevision = value.revision;
     rows = [];
+    leaseIds = new Set();
     bytes = 0;
   };
+  const isAll = keys.prefixes.length === 0;
   let read = 0;
   for await (const some of snapshot.rows('key')) {
     for (const row of some) {
@@ -147,9 +150,11 @@ async function copyRows(
       // The row that `snapshot restore --bump-revision` adds belongs to no key.
       if (value.length === 0) continue;
       last = row;
-      if (!keys.isCopied(keyText(keyOfChecked(value)))) continue;
-      // Copy the bytes, because the rows of other keys share their memory.
-      rows.push({ key: Buffer.from(key), value: Buffer.from(value) });
+      const { key: name, lease } = summaryOf(value);
+      if (!keys.isCopied(name)) continue;
+      if (lease !== 0n) leaseIds.add(lease);
+      // A row keeps its whole page in memory, which may consist mostly of other keys.
+      rows.push(isAll ? { key, value } : { key: Buffer.from(key), value: Buffer.from(value) });
       bytes += ROW_OVERHEAD_BYTES + key.length + value.length;
     }
   }
@@ -157,13 +162,6 @@ async function copyRows(
   revision = Math.max(revision, compactRevision);
   await send({ completes: true, compactRevision, lastChange: last && changeIn(last) });
   await committed();
-}
-
-/** Returns the leases that rows name. */
-export function leasesOf(rows: readonly CopiedRow[]): bigint[] {
-  const ids = new Set(rows.map(({ value }) => leaseOf(value)));
-  ids.delete(0n);
-  return [...ids];
 }
 
 function changeIn([key, value]: Row): CopiedRows['lastChange'] {

@@ -1,9 +1,9 @@
 import { keyText } from '../../base/bytes.js';
 import type { Steps } from '../../base/steps.js';
-import { createRevisionOf, leaseOf, versionOf } from '../../protocol/proto/hot/key-value.js';
+import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../backend/backend.js';
-import { eventOf } from './change-log.js';
-import { mainRevisionOf, subRevisionOf } from './revision-key.js';
+import { DeleteEvent } from './delete-event.js';
+import { isTombstoneKey, mainRevisionOf, subRevisionOf } from './revision-key.js';
 import type { MvccEvent } from './types.js';
 import type { WriteContext } from './write-transaction.js';
 
@@ -35,22 +35,17 @@ export function* writeCopiedRows(context: WriteContext, rows: readonly Row[]): S
 
 function writeRow({ state, leases, metrics }: WriteContext, row: Row, main: number): MvccEvent {
   const [rowKey, value] = row;
-  const event = eventOf(row, main);
-  const { key, isDelete } = event;
-  state.index.restore(key, {
-    main,
-    sub: subRevisionOf(rowKey),
-    isTombstone: isDelete,
-    created: createRevisionOf(value),
-    version: versionOf(value),
-  });
+  const { key, createRevision: created, version, lease } = summaryOf(value);
+  const isDelete = isTombstoneKey(rowKey);
+  const sub = subRevisionOf(rowKey);
+  state.index.restore(key, { main, sub, isTombstone: isDelete, created, version });
   state.backend.put('key', keyText(rowKey), value);
   (isDelete ? metrics.deletes : metrics.puts).inc();
-  const before = leases.leaseOf(key);
-  const lease = leaseOf(value);
+  const before = leases.attachedKeys === 0 ? 0n : leases.leaseOf(key);
   if (before !== lease) {
     if (before !== 0n) leases.detach(before, key);
     if (lease !== 0n) leases.attach(lease, key);
   }
-  return event;
+  if (isDelete) return new DeleteEvent(key, main);
+  return { isDelete, key, keyValue: value, isCreate: version === 1, modRevision: main };
 }

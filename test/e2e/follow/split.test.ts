@@ -201,7 +201,7 @@ it('keeps its revision over a restart, and can be exported only after the promot
   await second.stop();
   expect((await run('export', [storage.directory, join(directory, 'etcd')])).exitCode).toBe(0);
   const third = await startOurs([], { storage });
-  expect((await third.client.put('/other', '')).header?.revision).toBe(6);
+  expect((await third.client.put('/other', '')).header?.revision).toBe(7);
 
   const restored = { directory: join(directory, 'restored') };
   await run('snapshot restore', [snapshot, `--data-dir=${restored.directory}`]);

@@ -64,7 +64,7 @@ it('takes over from a lost source, and makes clients list again', async () => {
 
   const { stdout } = await promote(endpoint, '--source-is-lost');
   expect(stdout).toContain('with the data up to revision 3 of the source');
-  expect((await client.put('/app/new', '1')).header?.revision).toBe(1_000_000_005);
+  expect((await client.put('/app/new', '1')).header?.revision).toBe(1_000_000_006);
   await until('the watch is cancelled', () => seen.length > 0);
   expect(seen).toEqual([expect.stringContaining('compacted')]);
   link.switchTo(source.endpoint);

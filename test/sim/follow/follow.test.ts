@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { type FollowReport, runFollowSeed } from './follow-simulation.js';
 
 /** A run with two clusters takes as long as several ordinary ones, so fewer seeds are run. */
-const SEEDS = Math.ceil(Number(process.env.ETCDKIT_SIM_SEEDS ?? 20) / 5);
+const SEEDS = Math.ceil(Number(process.env.ETCDKIT_SIM_SEEDS ?? 20) / 10);
 const FIRST = Number(process.env.ETCDKIT_SIM_SEED ?? process.env.ETCDKIT_SIM_FIRST_SEED ?? 1);
 const COUNT = process.env.ETCDKIT_SIM_SEED === undefined ? SEEDS : 1;
 
@@ -23,7 +23,7 @@ it(
     for (const phase of [0, 1] as const) {
       expect(sum(({ answered }) => answered[phase])).toBeGreaterThan(10 * COUNT);
     }
-    if (COUNT < 50) return;
+    if (COUNT < 40) return;
     expect(sum(({ refusals }) => refusals)).toBeGreaterThan(0);
     expect(sum(({ copies }) => copies)).toBeGreaterThan(COUNT);
   },

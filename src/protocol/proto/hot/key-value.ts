@@ -252,6 +252,27 @@ export function leaseOf(bytes: Uint8Array): bigint {
   return seek(bytes, LEASE << 3)?.int64() ?? 0n;
 }
 
+const plain = new PlainKeyValue();
+
+/** The fields of a KeyValue that the index and the lessor need. */
+export interface KeyValueSummary {
+  readonly key: KeyText;
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
+}
+
+/** Reads several fields at once. */
+export function summaryOf(bytes: Buffer): KeyValueSummary {
+  if (plain.read(bytes, 0, bytes.length)) {
+    const { keyStart, keyEnd, createRevision, version } = plain;
+    return { key: bytes.toString('latin1', keyStart, keyEnd), createRevision, version, lease: 0n };
+  }
+  const key = keyOfChecked(bytes).toString('latin1');
+  const [createRevision, version] = [createRevisionOf(bytes), versionOf(bytes)];
+  return { key, createRevision, version, lease: leaseOf(bytes) };
+}
+
 /** Returns the KeyValue without its value, for requests with `keys_only`. The lease is kept. */
 export function withoutValue(bytes: Buffer): Buffer {
   const value = valueBytesOf(bytes);
