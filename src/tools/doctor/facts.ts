@@ -156,6 +156,8 @@ export interface DirectoryFacts {
   readonly alarms: readonly AlarmKind[];
   /** Damage to the log or the database that prevents the member from starting. */
   readonly damage: readonly string[];
+  /** Whether only etcdkit's database is damaged, which a member repairs from another member. */
+  readonly isRepairable?: boolean;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }

@@ -56,16 +56,18 @@ export async function examineDirectory(
   const { memberId, clusterId } = log.identity;
   const known = await attempt(() => knownMembers(fs, path));
   const state = database instanceof Error ? undefined : database;
-  const self = known instanceof Error ? undefined : known.get(memberId);
+  const logged = known instanceof Error ? undefined : known;
+  const self = logged?.byId.get(memberId);
   return {
     ...base,
     memberId: hex(memberId),
     clusterId: clusterId === 0n ? '' : hex(clusterId),
     self: self && memberFacts(self),
-    members: state?.members ?? [],
+    members: state?.members ?? logged?.current.map(memberFacts) ?? [],
     isRemoved: state?.removed.includes(hex(memberId)) ?? false,
     alarms: state?.alarms ?? [],
     damage,
+    isRepairable: isOwn && state === undefined && logDamage(log).length === 0,
   };
 }
 

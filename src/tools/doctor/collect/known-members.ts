@@ -17,16 +17,20 @@ import {
   walDirectoryOf,
 } from '../../offline/logs/log-directory.js';
 
+export interface KnownMembers {
+  /** The last state of each member, also of removed ones, whose details the database lacks. */
+  readonly byId: ReadonlyMap<bigint, Member>;
+  /** The members that the log does not remove. */
+  readonly current: readonly Member[];
+}
+
 /**
- * Reads the log of a stopped member and maps each member id in it to that member's last state. This
- * includes removed members, whose details are no longer in the database.
+ * Reads the members from the log of a stopped member.
  * @throws WalError, SnapError, ErrnoException
  */
-export async function knownMembers(
-  fs: Fs,
-  dataDirectory: string,
-): Promise<ReadonlyMap<bigint, Member>> {
+export async function knownMembers(fs: Fs, dataDirectory: string): Promise<KnownMembers> {
   const known = new Map<bigint, Member>();
+  const removed = new Set<bigint>();
   const snap = snapDirectoryOf(dataDirectory);
   const snapshot = (await fs.stat(snap)) && (await newestSnapshot(fs, snap));
   if (snapshot !== undefined && snapshot.data.length > 0) {
@@ -37,16 +41,21 @@ export async function knownMembers(
     if (record.type !== RecordType.Entry) return;
     const entry = decodeLogEntry(record.data);
     if (entry.type === EntryType.Normal) learnAttributes(known, entry.data);
-    else learnChange(known, decodeConfChange(entry));
+    else learnChange(known, removed, decodeConfChange(entry));
   });
-  return known;
+  return { byId: known, current: [...known.values()].filter(({ id }) => !removed.has(id)) };
 }
 
 function learnChange(
   known: Map<bigint, Member>,
+  removed: Set<bigint>,
   change: ReturnType<typeof decodeConfChange>,
 ): void {
-  if (isConfChangeV2(change) || change.type === ConfChangeType.RemoveNode) return;
+  if (isConfChangeV2(change)) return;
+  if (change.type === ConfChangeType.RemoveNode) {
+    removed.add(change.nodeId);
+    return;
+  }
   const { isPromote: _, ...member } = decodeMember(change.context.toString());
   const { name, clientUrls } = known.get(member.id) ?? member;
   known.set(member.id, { ...member, name, clientUrls });

@@ -45,12 +45,7 @@ export const damagedDirectories: Rule = (facts) =>
     const found: Verdict[] = [];
     if (isReplaced(facts, directory)) return found;
     if (damage.length > 0) {
-      found.push({
-        id: 'data-damaged',
-        title: `No member can start with ${path}`,
-        evidence: damage,
-        next: replacement(facts, directory),
-      });
+      found.push({ id: 'data-damaged', evidence: damage, ...recovery(facts, directory) });
     }
     if (freeBytes < SEGMENT_BYTES) {
       found.push({
@@ -71,14 +66,22 @@ export const damagedDirectories: Rule = (facts) =>
   });
 
 /**
- * Returns the steps that replace a damaged directory. The data is copied from the other members or,
+ * Says how to recover from a damaged directory. The data is copied from the other members or,
  * if there are no other members, restored from a backup.
  */
-function replacement(facts: Facts, directory: DirectoryFacts): readonly Step[] {
+function recovery(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'title' | 'next'> {
   const { memberId, self, members, path } = directory;
   const own = facts.members.find(({ id }) => id === memberId) ?? self;
   const others = (facts.members.length > 0 ? facts.members : members).length - 1;
-  if (own !== undefined && others > 0) return rejoinSteps(facts, own, directory);
+  const title = `No member can start with ${path}`;
+  if (own === undefined || others <= 0) return { title, next: restoreSteps(path) };
+  const rejoin = rejoinSteps(facts, own, directory);
+  if (!directory.isRepairable || isRemoved(facts, directory)) return { title, next: rejoin };
+  const text = `Start ${nameOf(own)} again: it repairs its database from another member. Take the next steps only if it exits instead`;
+  return { title: `The database in ${path} is damaged`, next: [{ text }, ...rejoin] };
+}
+
+function restoreSteps(path: string): readonly Step[] {
   return [
     {
       text: 'See which keys can still be read',

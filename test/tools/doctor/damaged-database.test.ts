@@ -1,0 +1,50 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { Client } from '../../../src/client/client.js';
+import { startEtcd } from '../../../src/testing.js';
+import { examineDirectory } from '../../../src/tools/doctor/collect/examine-directory.js';
+import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
+import { makeTempDir } from '../../support/temp-dir.js';
+import { cluster } from './facts.js';
+import { commandsOf } from './verdicts.js';
+
+/** Diagnoses the damaged database of a member to which a second one was added. */
+async function verdictOf(other: 'stays' | 'is removed') {
+  const directory = await makeTempDir();
+  onTestFinished(() => directory.remove());
+  const peer = await startEtcd();
+  onTestFinished(() => peer.stop());
+  const etcd = await startEtcd({ storage: { directory: directory.path } });
+  const client = new Client({ endpoints: [etcd.endpoint] });
+  try {
+    await client.put('account', 'balance=1000');
+    const peerURLs = [`http://${peer.endpoint}`];
+    const { member } = await client.cluster.memberAdd({ peerURLs, isLearner: true });
+    if (other === 'is removed') await client.cluster.memberRemove(member?.ID ?? 0n);
+  } finally {
+    client.close();
+    await etcd.stop();
+  }
+  const file = join(directory.path, 'member/snap/db.lmdb');
+  const bytes = readFileSync(file, 'latin1');
+  writeFileSync(file, bytes.replaceAll('balance=1000', 'balance=9000'), 'latin1');
+  const directories = [await examineDirectory(nodeFs, directory.path)];
+  const verdict = diagnose(cluster([], { directories })).find(({ id }) => id === 'data-damaged');
+  if (verdict === undefined) throw new Error('the damage was not found');
+  return verdict;
+}
+
+it('a member of a cluster is told to repair its database, not to restore a backup', async () => {
+  const verdict = await verdictOf('stays');
+  expect(verdict.title).toMatch(/^The database in .* is damaged$/);
+  expect(verdict.next[0]?.text).toContain('it repairs its database from another member');
+  expect(commandsOf(verdict).join()).not.toContain('snapshot restore');
+});
+
+it('a member whose peers were removed is told to restore a backup', async () => {
+  const verdict = await verdictOf('is removed');
+  expect(verdict.title).toMatch(/^No member can start/);
+  expect(commandsOf(verdict).join()).toContain('snapshot restore');
+});
