@@ -3,8 +3,11 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
+import type { Member } from '../../../src/member/membership/member.js';
+import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { startEtcd } from '../../../src/testing.js';
 import { examineDirectory } from '../../../src/tools/doctor/collect/examine-directory.js';
+import { learnChange } from '../../../src/tools/doctor/collect/known-members.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { cluster } from './facts.js';
@@ -47,4 +50,16 @@ it('a member whose peers were removed is told to restore a backup', async () => 
   const verdict = await verdictOf('is removed');
   expect(verdict.title).toMatch(/^No member can start/);
   expect(commandsOf(verdict).join()).toContain('snapshot restore');
+});
+
+it('a member that the log promotes keeps its peer URLs', () => {
+  const known = new Map<bigint, Member>();
+  const learn = (type: ConfChangeType, member: object) => {
+    const context = Buffer.from(JSON.stringify({ id: 7, ...member }));
+    learnChange(known, new Set(), { id: 0n, type, nodeId: 7n, context });
+  };
+  const peerUrls = ['http://10.0.0.7:2380'];
+  learn(ConfChangeType.AddLearnerNode, { peerURLs: peerUrls, isLearner: true });
+  learn(ConfChangeType.AddNode, { peerURLs: null, isPromote: true });
+  expect(known.get(7n)).toMatchObject({ peerUrls, isLearner: false });
 });

@@ -46,7 +46,8 @@ export async function knownMembers(fs: Fs, dataDirectory: string): Promise<Known
   return { byId: known, current: [...known.values()].filter(({ id }) => !removed.has(id)) };
 }
 
-function learnChange(
+/** Records that a member was added, updated, promoted or removed. */
+export function learnChange(
   known: Map<bigint, Member>,
   removed: Set<bigint>,
   change: ReturnType<typeof decodeConfChange>,
@@ -56,9 +57,12 @@ function learnChange(
     removed.add(change.nodeId);
     return;
   }
-  const { isPromote: _, ...member } = decodeMember(change.context.toString());
-  const { name, clientUrls } = known.get(member.id) ?? member;
-  known.set(member.id, { ...member, name, clientUrls });
+  const { isPromote, ...member } = decodeMember(change.context.toString());
+  const before = known.get(member.id) ?? member;
+  const { name, clientUrls } = before;
+  // A promotion has only the member's id.
+  const after = isPromote ? { ...before, isLearner: false } : { ...member, name, clientUrls };
+  known.set(member.id, after);
 }
 
 /** Records the name and client URLs that a member publishes at startup, if the entry has them. */
