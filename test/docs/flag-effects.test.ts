@@ -29,6 +29,9 @@ const VALUES: Readonly<Record<string, string>> = {
   'election-timeout': '1010',
   'initial-cluster': 'default=http://localhost:2380,other=http://localhost:2381',
   'discovery-fallback': 'exit',
+  follow: '127.0.0.1:7',
+  'follow-prefix': '/app/',
+  'follow-user': 'other:password',
   join: '127.0.0.1:7',
   'join-user': 'other:password',
   'tls-min-version': 'TLS1.3',
@@ -62,6 +65,10 @@ const TOGETHER_WITH: Readonly<Record<string, readonly string[]>> = {
   'discovery-srv-name': ['--discovery-srv=example.com'],
   ...withContext(/^discovery-(?!srv|fallback)/, WITH_DISCOVERY),
   ...withContext(/^(join-|replace$)/, WITH_JOIN),
+  ...withContext(
+    /^follow-/,
+    WITH_JOIN.map((flag) => flag.replace('join', 'follow')),
+  ),
   ...withContext(/^backup-(?!to)/, ['--backup-to=backups']),
   ...withContext(/^distributed-tracing-/, ['--enable-distributed-tracing']),
 };

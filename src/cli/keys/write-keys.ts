@@ -15,7 +15,7 @@ export const WRITE_FLAGS = {
   'without-leases': boolFlag(
     'write keys whose lease is gone without a lease, so that they stay until they are deleted',
   ),
-  'dry-run': boolFlag('only count the keys that would be written'),
+  'dry-run': boolFlag('write nothing; say what would be written'),
 };
 
 /** Number of keys for each write result. */
