@@ -6,8 +6,12 @@ import { ClientCommand } from '../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { followingClient } from '../cli/cluster/following-client.js';
 import { badArguments } from '../cli/exit.js';
+import { CallError } from '../client/errors.js';
+import { GrpcCode, RpcError } from '../protocol/proto/errors.js';
 import { FOLLOW_METHODS, MAX_QUIET_MILLIS } from '../protocol/proto/follow-methods.js';
 import type { PromoteResponse } from '../protocol/proto/gen/etcdkitpb/follow.js';
+
+const OUTCOME_UNKNOWN = 'Repeat the command. It says so if the cluster is promoted already.\n';
 
 const FLAGS = {
   'quiet-time': valueFlag(
@@ -47,7 +51,11 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       const { call } = await followingClient(session);
       const request = { sourceIsLost, quietMillis: Math.ceil(quiet) };
-      const done = await call(FOLLOW_METHODS.promote, request);
+      const done = await call(FOLLOW_METHODS.promote, request).catch((error: unknown) => {
+        const isRefused = error instanceof RpcError && error.code !== GrpcCode.Unavailable;
+        if (error instanceof CallError || !isRefused) this.terminal.error(OUTCOME_UNKNOWN);
+        throw error;
+      });
       this.terminal.out(asJson ? jsonOf(done) : textOf(done, sourceIsLost));
     });
   }

@@ -34,19 +34,19 @@ export const laggingCopy: Rule = (facts) => {
     return [`${serverName(facts, server)} is ${phase}, ${lag} behind ${source}`, ...problems];
   });
   if (evidence.length === 0) return [];
+  const hasCopy = answering(facts).some(({ status }) => status?.follow?.phase === 'following');
+  const takeOver = {
+    text: 'Only if the source is gone for good, take over',
+    command: 'etcdkit promote --source-is-lost',
+  };
   return [
     {
       id: 'copy-lags',
       title: 'This cluster is behind the cluster that it follows',
       evidence: [...new Set(evidence)],
       next: [
-        {
-          text: 'Examine the source and the link to it. A full copy takes as long as a snapshot and a restore',
-        },
-        {
-          text: 'Only if the source is gone for good, take over',
-          command: 'etcdkit promote --source-is-lost',
-        },
+        { text: 'Examine the source and the link to it, or wait for a full copy to end' },
+        ...(hasCopy ? [takeOver] : []),
       ],
     },
   ];
