@@ -6,9 +6,12 @@ import type { Watcher } from './watcher.js';
 
 /** Maximum number of watchers that one pass serves. */
 const PASS_WATCHERS = 8192;
-/** Once a pass has read this many events or bytes, it reads no further revision. */
+/**
+ * Once a pass has read this many events or bytes, it reads no further revision. The bytes are well
+ * above the size of a response, so that large values of other keys do not cut responses short.
+ */
 const PASS_EVENTS = 4096;
-const PASS_READ_BYTES = 2 * 1024 * 1024;
+const PASS_READ_BYTES = 16 * 1024 * 1024;
 /** Limits for a single read from the store. */
 const PAGE = { events: 512, bytes: 1024 * 1024 };
 /**
