@@ -1,7 +1,9 @@
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import type { Client } from '../../src/client/client.js';
+import { LmdbBackend } from '../../src/storage/backend/lmdb.js';
 import { buildChildProgram, type ChildProgram } from '../support/child-program.js';
 import type { ClusterMember } from '../support/cluster-member.js';
 import { ClusterProcesses } from '../support/cluster-processes.js';
@@ -179,7 +181,18 @@ describe('a cluster of three', () => {
 
 /** Changes a value in the database file of a stopped member. */
 async function changeValue({ dataDir }: ClusterMember, value: string): Promise<void> {
-  const path = join(dataDir, 'member', 'snap', isReal ? 'db' : 'db.lmdb');
+  const directory = join(dataDir, 'member', 'snap');
+  if (!isReal) {
+    // A changed byte would be repaired, so write the other value with its checksum.
+    const backend = await LmdbBackend.open({ clock: nodeClock, directory });
+    for (const [key, row] of [...backend.range('key', Buffer.alloc(0))]) {
+      const changed = row.toString('latin1').replace(value, `y${value.slice(1)}`);
+      backend.put('key', key, Buffer.from(changed, 'latin1'));
+    }
+    await backend.close();
+    return;
+  }
+  const path = join(directory, 'db');
   const bytes = await readFile(path);
   for (let at = bytes.indexOf(value); at >= 0; at = bytes.indexOf(value, at + 1)) bytes[at] = 0x79;
   await writeFile(path, bytes);

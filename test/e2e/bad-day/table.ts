@@ -106,7 +106,13 @@ export const TABLE: readonly Row[] = [
     changes: '/etcdkit-conformance/',
     result: json(({ checks }) => checks.map(({ state }: { state: string }) => state)),
   }),
-  cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json'),
+  // Only root may list the clients. Other users get their verdict, and are told what it lacks.
+  cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json', {
+    result: json(({ omissions, ...rest }) => [
+      rest,
+      omissions.filter((text: string) => text !== 'clients of LINK: etcdserver: permission denied'),
+    ]),
+  }),
   cluster('endpoint clients', '--interval=100ms -w=json', {
     result: json(([{ clients, rules }]) => [Array.isArray(clients), rules]),
   }),
