@@ -55,9 +55,12 @@ describe.concurrent('on a slow link', () => {
 
 describe.concurrent('the sizes that doctor reports', () => {
   it('show that a few large revisions fill a database with many small keys', async (context) => {
-    const { put, putMany, verdicts } = await start(context);
+    const { client, put, putMany, verdicts } = await start(context);
     await putMany('/registry/configmaps/small', 300, 1);
     for (let count = 0; count < 6; count++) await put('/registry/configmaps/big', 500_000);
+    // The size grows with the next commit of the database.
+    const size = async () => (await client.maintenance.status()).dbSizeInUse;
+    await context.expect.poll(size).toBeGreaterThan(3_000_000);
     const found = await verdicts();
     context.expect(found.map(({ id }) => id)).toEqual(['not-compacted']);
     context.expect(found[0]?.evidence.join()).toContain('301 keys with about 509 kB,');

@@ -105,7 +105,8 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'append entries without checking the previous entry',
-    firstSeed: 62,
+    firstSeed: 31,
+    profile: { members: 3, faults: ['isolate', 'split'], faultMillis: 300 },
     plant: () =>
       replace(
         RaftLog.prototype,
