@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { flipText, REPAIRED, timesLogged } from '../support/damaged-member.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
+import { isRealSince } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
 
 /** Until its first snapshot, after this many entries, etcd has its whole log. */
@@ -44,13 +45,15 @@ it.skipIf(!hasRealEtcd)(
 
     await write(250);
     await repair(1);
-    expect(timesLogged(ours, 'received the state')).toBe(0);
+    // Newer releases shorten their log in memory before their first snapshot on disk.
+    const snapshots = isRealSince(6) ? 1 : 0;
+    expect(timesLogged(ours, 'received the state')).toBe(snapshots);
 
     // Without a successor, the leader must be elected again, with the vote of the damaged member.
     await write(SNAPSHOT_ENTRIES);
     await cluster.requireEqualHashes();
     await second.end();
     await repair(2);
-    expect(timesLogged(ours, 'received the state')).toBe(1);
+    expect(timesLogged(ours, 'received the state')).toBe(snapshots + 1);
   },
 );

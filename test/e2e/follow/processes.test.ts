@@ -21,7 +21,8 @@ it('clients on both sides see one history through kills and the promotion', asyn
   const source = await ClusterProcesses.start(directory, { kinds: hasRealEtcd ? 'r' : 'o' });
   onTestFinished(() => source.stop());
   const flags = [`--follow=${source.endpoints}`, '--follow-prefix=/k/'];
-  const cluster = await ClusterProcesses.start(directory, { kinds: 'ooo', flags });
+  const flagsOf = (name: string) => (name === 'etcd' ? [] : flags);
+  const cluster = await ClusterProcesses.start(directory, { kinds: 'ooo', flagsOf });
   onTestFinished(() => cluster.stop());
   for (const endpoint of cluster.endpoints) await untilHealthy(`http://${endpoint}`);
   const seen = await watched(cluster.client(), '/k/');
@@ -86,6 +87,6 @@ it('clients on both sides see one history through kills and the promotion', asyn
   expect(unlinearizableKeys(calls, stored)).toEqual([]);
 
   // A member of etcd cannot apply the entries of a following cluster, so it gets a snapshot.
-  if (hasRealEtcd && isRealSince(7)) await cluster.grow(cluster.client(), 'real');
+  if (hasRealEtcd && isRealSince(7)) await cluster.grow(cluster.client(), 'real', 'etcd');
   await cluster.requireEqualHashes();
 }, 300_000);
