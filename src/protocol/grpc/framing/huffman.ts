@@ -35,6 +35,7 @@ interface CodeTree {
 }
 
 let known: CodeTree | undefined;
+const scratch = Buffer.alloc(256);
 
 /** Returns the code as a binary tree. It is built when it is first needed. */
 function codeTree(): CodeTree {
@@ -68,7 +69,8 @@ export class HuffmanError extends Error {}
 export function decodeHuffman(bytes: Buffer, start: number, end: number): string {
   const { next: edges, ends } = codeTree();
   // The shortest code has five bits.
-  const text = Buffer.allocUnsafe(Math.ceil(((end - start) * 8) / 5));
+  const most = Math.ceil(((end - start) * 8) / 5);
+  const text = most <= scratch.length ? scratch : Buffer.allocUnsafe(most);
   let length = 0;
   let node = 0;
   for (let position = start; position < end; position++) {

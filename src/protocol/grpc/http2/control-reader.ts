@@ -7,6 +7,7 @@ import {
   Setting,
 } from '../framing/frames.js';
 import type { PingPolicy } from '../ping-policy.js';
+import type { BandwidthPings } from './bandwidth-pings.js';
 import {
   ConnectionError,
   calm,
@@ -27,6 +28,7 @@ export interface ControlReaderOptions {
   /** The open streams of the connection. */
   readonly streams: StreamTable;
   readonly control: ControlWriter;
+  readonly bandwidthPings: BandwidthPings;
   readonly writer: ResponseWriter;
   readonly guard: FloodGuard;
   /** Limits how often the client may ping. If undefined, there is no limit. */
@@ -103,9 +105,9 @@ export class ControlReader {
     if (streamId !== 0) throw protocolError('PING on a stream');
     checkLength(end - start, 8);
     if ((flags & FLAG_ACK) !== 0) return;
-    const { clock, connection, control, guard, pings } = this.#options;
+    const { clock, connection, bandwidthPings, guard, pings } = this.#options;
     guard.idleFrame();
-    control.pingAck(bytes, start);
+    bandwidthPings.receive(bytes, start);
     if (pings?.allow(clock.monotonicMillis(), connection.openCalls) === false) {
       throw calm('too_many_pings');
     }

@@ -4,7 +4,7 @@ import type { RequestHead } from './request-head.js';
 /** Number of cached blocks per connection; must be a power of two. */
 const SLOTS = 64;
 /** Maximum size of a cached block, bytes. */
-const MAX_BLOCK_BYTES = 512;
+export const MAX_BLOCK_BYTES = 512;
 
 interface Slot {
   readonly block: DataView;
@@ -35,7 +35,8 @@ export class HeadCache {
   /** Adds a block. The block must not change the dynamic table. */
   keep(bytes: Buffer, start: number, end: number, head: RequestHead, tableVersion: number): void {
     if (end - start > MAX_BLOCK_BYTES) return;
-    const block = dataViewOf(Buffer.from(bytes.subarray(start, end)));
+    // A Buffer from the pool would keep the whole pool in memory as long as the connection lasts.
+    const block = dataViewOf(new Uint8Array(bytes.subarray(start, end)));
     this.#last = { block, length: end - start, head, tableVersion };
     this.#slots[slotOf(bytes, start, end)] = this.#last;
   }

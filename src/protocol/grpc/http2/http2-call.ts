@@ -18,6 +18,7 @@ import {
   type ResponseMessage,
   type RpcMethod,
 } from '../transport.js';
+import { DISTANT_MILLIS, type DistantDeadlines } from './distant-deadlines.js';
 import { Http2Stream } from './http2-stream.js';
 import { checkEncoding, MessageAssembler } from './message-assembler.js';
 import { MessageCompressor } from './message-compressor.js';
@@ -57,6 +58,7 @@ export interface CallConnection {
   /** Maximum memory of the connection, in bytes. */
   readonly maxHeldBytes: number;
   readonly writer: ResponseWriter;
+  readonly deadlines: Pick<DistantDeadlines, 'note'>;
   openCalls: number;
   /** Memory used by incomplete requests, in bytes. */
   heldBytes: number;
@@ -114,8 +116,9 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     this.connection.openCalls++;
     this.#started = this.observer.started(this);
     const { timeoutMillis } = head;
-    if (timeoutMillis !== undefined && timeoutMillis <= MAX_TIMER_MILLIS) {
-      this.#expireAfter(timeoutMillis);
+    if (timeoutMillis !== undefined) {
+      if (timeoutMillis < DISTANT_MILLIS) this.#expireAfter(timeoutMillis);
+      else this.connection.deadlines.note();
     }
     try {
       checkEncoding(head.encoding);
@@ -123,6 +126,12 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  override watchDeadline(): void {
+    if (this.deadlineMillis === undefined || this.#timer !== undefined || this.answered) return;
+    const rest = this.deadlineMillis - this.environment.clock.monotonicMillis();
+    if (rest <= MAX_TIMER_MILLIS) this.#expireAfter(rest);
   }
 
   get method(): string {

@@ -12,6 +12,7 @@ import {
   MAX_WINDOW_BYTES,
 } from '../framing/frames.js';
 import type { PingPolicy } from '../ping-policy.js';
+import { BandwidthPings } from './bandwidth-pings.js';
 import {
   ConnectionError,
   checkLength,
@@ -20,6 +21,7 @@ import {
 } from './connection-error.js';
 import { ControlReader } from './control-reader.js';
 import { ControlWriter } from './control-writer.js';
+import { DistantDeadlines } from './distant-deadlines.js';
 import { FloodGuard } from './flood-guard.js';
 import { type FrameSink, FrameSplitter } from './frame-splitter.js';
 import { paddingOf } from './header-blocks.js';
@@ -54,6 +56,7 @@ export class Http2Connection implements FrameSink, CallConnection {
   readonly account: ClientAccount;
   readonly maxHeldBytes: number;
   readonly writer: ResponseWriter;
+  readonly deadlines: DistantDeadlines;
   openCalls = 0;
   heldBytes = 0;
   readonly #core: TransportCore;
@@ -67,6 +70,7 @@ export class Http2Connection implements FrameSink, CallConnection {
   readonly #splitter: FrameSplitter;
   readonly #headers = new HeaderReader();
   readonly #serverPings: ServerPings;
+  readonly #bandwidthPings: BandwidthPings;
   readonly #guard: FloodGuard;
   readonly #streams = new StreamTable();
   /** Streams whose last frame was written in this turn of the event loop. */
@@ -97,7 +101,10 @@ export class Http2Connection implements FrameSink, CallConnection {
       (callback) => core.clock.defer(callback),
     );
     this.#control = new ControlWriter(this.#outgoing);
+    this.deadlines = new DistantDeadlines(core.clock, this.#streams);
+    this.#bandwidthPings = new BandwidthPings(core.clock, this.writer, this.#control);
     this.#controlReader = new ControlReader({
+      bandwidthPings: this.#bandwidthPings,
       clock: core.clock,
       connection: this,
       streams: this.#streams,
@@ -234,6 +241,7 @@ export class Http2Connection implements FrameSink, CallConnection {
       this.writer.pump();
       this.#opener.beginWaiting();
       this.#closeEnded();
+      this.#bandwidthPings.releaseIfBusy();
       this.#outgoing.flush();
     } while (this.writer.canPump && !this.#isOver);
     if (this.#isOver) return;
@@ -414,7 +422,6 @@ export class Http2Connection implements FrameSink, CallConnection {
   #finish(whenSent: (sent: () => void) => void): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#serverPings.stop();
     this.#outgoing.flush();
     this.#closeStreams();
     const socket = this.#socket;
@@ -427,12 +434,14 @@ export class Http2Connection implements FrameSink, CallConnection {
 
   #onClose(): void {
     this.#isOver = true;
-    this.#serverPings.stop();
     this.#linger?.cancel();
     this.#closeStreams();
   }
 
   #closeStreams(): void {
+    this.#serverPings.stop();
+    this.#bandwidthPings.stop();
+    this.deadlines.stop();
     const streams = this.#streams.all();
     this.#streams.clear();
     for (const stream of streams) stream.close();

@@ -37,6 +37,9 @@ export abstract class Http2Stream {
     return isEnd ? this.announcedBytes === 0 : this.announcedBytes >= 0;
   }
 
+  /** Starts the timer for the stream's deadline, if it has a deadline and no timer yet. */
+  watchDeadline(): void {}
+
   /**
    * Whether to keep the client from sending more data, for example because the received data has
    * not been read yet.

@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import type { ClientAccount } from '../clients/client-account.js';
 
 /** Time for which the input of clients may keep the event loop from other work, ms. */
-export const INPUT_TURN_MILLIS = 5;
+export const INPUT_TURN_MILLIS = 3;
 
 /** A connection with received bytes to process. */
 export interface InputReader {

@@ -3,22 +3,36 @@ import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { SOCKET_FULL_BYTES } from './limits.js';
 
 /**
- * Frames are composed in slabs, buffers that are passed to the socket without copying. A connection
- * that fills a slab in a single turn of the event loop gets larger slabs. Between turns it keeps
- * only a small slab, because there may be thousands of idle connections.
+ * Frames are composed in slabs, buffers that are passed to the socket without copying. Connections
+ * borrow large slabs for one write. If none is free, or if the client is slow, a connection uses a
+ * small one of its own, and larger ones if it fills that in a single turn of the event loop.
  */
 const MIN_SLAB_BYTES = 8 * 1024;
 const MAX_SLAB_BYTES = 64 * 1024;
 /** Payloads of at least this size are passed to the socket by reference instead of being copied. */
-const REFERENCE_BYTES = 4 * 1024;
+const REFERENCE_BYTES = 16 * 1024;
 /** Maximum number of {@link spareSlabs}. */
 const MAX_SPARE_SLABS = 32;
 
 /**
  * Large slabs whose bytes the kernel has accepted. Any connection may reuse them, which is faster
- * than writing to new memory.
+ * than writing to new memory and leaves no garbage.
  */
 const spareSlabs: Buffer[] = [];
+/** Number of large slabs that were created since any connection last wrote. */
+let addedSlabs = 0;
+
+function giveBack(slab: Buffer): void {
+  if (spareSlabs.length < MAX_SPARE_SLABS) spareSlabs.push(slab);
+}
+
+/** Returns undefined if many connections are writing at once. */
+function borrowSlab(): Buffer | undefined {
+  const spare = spareSlabs.pop();
+  if (spare !== undefined || addedSlabs >= MAX_SPARE_SLABS) return spare;
+  addedSlabs++;
+  return Buffer.allocUnsafeSlow(MAX_SLAB_BYTES);
+}
 
 /**
  * Output buffer of a connection. It collects everything written in one turn of the event loop and
@@ -100,32 +114,26 @@ export class Outgoing {
     this.#pieces = [];
     this.#pieceBytes = 0;
     this.#hasNewSlab = false;
+    addedSlabs = 0;
     const slab = this.#slab;
     if (slab.length > MIN_SLAB_BYTES) this.#dropSlab();
     if (!this.#socket.writable) return;
-    this.#write(pieces);
-    const isWanted = slab.length === MAX_SLAB_BYTES && spareSlabs.length < MAX_SPARE_SLABS;
-    if (isWanted && this.#isAllSent) spareSlabs.push(slab);
-  }
-
-  /**
-   * Whether the kernel has copied everything that was written. Only a plain socket knows this right
-   * after a write: TLS finishes later, and other streams may keep the buffers.
-   */
-  get #isAllSent(): boolean {
-    return this.#socket.constructor === Socket && this.#socket.writableLength === 0;
-  }
-
-  #write(pieces: readonly Buffer[]): void {
     const socket = this.#socket;
-    const [first] = pieces;
-    if (pieces.length === 1 && first !== undefined) {
-      socket.write(first);
-      return;
-    }
-    socket.cork();
-    for (const piece of pieces) socket.write(piece);
-    socket.uncork();
+    const isReusable = slab.length === MAX_SLAB_BYTES && socket instanceof Socket;
+    // Only a plain socket knows right after a write that the kernel has copied everything. TLS
+    // finishes later, and other streams may keep the buffers.
+    const isPlain = socket.constructor === Socket;
+    this.#write(pieces, isReusable && !isPlain ? () => giveBack(slab) : undefined);
+    if (isReusable && isPlain && socket.writableLength === 0) giveBack(slab);
+  }
+
+  #write(pieces: readonly Buffer[], onSent: (() => void) | undefined): void {
+    const socket = this.#socket;
+    const last = pieces.length - 1;
+    if (last > 0) socket.cork();
+    for (let at = 0; at < last; at++) socket.write(pieces[at] as Buffer);
+    socket.write(pieces[last] as Buffer, onSent);
+    if (last > 0) socket.uncork();
   }
 
   #renewSlab(bytes: number): void {
@@ -134,7 +142,8 @@ export class Outgoing {
     this.#hasNewSlab = true;
     // Take a spare slab only if no data is queued. Otherwise a client that reads slowly would hold
     // a large slab for each small write.
-    const spare = bytes <= MAX_SLAB_BYTES && this.#isAllSent ? spareSlabs.pop() : undefined;
+    const isIdle = this.#socket.writableLength === 0;
+    const spare = bytes <= MAX_SLAB_BYTES && isIdle ? borrowSlab() : undefined;
     this.#slab = spare ?? Buffer.allocUnsafeSlow(Math.max(this.#slabBytes, bytes));
     this.#from = 0;
     this.#end = 0;

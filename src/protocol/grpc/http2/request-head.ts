@@ -117,6 +117,28 @@ export function readRequestHead(fields: readonly HeaderField[]): RequestHead | u
 }
 
 /**
+ * Returns the head for `fields` if they differ from those of `known` only in the timeout, as the
+ * calls of one method from one client do. Otherwise returns undefined.
+ */
+export function withOtherTimeout(
+  known: RequestHead,
+  fields: readonly HeaderField[],
+): RequestHead | undefined {
+  if (known.fields.length !== fields.length || known.refusal !== undefined) return undefined;
+  let timeout: string | undefined;
+  for (let at = 0; at < fields.length; at++) {
+    const { name, value } = fields[at] as HeaderField;
+    const before = known.fields[at] as HeaderField;
+    if (name !== before.name) return undefined;
+    if (name === 'grpc-timeout' && timeout === undefined) timeout = value;
+    else if (value !== before.value) return undefined;
+  }
+  const timeoutMillis = timeout === undefined ? 0 : parseTimeout(timeout);
+  if (typeof timeoutMillis === 'string' || timeoutMillis === 0) return undefined;
+  return { ...known, fields, metadata: new FieldMetadata(fields), timeoutMillis };
+}
+
+/**
  * Returns the error text of Go's library for the last metadata value that cannot be parsed, or
  * undefined if all values are valid.
  * @param timeoutFault why `grpc-timeout` cannot be parsed; undefined if it can

@@ -50,6 +50,8 @@ export interface MessageInPieces {
 
 /** Writes responses within the client's flow-control windows and queues the rest. */
 export class ResponseWriter {
+  /** Total payload of the DATA frames that were written. */
+  sentBytes = 0;
   readonly #outgoing: Outgoing;
   readonly #pings: PingPolicy;
   readonly #onEnded: (stream: Http2Stream) => void;
@@ -242,7 +244,7 @@ export class ResponseWriter {
   /** Discards the queued data of a stream. */
   drop(stream: Http2Stream): void {
     // Without this, the stream would stay in memory while the connection's window is closed.
-    this.#ready.delete(stream);
+    if (this.#ready.size > 0) this.#ready.delete(stream);
     if (stream.queue === undefined) return;
     if (stream.queue.isCounted) this.#heldBytes -= stream.queue.bytes;
     stream.queue = undefined;
@@ -253,6 +255,7 @@ export class ResponseWriter {
    * each.
    */
   pump(): void {
+    if (this.#ready.size === 0) return;
     // A stream that is added again during the loop moves to the end.
     for (const stream of this.#ready) {
       if (!this.canPump) return;
@@ -315,6 +318,7 @@ export class ResponseWriter {
    */
   #spend(stream: Http2Stream, bytes: number): void {
     this.#pings.forgive();
+    this.sentBytes += bytes;
     this.#turnBytes += bytes;
     if (this.#turnBytes >= TURN_BYTES && !this.#isTurnOver) this.#endTurn();
     this.#window -= bytes;

@@ -1,4 +1,5 @@
 import { onTestFinished } from 'vitest';
+import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { FrameType } from '../../../../src/protocol/grpc/framing/frames.js';
 import { Http2Transport } from '../../../../src/protocol/grpc/http2/http2-transport.js';
@@ -27,7 +28,11 @@ const ECHO: readonly RpcMethod[] = [
 /** Starts a transport that is closed at the end of the test. It serves {@link ECHO} by default. */
 export function startTransport(options: Partial<RpcTransportOptions> = {}): Http2Transport {
   const transport = new Http2Transport({ methods: ECHO, clock: nodeClock, ...options });
-  onTestFinished(() => transport.close(0));
+  onTestFinished(async () => {
+    const closing = transport.close(0);
+    if (options.clock instanceof ManualClock) await options.clock.advance(0);
+    await closing;
+  });
   return transport;
 }
 
