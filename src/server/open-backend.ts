@@ -25,6 +25,7 @@ export async function openServerBackend(options: OpenBackendOptions): Promise<Ba
     ...config,
     directory,
     batchIntervalMillis: config.backendBatchMillis,
+    busyBatchIntervalMillis: config.backendBusyBatchMillis,
     batchLimit: config.backendBatchLimit,
     locksMemory: config.memoryMlock,
     metrics: metrics.backend,

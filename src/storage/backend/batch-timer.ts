@@ -5,6 +5,11 @@ export interface BatchLimits {
   /** Milliseconds from the first write of a batch to its commit; default 100. */
   readonly batchIntervalMillis?: number;
   /**
+   * Under lasting, moderate load, a batch may wait up to this many milliseconds instead. By default
+   * it may not.
+   */
+  readonly busyBatchIntervalMillis?: number;
+  /**
    * A batch with this many writes is committed at the end of the current turn of the event loop.
    * Default: 10,000.
    */
@@ -14,35 +19,71 @@ export interface BatchLimits {
 /** etcd's defaults of --backend-batch-interval and --backend-batch-limit. */
 const DEFAULT_BATCH_INTERVAL_MILLIS = 100;
 const DEFAULT_BATCH_LIMIT = 10_000;
+/** Load is lasting after this many batches without a pause. */
+export const LASTING_BATCHES = 20;
+/** Beyond this many writes or bytes, the fixed cost of a commit is small. */
+const LARGE_BATCH_WRITES = 1000;
+export const LARGE_BATCH_BYTES: number = 2 * 1024 * 1024;
 
 /**
  * Decides when a batch of writes must be committed. Calls `onDue` only from a timer, never during a
  * write, so that the writes of one turn of the event loop stay in one batch.
+ *
+ * A commit costs two syncs and a few milliseconds of CPU time however little it writes, and the log
+ * has made the writes durable already. So a small batch keeps growing while writes keep coming.
  */
 export class BatchTimer {
   readonly #clock: Clock;
   readonly #intervalMillis: number;
+  readonly #busyIntervalMillis: number;
   readonly #limit: number;
   readonly #onDue: () => void;
   #timer: Timer | undefined;
   #writes = 0;
+  #bytes = 0;
+  #beganMillis = 0;
+  #endedMillis = Number.NEGATIVE_INFINITY;
+  /** Number of batches since the last pause between two of them. */
+  #batches = 0;
 
   constructor(clock: Clock, limits: BatchLimits, onDue: () => void) {
     this.#clock = clock;
     // As in etcd's configuration, zero selects the default.
     this.#intervalMillis = limits.batchIntervalMillis || DEFAULT_BATCH_INTERVAL_MILLIS;
+    this.#busyIntervalMillis = limits.busyBatchIntervalMillis ?? 0;
     this.#limit = limits.batchLimit || DEFAULT_BATCH_LIMIT;
     this.#onDue = onDue;
   }
 
-  noteWrites(count: number): void {
+  noteWrites(count: number, bytes = 0): void {
     const before = this.#writes;
     this.#writes += count;
+    this.#bytes += bytes;
     if (before < this.#limit && this.#writes >= this.#limit) {
       this.hurry();
     } else if (this.#timer === undefined) {
-      this.#timer = this.#clock.setTimer(this.#intervalMillis, this.#onDue);
+      this.#beganMillis = this.#clock.monotonicMillis();
+      const hasPaused = this.#beganMillis - this.#endedMillis > this.#intervalMillis;
+      this.#batches = hasPaused ? 1 : this.#batches + 1;
+      this.#wait(before);
     }
+  }
+
+  #wait(writesBefore: number): void {
+    this.#timer = this.#clock.setTimer(this.#intervalMillis, () => {
+      if (this.#writes > writesBefore && this.#mayGrow) this.#wait(this.#writes);
+      else this.#onDue();
+    });
+  }
+
+  get #mayGrow(): boolean {
+    const ageMillis = this.#clock.monotonicMillis() - this.#beganMillis;
+    return (
+      this.#batches > LASTING_BATCHES &&
+      this.#writes < LARGE_BATCH_WRITES &&
+      this.#bytes < LARGE_BATCH_BYTES &&
+      ageMillis + this.#intervalMillis <= this.#busyIntervalMillis
+    );
   }
 
   /** Makes the batch due at the end of this turn of the event loop. */
@@ -56,5 +97,7 @@ export class BatchTimer {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#writes = 0;
+    this.#bytes = 0;
+    this.#endedMillis = this.#clock.monotonicMillis();
   }
 }

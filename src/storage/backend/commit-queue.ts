@@ -81,7 +81,7 @@ export class CommitQueue {
   set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
     this.#pending.set(bucket, key, value);
     if (this.#fatal === undefined) {
-      this.#timer.noteWrites(1);
+      this.#timer.noteWrites(1, value?.length);
     }
   }
 

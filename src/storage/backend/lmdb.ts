@@ -32,7 +32,7 @@ import { openFailure } from './lmdb-open.js';
 import type { LmdbBackendOptions } from './lmdb-options.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
 import { type Layer, mergeRows } from './merge-rows.js';
-import { SCRUB_STEP_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
+import { SCRUB_REST_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
 import type { DeferredRows } from './sorted-rows.js';
 
 export type { LmdbBackendMetrics, LmdbBackendOptions } from './lmdb-options.js';
@@ -295,21 +295,20 @@ export class LmdbBackend implements Backend {
   #startScrub(): void {
     const { clock, metrics } = this.#options;
     const scrub = new Scrub(() => metrics?.lastScrubSeconds?.set(clock.wallMillis() / 1000));
-    let isBusy = false;
-    this.#scrubTimer = clock.setPeriodic(SCRUB_STEP_MILLIS, () => {
-      if (isBusy || !scrub.isDue() || !this.#environment.hasChecksums) return;
-      isBusy = true;
-      void this.#exclusively(async () => {
-        try {
-          await this.#queue.pause();
-          scrub.step(this.#environment);
-          isBusy = false;
-        } catch (error) {
-          this.#queue.fail(error as Error);
-        }
-        this.#queue.resume();
-      });
-    });
+    const step = async (): Promise<void> => {
+      try {
+        await this.#queue.pause();
+        wait(this.#environment.hasChecksums ? scrub.step(this.#environment) : SCRUB_REST_MILLIS);
+      } catch (error) {
+        this.#queue.fail(error as Error);
+      }
+      this.#queue.resume();
+    };
+    const wait = (millis: number): void => {
+      if (this.#closing !== undefined) return;
+      this.#scrubTimer = clock.setTimer(millis, () => void this.#exclusively(step));
+    };
+    wait(SCRUB_REST_MILLIS);
   }
 
   #noteDamage(error: BackendDamageError): void {

@@ -10,8 +10,10 @@ export const SCRUB_STEP_MILLIS = 100;
 const STEP_BYTES = 256 * 1024;
 /** A row counts as at least this many bytes, because short rows cost more per byte. */
 const LEAST_ROW_BYTES = 256;
-/** After a pass, the scrub rests as long as the pass took, and at least this many steps. */
-const LEAST_REST_STEPS = 100;
+/** After a pass, the scrub rests this many times as long as the pass took. */
+const REST_FACTOR = 9;
+/** The shortest rest, which also precedes the first pass, in ms. */
+export const SCRUB_REST_MILLIS = 10_000;
 
 /**
  * Verifies all rows of a file again and again, a few in each step.
@@ -25,24 +27,18 @@ export class Scrub {
   #environment: LmdbEnvironment | undefined;
   #part = beginning(BUCKETS[0]);
   #steps = 0;
-  #restSteps = LEAST_REST_STEPS;
 
   /** @param onPass called when a pass has found no damage */
   constructor(onPass: () => void) {
     this.#onPass = onPass;
   }
 
-  /** Call it every {@link SCRUB_STEP_MILLIS}. Returns whether a step is due. */
-  isDue(): boolean {
-    return this.#restSteps === 0 || --this.#restSteps === 0;
-  }
-
   /**
-   * No commit may be in progress.
+   * No commit may be in progress. Returns the time until the next step, in ms.
    *
    * @throws BackendDamageError
    */
-  step(environment: LmdbEnvironment): void {
+  step(environment: LmdbEnvironment): number {
     if (environment !== this.#environment) this.#part = beginning(BUCKETS[0]);
     this.#environment = environment;
     this.#steps++;
@@ -60,7 +56,7 @@ export class Scrub {
         budget -= Math.max(LEAST_ROW_BYTES, key.length + value.length);
         if (budget > 0) continue;
         part.below = `${keyText(key)}\0`;
-        return;
+        return SCRUB_STEP_MILLIS;
       }
       pages.requireAll(part.bucket, part.digest);
       const next = BUCKETS[BUCKETS.indexOf(part.bucket) + 1];
@@ -68,9 +64,10 @@ export class Scrub {
       if (next === undefined) break;
     }
     environment.keepUpToDate(undefined);
-    this.#restSteps = Math.max(LEAST_REST_STEPS, this.#steps);
+    const restMillis = REST_FACTOR * this.#steps * SCRUB_STEP_MILLIS;
     this.#steps = 0;
     this.#onPass();
+    return Math.max(SCRUB_REST_MILLIS, restMillis);
   }
 }
 
