@@ -1,4 +1,5 @@
 import { writeBytes } from './bytes.js';
+import { Slab } from './slab.js';
 
 /*
  * A log entry consists of a request with a few bytes added before and after it. If the buffer of a
@@ -33,7 +34,25 @@ export function widen(bytes: Uint8Array, before: number, after: number): Buffer 
   if (mayFit && unused.delete(bytes)) {
     return Buffer.from(bytes.buffer, bytes.byteOffset - before, length);
   }
-  const copy = Buffer.allocUnsafe(length);
+  const copy = allocateLasting(length);
   writeBytes(copy, before, bytes);
   return copy;
+}
+
+const POOL_BYTES = 64 * 1024;
+let pool = new Slab(0);
+let poolUsed = 0;
+
+/**
+ * Allocates a log entry, which stays in memory much longer than a request's other buffers. In the
+ * pool of Node.js it would keep them in memory, too, and they are several times its size.
+ */
+function allocateLasting(length: number): Buffer {
+  if (length > POOL_BYTES / 4) return Buffer.allocUnsafeSlow(length);
+  if (poolUsed + length > pool.bytes.length) {
+    pool = new Slab(POOL_BYTES);
+    poolUsed = 0;
+  }
+  poolUsed += length;
+  return pool.view(poolUsed - length, length);
 }

@@ -1,4 +1,4 @@
-import type { OnFullCollection } from '../base/platform/process/full-collections.js';
+import type { OnFullCollection } from '../base/platform/process/collections.js';
 import type { Clock } from '../base/platform/time/clock.js';
 import type { Steps } from '../base/steps.js';
 import type { BackgroundJob } from './background-job.js';

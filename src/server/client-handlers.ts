@@ -11,7 +11,7 @@ import type { ServerConfig } from './config/server-config.js';
 import { gatewayEndpoint } from './gateway/endpoint.js';
 import { JsonGateway } from './gateway/json-gateway.js';
 import { maxJsonBytes } from './gateway/request-messages.js';
-import { GatewaySockets } from './gateway/web-sockets.js';
+import type { GatewaySockets } from './gateway/web-sockets.js';
 import { AccessControl } from './http/access-control.js';
 import { createClientHandler, createMetricsHandler } from './http/http-handler.js';
 import type { WebSocketListener } from './http/port-multiplexer.js';
@@ -151,18 +151,29 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     gateway: gateway && gatewayEndpoint(gateway, clients),
     profiles: options.profiles,
   });
-  let sockets: GatewaySockets | undefined;
+  let sockets: Promise<GatewaySockets> | undefined;
   const webSocket: WebSocketListener | undefined =
     gateway &&
     ((request, socket, head) => {
-      sockets ??= new GatewaySockets({
-        gateway,
-        clients,
-        access: new AccessControl(access),
-        logger,
-        maxMessageBytes: maxJsonBytes(served.maxReceiveBytes),
-      });
-      sockets.accept(request, socket, head);
+      sockets ??= import('./gateway/web-sockets.js').then(
+        ({ GatewaySockets }) =>
+          new GatewaySockets({
+            gateway,
+            clients,
+            access: new AccessControl(access),
+            logger,
+            maxMessageBytes: maxJsonBytes(served.maxReceiveBytes),
+          }),
+      );
+      // The socket has no owner while the library is being loaded.
+      socket.on('error', () => socket.destroy());
+      sockets
+        .then((loaded) => loaded.accept(request, socket, head))
+        .catch((error: unknown) => {
+          sockets = undefined;
+          logger.warn('failed to accept a WebSocket', { error });
+          socket.destroy();
+        });
     });
   const sharesPort = config.listenClientHttpUrls.length === 0;
   const rpc = options.createTransport({

@@ -10,11 +10,8 @@ import {
 import { isFileLocked } from '../base/platform/locks/kernel-locks.js';
 import { bcryptPasswordHasher } from '../base/platform/passwords/bcrypt-password-hasher.js';
 import type { PasswordHasher } from '../base/platform/passwords/password-hasher.js';
+import { type OnFullCollection, onFullCollection } from '../base/platform/process/collections.js';
 import { descriptorLimit } from '../base/platform/process/descriptor-limit.js';
-import {
-  type OnFullCollection,
-  onFullCollection,
-} from '../base/platform/process/full-collections.js';
 import { openMemoryLock } from '../base/platform/process/memory-lock.js';
 import { workerProgram } from '../base/platform/process/worker-program.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
@@ -34,6 +31,8 @@ export interface BackendRequest {
   readonly directory: string;
   /** Maximum time between commits, ms. */
   readonly batchIntervalMillis: number;
+  /** The same under lasting, moderate load. */
+  readonly busyBatchIntervalMillis?: number;
   /** Number of operations after which the backend commits at the end of the event loop's turn. */
   readonly batchLimit: number;
   readonly unsafeNoFsync: boolean;

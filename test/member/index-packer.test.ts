@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { onFullCollection } from '../../src/base/platform/process/full-collections.js';
+import { onFullCollection } from '../../src/base/platform/process/collections.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { IndexPacker } from '../../src/member/index-packer.js';
 

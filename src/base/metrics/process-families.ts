@@ -1,20 +1,20 @@
-import { collectDefaultMetrics, Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
 import type { MetricFamily, MetricType } from './instruments.js';
 
 /** Process metrics, such as memory and CPU time. All servers in the process share them. */
-let processRegistry: Registry | undefined;
+let processRegistry: Promise<Registry> | undefined;
 
-function processMetrics(): Registry {
-  if (processRegistry === undefined) {
-    processRegistry = new Registry();
-    collectDefaultMetrics({ register: processRegistry });
-  }
-  return processRegistry;
+async function openRegistry(): Promise<Registry> {
+  const { collectDefaultMetrics, Registry } = (await import('prom-client')).default;
+  const register = new Registry();
+  collectDefaultMetrics({ register });
+  return register;
 }
 
 /** Returns the process metrics that the prom-client library collects. */
 export async function processFamilies(): Promise<MetricFamily[]> {
-  const metrics = await processMetrics().getMetricsAsJSON();
+  processRegistry ??= openRegistry();
+  const metrics = await (await processRegistry).getMetricsAsJSON();
   return metrics.map(({ name, help, type, values }) => ({
     name,
     help,

@@ -1,4 +1,7 @@
-import { writeFileSync } from 'node:fs';
+import { writeFileSync, writeSync } from 'node:fs';
+import { loadCLibrary } from '../../base/platform/c-library.js';
+import { reportFatalSignals } from '../../base/platform/process/fatal-signals.js';
+import { trimHeapWhenIdle } from '../../base/platform/process/heap-trimmer.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { exitAs, processServeHost } from './serve-host.js';
@@ -9,8 +12,13 @@ import { exitAs, processServeHost } from './serve-host.js';
  */
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess();
+  const calls = await loadCLibrary();
   tuneRuntime();
-  const { runServe } = await import('../../server/serve.js');
+  const { logFatalSignal, runServe } = await import('../../server/serve.js');
+  if (calls !== undefined) {
+    reportFatalSignals(calls, (signal) => logFatalSignal(signal, (text) => writeSync(2, text)));
+    trimHeapWhenIdle(calls);
+  }
   return exitAs(await runServe(argv, processServeHost(program)));
 }
 

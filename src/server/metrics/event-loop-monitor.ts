@@ -11,6 +11,9 @@ const IDLE_LOOK_MILLIS = 20;
  */
 const BUSY_LOOK_MILLIS = 2;
 
+/** The loop is quiet if it is busy for less than this share of the time. */
+const QUIET_SHARE = 0.05;
+
 /** Turns longer than this are counted, ms. */
 const LONG_TURN_MILLIS = 50;
 
@@ -36,6 +39,8 @@ export interface EventLoopMonitorOptions {
   readonly clock: Clock;
   /** Total time that the event loop has been idle since the process started, ms. */
   readonly idleMillis: () => number;
+  /** Calls back after the next turn that something else causes. */
+  readonly afterNextTurn: (callback: () => void) => Timer;
   readonly metrics: EventLoopMetrics;
 }
 
@@ -43,7 +48,8 @@ export interface EventLoopMonitorOptions {
  * Measures the turns of the event loop: a timer checks how long the loop was busy since the last
  * check. A long turn always delays the timer, so no long turn is missed. A turn is overestimated by
  * at most {@link BUSY_LOOK_MILLIS} in a busy process, and by at most {@link IDLE_LOOK_MILLIS} when
- * load has just begun. Idle time is not counted. `monitorEventLoopDelay` from `node:perf_hooks` is
+ * load has just begun. A quiet process is not woken up for this; it is checked after each turn.
+ * Idle time is not counted. `monitorEventLoopDelay` from `node:perf_hooks` is
  * not used, because it cannot distinguish a late wake-up by the system from a long turn.
  */
 export class EventLoopMonitor {
@@ -69,10 +75,10 @@ export class EventLoopMonitor {
   }
 
   #wait(millis: number): void {
-    this.#timer = this.#options.clock.setTimer(millis, () => this.#look());
+    this.#timer = this.#options.clock.setTimer(millis, this.#look);
   }
 
-  #look(): void {
+  readonly #look = (): void => {
     const { clock, idleMillis, metrics } = this.#options;
     const now = clock.monotonicMillis();
     const idle = idleMillis();
@@ -85,14 +91,19 @@ export class EventLoopMonitor {
       metrics.longestTurnSeconds.set(busy / 1000);
     }
     if (busy > LONG_TURN_MILLIS) metrics.longTurns.inc();
-    this.#wait(busy > passed / 2 ? BUSY_LOOK_MILLIS : IDLE_LOOK_MILLIS);
-  }
+    if (busy < passed * QUIET_SHARE) this.#timer = this.#options.afterNextTurn(this.#look);
+    else this.#wait(busy > passed / 2 ? BUSY_LOOK_MILLIS : IDLE_LOOK_MILLIS);
+  };
 }
 
 /** Starts to measure the event loop of this process. */
 export function monitorEventLoop(clock: Clock, metrics: EventLoopMetrics): EventLoopMonitor {
-  const idleMillis = (): number => performance.eventLoopUtilization().idle;
-  const monitor = new EventLoopMonitor({ clock, idleMillis, metrics });
+  const idleMillis = (): number => performance.nodeTiming.idleTime;
+  const afterNextTurn = (callback: () => void): Timer => {
+    const immediate = setImmediate(callback).unref();
+    return { cancel: () => clearImmediate(immediate) };
+  };
+  const monitor = new EventLoopMonitor({ clock, idleMillis, afterNextTurn, metrics });
   monitor.start();
   return monitor;
 }

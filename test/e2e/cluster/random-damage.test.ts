@@ -17,6 +17,7 @@ const KEYS = 300;
 const FLAGS = ['--snapshot-count=100', '--read-cache-bytes=0'];
 const ALL = { key: Buffer.from('key'), rangeEnd: Buffer.from('kez') };
 const KINDS = ['flip', 'zeroed page', 'truncation', 'flip'] as const;
+const LAST_WORDS = /bad memory access|Assertion .* failed/;
 const STATES = ['running', 'stopped', 'killed'] as const;
 
 function harm(path: string, kind: (typeof KINDS)[number], random: Random): void {
@@ -113,9 +114,10 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
     for (let isWell = false, began = Date.now(); !isWell; ) {
       expect(Date.now() - began, `${title}\n${victim.lastLines()}`).toBeLessThan(FAULT_MILLIS);
       if (!victim.isRunning) {
-        // Only LMDB itself may end the process. The next start must say why, and recover.
+        // Only LMDB itself may end the process, and not in silence. The next start recovers.
         expect(await victim.exit, `${title}\n${victim.lastLines()}`).toMatch(/SIG(BUS|SEGV|ABRT)/);
         expect(state, title).toBe('running');
+        await until(`${title} has a message`, () => LAST_WORDS.test(victim.log));
         tally.signals++;
         victim.log = '';
         victim.start();

@@ -1,10 +1,11 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { databaseOf, flipText, REPAIRED, timesLogged } from '../../support/damaged-member.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { until } from '../../support/until.js';
 
 const timeout = 180_000;
 const FLAGS = ['--unsafe-no-fsync', '--snapshot-count=10'];
@@ -133,3 +134,19 @@ it('a member that is alone names the damaged keys and the way to restore', {
   expect(error).toMatch(/"first" at revision 2 .*"second" at revision 3 .*etcdkit backup restore/);
   expect(existsSync(`${databaseOf(member)}.damaged`)).toBe(false);
 });
+
+it.runIf(process.platform === 'linux')(
+  'says why it ends if its database is cut off while it runs',
+  { timeout },
+  async () => {
+    const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
+    onTestFinished(() => cluster.stop());
+    const member = cluster.members[0] as ClusterMember;
+    await put(member, 'key', 'value');
+    await member.client.maintenance.hashKv(0);
+    truncateSync(databaseOf(member), 8192);
+    await expect(get(member, 'key')).rejects.toThrow();
+    expect(await member.exit).toBe('SIGBUS');
+    await until('the last line arrives', () => /database file may be damaged/.test(member.log));
+  },
+);

@@ -10,6 +10,8 @@ import {
 /** A simulated event loop with one timer, which fires only between two turns. */
 class PretendedLoop extends ManualClock implements Clock {
   idleMillis = 0;
+  /** Whether the timer would wake the process. */
+  wakesUp = false;
   #now = 0;
   #timer: { readonly due: number; readonly callback: () => void } | undefined;
 
@@ -18,12 +20,19 @@ class PretendedLoop extends ManualClock implements Clock {
   }
 
   override setTimer(delayMillis: number, callback: () => void): Timer {
+    this.wakesUp = true;
     this.#timer = { due: this.#now + delayMillis, callback };
     return {
       cancel: () => {
         this.#timer = undefined;
       },
     };
+  }
+
+  afterNextTurn(callback: () => void): Timer {
+    const timer = this.setTimer(0, callback);
+    this.wakesUp = false;
+    return timer;
   }
 
   get hasTimer(): boolean {
@@ -58,7 +67,12 @@ describe('EventLoopMonitor', () => {
     loop = new PretendedLoop();
     registry = new MetricRegistry();
     const metrics = eventLoopMetrics(registry);
-    monitor = new EventLoopMonitor({ clock: loop, idleMillis: () => loop.idleMillis, metrics });
+    monitor = new EventLoopMonitor({
+      clock: loop,
+      idleMillis: () => loop.idleMillis,
+      afterNextTurn: (callback) => loop.afterNextTurn(callback),
+      metrics,
+    });
     monitor.start();
   });
 
@@ -92,6 +106,13 @@ describe('EventLoopMonitor', () => {
     for (let turns = 0; turns < 1000; turns++) loop.turn(3);
     expect(await longest()).toBeLessThan(0.03);
     expect(await longTurns()).toBe(0);
+  });
+
+  it('wakes the process only while it has work', () => {
+    loop.wait(100);
+    expect(loop.wakesUp).toBe(false);
+    loop.turn(3);
+    expect(loop.wakesUp).toBe(true);
   });
 
   it('stops measuring', () => {

@@ -1,5 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { useNativeCrc32c } from '../../crc32c.js';
+import { sizeHeapByLoad } from './heap-sizing.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
 
 /**
@@ -25,7 +26,8 @@ export function tuneRuntime(): void {
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // A request passes through many small functions. Doubling V8's default inlining budget saves
-  // about 5 % of the CPU time of a write.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
+  // V8's compiler takes as much CPU time in the first minute as the requests of a moderate load. A
+  // smaller inlining budget than the default of 920 halves that.
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=600');
+  sizeHeapByLoad();
 }
