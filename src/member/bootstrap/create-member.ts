@@ -89,8 +89,9 @@ export function createMember(
  * Returns a clock for work that reads the backend outside of a request. Damage ends that work but not
  * the process: the backend has already reported it, and the member is stopping.
  */
-function outlivingDamage(clock: Clock): Pick<Clock, 'defer'> {
+function outlivingDamage(clock: Clock): Pick<Clock, 'defer' | 'monotonicMillis'> {
   return {
+    monotonicMillis: () => clock.monotonicMillis(),
     defer: (work) =>
       clock.defer(() => {
         try {

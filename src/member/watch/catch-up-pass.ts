@@ -13,7 +13,7 @@ const PASS_WATCHERS = 8192;
 const PASS_EVENTS = 4096;
 const PASS_READ_BYTES = 16 * 1024 * 1024;
 /** Limits for a single read from the store. */
-const PAGE = { events: 512, bytes: 1024 * 1024 };
+export const PAGE = { events: 256, bytes: 1024 * 1024 };
 /**
  * Costs in units of {@link TurnBudget}: of reading an event and a kilobyte from the store, of
  * looking at a watcher, and of adding it to a pass.

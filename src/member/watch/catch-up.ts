@@ -2,7 +2,7 @@ import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Cohort } from './catch-up-audience.js';
-import { LOOK_UNITS, scanPass, unitsOf } from './catch-up-pass.js';
+import { LOOK_UNITS, PAGE, scanPass, unitsOf } from './catch-up-pass.js';
 import { EventList } from './event-encoding.js';
 import { type Steps, TurnBudget } from './turn-budget.js';
 import type { WatchClient } from './watch-memory.js';
@@ -20,7 +20,7 @@ const TURN_UNITS = 4096;
 
 export interface CatchUpOptions {
   readonly history: MvccHistory;
-  readonly clock: Pick<Clock, 'defer'>;
+  readonly clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   /** Maximum number of revisions in one response. */
   readonly maximumRevisions: number;
   /** Number of watchers that are behind. */
@@ -170,7 +170,9 @@ export class CatchUp {
     const { history } = this.#options;
     const near = this.#near;
     const from = near.passes % 2 === 1 ? nearestOf(ready) : medianOf(ready);
-    const page = history.eventsFrom({ main: from, sub: 0 }, NEAR_PAGE);
+    // So many revisions fit into one read only if their numbers have gaps.
+    const isDistant = history.currentRevision - from > NEAR_PAGE.events;
+    const page = history.eventsFrom({ main: from, sub: 0 }, isDistant ? PAGE : NEAR_PAGE);
     near.budget.spend(unitsOf(page));
     if (page.next.main > history.currentRevision) {
       yield* this.#pass(near, from, ready, page);

@@ -3,35 +3,52 @@ import type { Clock } from '../../base/platform/time/clock.js';
 /** Work that can pause at each `yield` and continue in a later turn of the event loop. */
 export type Steps<Result = void> = Generator<void, Result, void>;
 
+/** Work also ends after this many ms, because units take ten times as long before V8 compiles them. */
+const TURN_MILLIS = 2;
+/** The clock is read after this many units. */
+const UNITS_PER_LOOK = 128;
+
 /**
  * Limits the work in one turn of the event loop. One unit is about the work of finding or sending
  * one event, which takes one or two microseconds.
  */
 export class TurnBudget {
-  readonly #clock: Pick<Clock, 'defer'>;
+  readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   readonly #units: number;
   #left: number;
-  #isTouched = false;
+  /** The value of `#left` at which the clock is read next. */
+  #nextLook = 0;
+  #endMillis: number | undefined;
 
-  constructor(clock: Pick<Clock, 'defer'>, units: number) {
+  constructor(clock: Pick<Clock, 'defer' | 'monotonicMillis'>, units: number) {
     this.#clock = clock;
     this.#units = units;
     this.#left = units;
+    this.#nextLook = units - UNITS_PER_LOOK;
   }
 
   /** Records work done. Returns true if the remaining work must wait for another turn. */
   spend(units: number): boolean {
     this.#left -= units;
-    if (!this.#isTouched) {
-      this.#isTouched = true;
-      this.#clock.defer(() => this.renew());
-    }
+    if (this.#left <= this.#nextLook) this.#look();
     return this.#left <= 0;
+  }
+
+  #look(): void {
+    const now = this.#clock.monotonicMillis();
+    if (this.#endMillis === undefined) {
+      // Small amounts add up over several turns, so that a single event schedules nothing.
+      this.#clock.defer(() => this.renew());
+      this.#endMillis = now + TURN_MILLIS;
+    }
+    if (now >= this.#endMillis) this.#left = 0;
+    this.#nextLook = this.#left - UNITS_PER_LOOK;
   }
 
   /** Called when a new turn begins. */
   renew(): void {
     this.#left = this.#units;
-    this.#isTouched = false;
+    this.#nextLook = this.#units - UNITS_PER_LOOK;
+    this.#endMillis = undefined;
   }
 }

@@ -42,7 +42,7 @@ const silentWatchMetrics: WatchMetrics = {
 
 export interface WatchHubOptions {
   readonly history: MvccHistory;
-  readonly clock: Pick<Clock, 'defer'>;
+  readonly clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   /** Maximum number of revisions in one catch-up response. Default: {@link CATCH_UP_REVISIONS}. */
   readonly catchUpRevisions?: number;
   readonly metrics?: WatchMetrics | undefined;
@@ -62,7 +62,7 @@ interface WaitingChange {
  */
 export class WatchHub implements StreamRegistry {
   readonly #history: MvccHistory;
-  readonly #clock: Pick<Clock, 'defer'>;
+  readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   readonly #metrics: WatchMetrics;
   readonly #synced = new WatcherGroup();
   readonly #catchUp: CatchUp;

@@ -103,7 +103,8 @@ class KeepAliveStream {
   readonly #stream: ServerStream;
   readonly #account: ClientAccount;
   readonly #queue: Buffer[] = [];
-  readonly #abort = new AbortController();
+  #abort: AbortController | undefined;
+  #isClosed = false;
   #working = false;
   #halfClosed = false;
 
@@ -138,8 +139,16 @@ class KeepAliveStream {
       for (const { length } of this.#queue.splice(0)) {
         this.#account.holdBuffered(-QUEUED_BYTES - length);
       }
-      this.#abort.abort();
+      this.#isClosed = true;
+      this.#abort?.abort();
     });
+  }
+
+  /** Created on first use: many streams renew only once, which costs less than aborting a signal. */
+  get #signal(): AbortSignal {
+    this.#abort ??= new AbortController();
+    if (this.#isClosed) this.#abort.abort();
+    return this.#abort.signal;
   }
 
   #work(): void {
@@ -156,10 +165,10 @@ class KeepAliveStream {
         const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
         // Avoid the `await` if possible, so that the responses to many requests are sent together.
         const response = this.#renewNow(ID) ?? (await this.#renew(ID));
-        if (this.#abort.signal.aborted) return;
+        if (this.#isClosed) return;
         const bytes = LeaseKeepAliveResponse.encode(response).finish();
         // If the client does not read, wait here; further requests fill the bounded queue.
-        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#abort.signal);
+        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#signal);
       }
       if (this.#halfClosed) this.#stream.end();
     } finally {
@@ -185,7 +194,7 @@ class KeepAliveStream {
       this.#member.authorizer.requireLeaseWrite(caller, ID);
     }
     try {
-      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#abort.signal) };
+      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#signal) };
     } catch (error) {
       // etcd answers with TTL 0 for an unknown lease, not with an error.
       if (isEtcdError(error, 'LeaseNotFound')) return { header, ID, TTL: 0 };

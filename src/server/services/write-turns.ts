@@ -13,6 +13,15 @@ const WRITE_BYTES = 4096;
 export const WINDOW_BYTES: number = WINDOW_WRITES * WRITE_BYTES;
 /** A single writer has a window that is this many times as large. */
 export const SOLE_WRITER_FACTOR = 4;
+/**
+ * The share of the window that remains while a modest client writes beside a flood. Its write waits
+ * for the batch before it and travels in the next one, so those batches must be short.
+ */
+export const MODEST_WRITER_FACTOR: number = 1 / 16;
+/** For how long the window stays that narrow after a write of a modest client, in ms. */
+export const MODEST_MILLIS = 1000;
+/** Meanwhile a write that fills that window is followed by a rest of at most this many ms. */
+const MAX_REST_MILLIS = 50;
 /** For how long the window stays narrow after two clients have written, in ms. */
 const CONTENDED_MILLIS = 10_000;
 /** A small write does not queue if its client has at most this many requests in progress. */
@@ -22,7 +31,7 @@ const WRITE_MILLIS = 0.01;
 
 /** The member whose log the writes go through; see `LocalMember`. */
 export interface WritingMember {
-  readonly clock: Pick<Clock, 'monotonicMillis'>;
+  readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   /** Number of proposals that were not applied yet. */
   readonly pendingRequests: number;
   readonly requestTimeoutMillis: number;
@@ -55,6 +64,9 @@ export class WriteTurns {
   /** Whether two clients have written since {@link #advance} last ran. */
   #isContended = false;
   #contendedUntil = Number.NEGATIVE_INFINITY;
+  #modestUntil = Number.NEGATIVE_INFINITY;
+  /** When each client last had to wait for its turn. */
+  readonly #waitedMillis = new WeakMap<ClientAccount, number>();
 
   constructor(member: WritingMember) {
     this.#member = member;
@@ -69,6 +81,7 @@ export class WriteTurns {
       if (!isModest || this.#member.pendingRequests >= 2 * SOLE_WRITER_FACTOR * WINDOW_WRITES) {
         return false;
       }
+      this.#noteModest(account);
     }
     this.#noteWriter(account);
     account.busyMillis += WRITE_MILLIS;
@@ -92,6 +105,7 @@ export class WriteTurns {
       const scope = new AsyncResource('Write');
       this.#waiting.push(account, { account, bytes, lateMillis, propose, scope, resolve, reject });
       this.#advance(now);
+      if (this.#waiting.size > 0) this.#waitedMillis.set(account, now);
     }) as Promise<T>;
   }
 
@@ -99,6 +113,13 @@ export class WriteTurns {
     if (this.#lastWriter === account) return;
     this.#isContended ||= this.#lastWriter?.isGone === false;
     this.#lastWriter = account;
+  }
+
+  /** A flooding client has few requests in progress, too, right after a batch of responses. */
+  #noteModest(account: ClientAccount): void {
+    const now = this.#member.clock.monotonicMillis();
+    const waited = this.#waitedMillis.get(account) ?? Number.NEGATIVE_INFINITY;
+    if (now - waited > CONTENDED_MILLIS) this.#modestUntil = now + MODEST_MILLIS;
   }
 
   #isWithin(windows: number): boolean {
@@ -111,7 +132,8 @@ export class WriteTurns {
   #advance(now: number): void {
     if (this.#isContended) this.#contendedUntil = now + CONTENDED_MILLIS;
     this.#isContended = false;
-    const windows = now < this.#contendedUntil ? 1 : SOLE_WRITER_FACTOR;
+    const usual = now < this.#contendedUntil ? 1 : SOLE_WRITER_FACTOR;
+    const windows = now < this.#modestUntil ? MODEST_WRITER_FACTOR : usual;
     // Only the end of a running write calls this method again, so one must always be running.
     while (this.#running === 0 || this.#isWithin(windows)) {
       const write = this.#waiting.shift();
@@ -122,23 +144,51 @@ export class WriteTurns {
         write.account.refusals++;
         write.reject(etcdError('RequestTooManyRequests'));
       } else {
-        this.#start(write);
+        this.#start(write, now);
       }
     }
   }
 
-  #start({ account, bytes, propose, scope, resolve, reject }: WaitingWrite): void {
+  #start(write: WaitingWrite, now: number): void {
+    const { account, bytes, propose, scope, resolve, reject } = write;
     const cost = 1 + bytes / WRITE_BYTES;
     this.#waiting.charge(cost);
     account.busyMillis += cost * WRITE_MILLIS;
     this.#running++;
     this.#runningBytes += bytes;
-    void new Promise((settle) => settle(scope.runInAsyncScope(propose)))
-      .then(resolve, reject)
-      .then(() => {
-        this.#running--;
-        this.#runningBytes -= bytes;
-        if (this.#waiting.size > 0) this.#advance(this.#member.clock.monotonicMillis());
-      });
+    try {
+      scope.runInAsyncScope(propose).then(
+        (result) => {
+          resolve(result);
+          this.#end(bytes, now);
+        },
+        (error: unknown) => {
+          reject(error);
+          this.#end(bytes, now);
+        },
+      );
+    } catch (error) {
+      this.#running--;
+      this.#runningBytes -= bytes;
+      reject(error);
+    }
+  }
+
+  #end(bytes: number, startedMillis: number): void {
+    const { clock } = this.#member;
+    const now = clock.monotonicMillis();
+    if (now >= this.#modestUntil || bytes < MODEST_WRITER_FACTOR * WINDOW_BYTES) {
+      this.#release(bytes, now);
+      return;
+    }
+    // The disk cannot put a small write before large ones, so leave it free for half of the time.
+    const restMillis = Math.min(now - startedMillis, MAX_REST_MILLIS);
+    clock.setTimer(restMillis, () => this.#release(bytes, clock.monotonicMillis()));
+  }
+
+  #release(bytes: number, now: number): void {
+    this.#running--;
+    this.#runningBytes -= bytes;
+    if (this.#waiting.size > 0) this.#advance(now);
   }
 }

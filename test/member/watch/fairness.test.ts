@@ -27,7 +27,10 @@ class RegularHistory implements MvccHistory {
     this.currentRevision = changes * step;
     this.#step = step;
     this.#keyValue = Buffer.alloc(bytes);
-    const clock = { defer: (callback: () => void) => void this.#deferred.push(callback) };
+    const clock = {
+      monotonicMillis: () => 0,
+      defer: (callback: () => void) => void this.#deferred.push(callback),
+    };
     this.hub = new WatchHub({ history: this, clock });
   }
 

@@ -36,7 +36,10 @@ class CountingHub {
         return page;
       },
     };
-    const clock = { defer: (callback: () => void) => void this.#deferred.push(callback) };
+    const clock = {
+      monotonicMillis: () => 0,
+      defer: (callback: () => void) => void this.#deferred.push(callback),
+    };
     const watchers: Gauge = {
       set: () => {},
       inc: () => void this.watchers++,

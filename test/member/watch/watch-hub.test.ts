@@ -54,7 +54,7 @@ class HubFixture {
     this.store = store;
     this.hub = new WatchHub({
       history: store,
-      clock: { defer: (callback) => this.#deferred.push(callback) },
+      clock: { monotonicMillis: () => 0, defer: (callback) => this.#deferred.push(callback) },
       catchUpRevisions: 3,
     });
     this.stream = this.hub.newStream(() => {});

@@ -4,6 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { ClientAccount } from '../../../src/protocol/grpc/clients/client-account.js';
 import {
+  MODEST_MILLIS,
+  MODEST_WRITER_FACTOR,
   SOLE_WRITER_FACTOR,
   WINDOW_BYTES,
   WINDOW_WRITES,
@@ -56,7 +58,10 @@ describe('writes', () => {
     writes.push(log.write(modest, 'modest', 100));
     expect(log.names.at(-1)).toBe('modest');
     await log.apply(log.pendingRequests);
-    expect(log.pendingRequests, 'the window is narrow now').toBe(WINDOW_WRITES);
+    expect(log.pendingRequests, 'while it writes').toBe(MODEST_WRITER_FACTOR * WINDOW_WRITES);
+    await log.clock.advance(MODEST_MILLIS);
+    await log.apply(log.pendingRequests);
+    expect(log.pendingRequests, 'soon after it wrote').toBe(WINDOW_WRITES);
     while (log.pendingRequests > 0) await log.apply(500);
     await Promise.all(writes);
     expect(log.names.filter((name) => name !== 'modest')).toEqual(names);
@@ -69,6 +74,32 @@ describe('writes', () => {
     for (let i = 0; i < 10_000; i++) void log.write(flood, 'flood', 100);
     // One write beyond the window tells when the others have ended.
     expect(log.pendingRequests).toBe(WINDOW_WRITES + 1);
+  });
+
+  it('of a flood do not count as modest between two of its batches', async () => {
+    const log = new HandLog();
+    const [first, second] = accountsOf();
+    for (let i = 0; i < 4200; i++) void log.write(first, 'first', 100);
+    for (let i = 0; i < 9000; i++) void log.write(second, 'second', 100);
+    // The first writes of the second client looked modest.
+    await log.clock.advance(MODEST_MILLIS);
+    while (first.openRequests > 0) await log.apply(500);
+    void log.write(first, 'first', 100);
+    await log.apply(log.pendingRequests);
+    expect(log.pendingRequests).toBe(WINDOW_WRITES);
+  });
+
+  it('that are large leave the disk free for half of the time while a modest client writes', async () => {
+    const log = new HandLog();
+    const [large, modest] = accountsOf();
+    for (let i = 0; i < 20; i++) void log.write(large, 'large', MIB);
+    void log.write(modest, 'modest', 100);
+    await log.clock.advance(20);
+    await log.apply(log.pendingRequests);
+    await log.clock.advance(19);
+    expect(log.pendingRequests).toBe(0);
+    await log.clock.advance(1);
+    expect(log.pendingRequests).toBe(1);
   });
 
   it('of two busy clients get equal bytes of the log', async () => {

@@ -75,12 +75,13 @@ export class LongReads {
     const account = accountOf(context);
     for (let isAlone = false; ; ) {
       const share = await this.#memory.begin(account, context.signal, isAlone);
+      // The first step needs a turn, too, because many reads may get their memory at once.
+      const end = await this.turns.stretch(account);
       const reader = this.#store().pin();
       try {
-        const response = await read(
-          reader,
-          new Pace(this.#clock, this.turns, context, reader, share),
-        );
+        context.signal.throwIfAborted();
+        const pace = new Pace(this.#clock, this.turns, context, reader, { share, end });
+        const response = await read(reader, pace);
         share.finish();
         return new LargeMessage(response.take(), response.length, () => share.release());
       } catch (error) {
@@ -105,9 +106,10 @@ export class LongReads {
     read: (reader: PinnedReader, pace: ReadPace) => Promise<T>,
   ): Promise<T> {
     for (;;) {
+      const end = await this.turns.stretch(accountOf(context));
       const reader = this.#store().pin();
       try {
-        return await read(reader, new Pace(this.#clock, this.turns, context, reader));
+        return await read(reader, new Pace(this.#clock, this.turns, context, reader, { end }));
       } catch (error) {
         if (error !== BEGIN_AGAIN) throw error;
       } finally {
@@ -124,22 +126,23 @@ class Pace implements ReadPace {
   readonly #reader: PinnedReader;
   readonly #share: ResponseShare | undefined;
   /** Monotonic time at which the read must pause. */
-  #end = 0;
+  #end: number;
   #portions = 0;
 
-  /** @param share memory reserved for the result; absent if the result is small */
+  /** `share` is the memory reserved for the result; absent if the result is small. */
   constructor(
     clock: Clock,
     turns: ReadTurns,
     context: CallContext,
     reader: PinnedReader,
-    share?: ResponseShare,
+    { share, end }: { readonly share?: ResponseShare; readonly end: number },
   ) {
     this.#clock = clock;
     this.#turns = turns;
     this.#context = context;
     this.#reader = reader;
     this.#share = share;
+    this.#end = end;
   }
 
   pause(heldBytes: number): Promise<void> | undefined {

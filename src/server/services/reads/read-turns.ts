@@ -64,7 +64,11 @@ export class ReadTurns {
     const cost = keys + bytes / BYTES_PER_KEY;
     account.busyMillis += cost * (TURN_MILLIS / TURN_KEYS);
     this.#keys += cost;
-    if (this.#keys < TURN_KEYS || this.#isOver) return;
+    if (this.#keys >= TURN_KEYS) this.#endTurn();
+  }
+
+  #endTurn(): void {
+    if (this.#isOver) return;
     this.#isOver = true;
     this.#clock.defer(() => this.#renew());
   }
@@ -92,6 +96,7 @@ export class ReadTurns {
   #renew(): void {
     this.#keys = 0;
     this.#isOver = false;
+    const end = this.#clock.monotonicMillis() + TURN_MILLIS;
     while (!this.#isOver) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
@@ -99,6 +104,8 @@ export class ReadTurns {
       next();
       // A read that failed has reported no cost.
       this.#waiting.charge(Math.max(this.#keys - before, 1));
+      // Rows from the file, and code that is not compiled yet, take longer than estimated.
+      if (this.#clock.monotonicMillis() >= end) this.#endTurn();
     }
   }
 }

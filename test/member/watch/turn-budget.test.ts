@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { TurnBudget } from '../../../src/member/watch/turn-budget.js';
+
+/** Returns how many units of work fit into each of two turns. */
+function unitsInTurns(millisPerUnit: number): number[] {
+  let now = 0;
+  const deferred: (() => void)[] = [];
+  const budget = new TurnBudget(
+    { monotonicMillis: () => now, defer: (callback) => void deferred.push(callback) },
+    4096,
+  );
+  return [1, 2].map(() => {
+    let units = 1;
+    for (; !budget.spend(1); units++) now += millisPerUnit;
+    for (const callback of deferred.splice(0)) callback();
+    return units;
+  });
+}
+
+it('ends a turn when its units are used up, or earlier if they are slow', () => {
+  expect(unitsInTurns(0.0001)).toEqual([4096, 4096]);
+  expect(unitsInTurns(0.02)).toEqual([256, 256]);
+});
