@@ -7,37 +7,29 @@ const TABLE_COUNT = 16;
 /** For inputs of at least this length, it is faster to create a DataView and read 32-bit words. */
 const WORDS_FROM_BYTES = 1024;
 /** For inputs of at least this length, the native implementation is faster. */
-const NATIVE_FROM_BYTES = 512;
-/** The same without `subarray`, which costs as much as the native call. */
-const NATIVE_WITHOUT_SUBARRAY_FROM_BYTES = 192;
+const NATIVE_FROM_BYTES = 384;
 
 /**
  * Table 0 advances the CRC by one byte. Table k advances it by one byte followed by k zero bytes.
+ * They share one array, so that V8 checks only one array in a loop.
  */
-function buildTables(): Int32Array[] {
-  const tables = Array.from({ length: TABLE_COUNT }, () => new Int32Array(TABLE_SIZE));
-  const first = tables[0] ?? new Int32Array(TABLE_SIZE);
+function buildTables(): Int32Array {
+  const tables = new Int32Array(TABLE_COUNT * TABLE_SIZE);
   for (let byte = 0; byte < TABLE_SIZE; byte++) {
     let value = byte;
     for (let bit = 0; bit < 8; bit++) {
       value = value & 1 ? (value >>> 1) ^ POLYNOMIAL : value >>> 1;
     }
-    first[byte] = value;
+    tables[byte] = value;
   }
-  for (let k = 1; k < TABLE_COUNT; k++) {
-    const previous = tables[k - 1] ?? first;
-    const table = tables[k] ?? first;
-    for (let byte = 0; byte < TABLE_SIZE; byte++) {
-      const value = previous[byte] ?? 0;
-      table[byte] = (value >>> 8) ^ (first[value & 0xff] ?? 0);
-    }
+  for (let at = TABLE_SIZE; at < tables.length; at++) {
+    const value = tables[at - TABLE_SIZE] as number;
+    tables[at] = (value >>> 8) ^ (tables[value & 0xff] as number);
   }
   return tables;
 }
 
-type FourTables = [Int32Array, Int32Array, Int32Array, Int32Array];
-const TABLES = buildTables() as [...FourTables, ...FourTables, ...FourTables, ...FourTables];
-const [T0, T1, T2, T3, T4, T5, T6, T7, T8, T9, T10, T11, T12, T13, T14, T15] = TABLES;
+const TABLES = buildTables();
 
 /** A function with the same results as {@link crc32c}. */
 export type Crc32c = (bytes: Uint8Array, seed: number) => number;
@@ -70,13 +62,13 @@ export function crc32cRange(
   view?: DataView,
 ): number {
   const length = end - start;
-  if (length >= NATIVE_WITHOUT_SUBARRAY_FROM_BYTES && native !== undefined) {
+  if (length >= NATIVE_FROM_BYTES && native !== undefined) {
     if (view !== undefined) {
       return native(new Uint8Array(view.buffer, view.byteOffset + start, length), seed >>> 0);
     }
-    if (length === bytes.length) return native(bytes, seed >>> 0);
-    if (length >= NATIVE_FROM_BYTES) return native(bytes.subarray(start, end), seed >>> 0);
+    return native(length === bytes.length ? bytes : bytes.subarray(start, end), seed >>> 0);
   }
+  const tables = TABLES;
   let crc = ~seed;
   let at = start;
   if (view !== undefined || end - start >= WORDS_FROM_BYTES) {
@@ -90,17 +82,27 @@ export function crc32cRange(
       ((bytes[at + 2] as number) << 16) |
       ((bytes[at + 3] as number) << 24);
     crc =
-      (T7[crc & 0xff] as number) ^
-      (T6[(crc >>> 8) & 0xff] as number) ^
-      (T5[(crc >>> 16) & 0xff] as number) ^
-      (T4[crc >>> 24] as number) ^
-      (T3[bytes[at + 4] as number] as number) ^
-      (T2[bytes[at + 5] as number] as number) ^
-      (T1[bytes[at + 6] as number] as number) ^
-      (T0[bytes[at + 7] as number] as number);
+      (tables[0x700 + (crc & 0xff)] as number) ^
+      (tables[0x600 + ((crc >>> 8) & 0xff)] as number) ^
+      (tables[0x500 + ((crc >>> 16) & 0xff)] as number) ^
+      (tables[0x400 + (crc >>> 24)] as number) ^
+      (tables[0x300 + (bytes[at + 4] as number)] as number) ^
+      (tables[0x200 + (bytes[at + 5] as number)] as number) ^
+      (tables[0x100 + (bytes[at + 6] as number)] as number) ^
+      (tables[bytes[at + 7] as number] as number);
   }
   for (; at < end; at++) {
-    crc = (crc >>> 8) ^ (T0[(crc ^ (bytes[at] as number)) & 0xff] as number);
+    crc = (crc >>> 8) ^ (tables[(crc ^ (bytes[at] as number)) & 0xff] as number);
+  }
+  return ~crc >>> 0;
+}
+
+/** Like {@link crc32c} for a short text in which each character stands for one byte. */
+export function crc32cOfText(text: string, seed: number): number {
+  const tables = TABLES;
+  let crc = ~seed;
+  for (let at = 0; at < text.length; at++) {
+    crc = (crc >>> 8) ^ (tables[(crc ^ text.charCodeAt(at)) & 0xff] as number);
   }
   return ~crc >>> 0;
 }
@@ -110,6 +112,7 @@ export function crc32cRange(
  * multiple of 16.
  */
 function ofWords(view: DataView, start: number, end: number, register: number): number {
+  const tables = TABLES;
   let crc = register;
   for (let at = start; at < end; at += 16) {
     const a = view.getInt32(at, true) ^ crc;
@@ -117,22 +120,22 @@ function ofWords(view: DataView, start: number, end: number, register: number): 
     const c = view.getInt32(at + 8, true);
     const d = view.getInt32(at + 12, true);
     crc =
-      (T15[a & 0xff] as number) ^
-      (T14[(a >>> 8) & 0xff] as number) ^
-      (T13[(a >>> 16) & 0xff] as number) ^
-      (T12[a >>> 24] as number) ^
-      (T11[b & 0xff] as number) ^
-      (T10[(b >>> 8) & 0xff] as number) ^
-      (T9[(b >>> 16) & 0xff] as number) ^
-      (T8[b >>> 24] as number) ^
-      (T7[c & 0xff] as number) ^
-      (T6[(c >>> 8) & 0xff] as number) ^
-      (T5[(c >>> 16) & 0xff] as number) ^
-      (T4[c >>> 24] as number) ^
-      (T3[d & 0xff] as number) ^
-      (T2[(d >>> 8) & 0xff] as number) ^
-      (T1[(d >>> 16) & 0xff] as number) ^
-      (T0[d >>> 24] as number);
+      (tables[0xf00 + (a & 0xff)] as number) ^
+      (tables[0xe00 + ((a >>> 8) & 0xff)] as number) ^
+      (tables[0xd00 + ((a >>> 16) & 0xff)] as number) ^
+      (tables[0xc00 + (a >>> 24)] as number) ^
+      (tables[0xb00 + (b & 0xff)] as number) ^
+      (tables[0xa00 + ((b >>> 8) & 0xff)] as number) ^
+      (tables[0x900 + ((b >>> 16) & 0xff)] as number) ^
+      (tables[0x800 + (b >>> 24)] as number) ^
+      (tables[0x700 + (c & 0xff)] as number) ^
+      (tables[0x600 + ((c >>> 8) & 0xff)] as number) ^
+      (tables[0x500 + ((c >>> 16) & 0xff)] as number) ^
+      (tables[0x400 + (c >>> 24)] as number) ^
+      (tables[0x300 + (d & 0xff)] as number) ^
+      (tables[0x200 + ((d >>> 8) & 0xff)] as number) ^
+      (tables[0x100 + ((d >>> 16) & 0xff)] as number) ^
+      (tables[d >>> 24] as number);
   }
   return crc;
 }

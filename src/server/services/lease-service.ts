@@ -127,9 +127,12 @@ class KeepAliveStream {
         this.#stream.end(new Error('etcdkit: too many keep-alive requests are queued'));
         return;
       }
+      if (!this.#working) {
+        this.#work(asBuffer(message));
+        return;
+      }
       this.#queue.push(asBuffer(message));
       this.#account.holdBuffered(QUEUED_BYTES + message.length);
-      this.#work();
     });
     this.#stream.onHalfClose(() => {
       this.#halfClosed = true;
@@ -151,17 +154,22 @@ class KeepAliveStream {
     return this.#abort.signal;
   }
 
-  #work(): void {
+  /** @param first a request that did not have to wait in the queue */
+  #work(first?: Buffer): void {
     if (this.#working) return;
     this.#working = true;
-    this.#drain().catch((error: unknown) => this.#stream.end(error));
+    this.#drain(first).catch((error: unknown) => this.#stream.end(error));
   }
 
-  async #drain(): Promise<void> {
-    const queue = this.#queue;
+  #take(): Buffer | undefined {
+    const message = this.#queue.shift();
+    if (message !== undefined) this.#account.holdBuffered(-QUEUED_BYTES - message.length);
+    return message;
+  }
+
+  async #drain(first: Buffer | undefined): Promise<void> {
     try {
-      for (let message = queue.shift(); message !== undefined; message = queue.shift()) {
-        this.#account.holdBuffered(-QUEUED_BYTES - message.length);
+      for (let message = first; message !== undefined; message = this.#take()) {
         const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
         // Avoid the `await` if possible, so that the responses to many requests are sent together.
         const response = this.#renewNow(ID) ?? (await this.#renew(ID));

@@ -1,3 +1,4 @@
+import { copyOf } from '../../base/bytes.js';
 import {
   boundsOf,
   decodeLeafNode,
@@ -90,7 +91,8 @@ export class LeafCursor {
 
   /** Continues on a copy of the page. */
   detach(): void {
-    this.page = { ...this.page, bytes: Buffer.from(this.page.bytes) };
+    const { file, number, bytes } = this.page;
+    this.page = { file, number, bytes: copyOf(bytes, 0, bytes.length) };
   }
 
   /** Returns the number of the rows whose keys are below `key`. Moves the cursor. */

@@ -1,4 +1,4 @@
-import { dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
+import { BufferView, dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
 import type { Bucket, Row, RowVisitor } from './backend.js';
 import type { LeafCursor } from './lmdb-leaf.js';
 import { type LmdbFileError, type LmdbTree, lmdbError, unusedBytesOf } from './lmdb-page.js';
@@ -59,6 +59,7 @@ export class LmdbRowPages {
       // Copy the page, because this reader and other readers of the same commit reuse its memory.
       if (first < leaf.rows) leaf.detach();
       const view = dataViewOf(leaf.page.bytes);
+      const { buffer, byteOffset } = view;
       for (let row = first; row < leaf.rows; row++) {
         leaf.moveTo(row);
         const large = this.#verified(bucket, leaf, view);
@@ -68,7 +69,12 @@ export class LmdbRowPages {
         const valueAt = keyAt + leaf.valueAt - leaf.keyAt;
         const valueEnd = (large?.length ?? leaf.end) - checksumBytes;
         seen.add(checksumAt(source, valueEnd));
-        yield [source.subarray(keyAt, valueAt), source.subarray(valueAt, valueEnd)];
+        yield large === undefined
+          ? [
+              new BufferView(buffer, byteOffset + keyAt, valueAt - keyAt),
+              new BufferView(buffer, byteOffset + valueAt, valueEnd - valueAt),
+            ]
+          : [large.subarray(keyAt, valueAt), large.subarray(valueAt, valueEnd)];
       }
       if (leaf.isLast) lastKey = keyText(leaf.key());
     }

@@ -1,5 +1,5 @@
 import type { Database, Transaction } from 'lmdb';
-import { BufferView, dataViewOf, EMPTY_BYTES, type KeyText } from '../../base/bytes.js';
+import { BufferView, dataViewOf, EMPTY_BYTES, type KeyText, writeBytes } from '../../base/bytes.js';
 import { crc32cRange } from '../../base/crc32c.js';
 import { errorMessage } from '../../base/errors.js';
 import {
@@ -25,7 +25,7 @@ export type LmdbTable = Database<Buffer, KeyText | Uint8Array> & {
 export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 
 /** Shorter values are verified in lmdb-js's buffer, longer ones in their copy; each is faster. */
-const LONG_VALUE_BYTES = 192;
+const LONG_VALUE_BYTES = 384;
 
 export interface LmdbViewParts {
   readonly path: string;
@@ -56,11 +56,13 @@ export class LmdbView implements BackendSnapshot {
     if (stored === undefined) return this.#confirmAbsence(bucket, key);
     if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
     const length = Math.max(0, stored.length - CHECKSUM_BYTES);
-    const value = copyBytes(stored, length);
+    const view = sharedView(stored);
+    const value = Buffer.allocUnsafe(length);
+    writeBytes(value, 0, new BufferView(memoryOfShared, offsetOfShared, length));
     const seed = keyChecksum(bucket, key);
     const checksum =
       length < LONG_VALUE_BYTES
-        ? crc32cRange(stored, 0, length, seed, sharedView(stored))
+        ? crc32cRange(stored, 0, length, seed, view)
         : crc32cRange(value, 0, length, seed);
     if ((checksum | 0) === checksumAt(stored, length)) return value;
     throw this.#damaged(wrongChecksum(bucket, key, value));
@@ -146,11 +148,16 @@ export class LmdbView implements BackendSnapshot {
 
 let shared: Uint8Array = EMPTY_BYTES;
 let viewOfShared = dataViewOf(EMPTY_BYTES);
+/** Reading these properties of `shared` for every row would be slow. */
+let memoryOfShared = EMPTY_BYTES.buffer;
+let offsetOfShared = 0;
 
 /** Returns a view of the buffer that lmdb-js reuses for all short values. */
 function sharedView(bytes: Uint8Array): DataView {
   if (bytes !== shared) {
     shared = bytes;
+    memoryOfShared = bytes.buffer;
+    offsetOfShared = bytes.byteOffset;
     viewOfShared = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
   return viewOfShared;

@@ -1,6 +1,6 @@
-import { dataViewOf, type KeyText, writeBytes, writeKeyText } from '../../base/bytes.js';
-import { crc32c, crc32cRange } from '../../base/crc32c.js';
-import { type Bucket, MAX_KEY_BYTES, mapBuckets } from './backend.js';
+import { type KeyText, writeBytes } from '../../base/bytes.js';
+import { crc32c, crc32cOfText, crc32cRange } from '../../base/crc32c.js';
+import { type Bucket, mapBuckets } from './backend.js';
 
 /*
  * In format 2, every stored value is followed by its row's checksum: the CRC-32C of the bucket's
@@ -14,8 +14,6 @@ const ROOM_FROM_BYTES = 8 * 1024;
 
 /** For each bucket and length of a key, the CRC of the bytes that precede the key. */
 const SEEDS = mapBuckets((): number[] => []);
-const keyScratch = Buffer.alloc(MAX_KEY_BYTES);
-const keyScratchView = dataViewOf(keyScratch);
 /** The values from {@link allocateValue} that are followed by unused bytes. */
 const withRoom = new WeakSet<Buffer>();
 
@@ -34,7 +32,7 @@ export function seedOf(bucket: Bucket, keyLength: number): number {
 export function keyChecksum(bucket: Bucket, key: Uint8Array | KeyText): number {
   const seed = seedOf(bucket, key.length);
   if (typeof key !== 'string') return crc32c(key, seed);
-  return crc32cRange(keyScratch, 0, writeKeyText(keyScratch, key, 0), seed, keyScratchView);
+  return crc32cOfText(key, seed);
 }
 
 /** Returns the checksum that is stored at `at`, as a signed number. */

@@ -5,13 +5,13 @@ import type { PartDigest } from './lmdb-feeder.js';
 import { Digest } from './row-checksum.js';
 
 /** Time between two steps, in ms. */
-export const SCRUB_STEP_MILLIS = 100;
-/** Bytes that one step reads, which takes less than a millisecond if they are in memory. */
+export const SCRUB_STEP_MILLIS = 400;
+/** Bytes that one step reads, which takes one or two milliseconds if they are in memory. */
 const STEP_BYTES = 256 * 1024;
 /** A row counts as at least this many bytes, because short rows cost more per byte. */
 const LEAST_ROW_BYTES = 256;
 /** After a pass, the scrub rests this many times as long as the pass took. */
-const REST_FACTOR = 9;
+const REST_FACTOR = 3;
 /** The shortest rest, which also precedes the first pass, in ms. */
 export const SCRUB_REST_MILLIS = 10_000;
 

@@ -14,7 +14,7 @@ import {
   type LmdbBackendOptions,
 } from '../../../src/storage/backend/lmdb.js';
 import { allocateValue } from '../../../src/storage/backend/row-checksum.js';
-import { SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
+import { SCRUB_REST_MILLIS, SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { scanLeaves } from '../../../src/tools/offline/database/scan-keys.js';
 import { verifyFile } from '../../../src/tools/offline/database/verify-file.js';
@@ -247,7 +247,7 @@ describe('the scrub', () => {
   it('passes a sound file that changes meanwhile, in several steps', async () => {
     const { backend, step, passes, failures } = await scrubbed();
     const random = seededRandom(2);
-    for (let rest = 1; rest < 100; rest++) await step();
+    for (let rest = 1; rest < SCRUB_REST_MILLIS / SCRUB_STEP_MILLIS; rest++) await step();
     let steps = 0;
     for (; passes() === 0 && failures.length === 0; steps++) {
       await step();

@@ -26,8 +26,8 @@ export function tuneRuntime(): void {
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // V8's compiler takes as much CPU time in the first minute as the requests of a moderate load. A
-  // smaller inlining budget than the default of 920 halves that.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=600');
+  // A request passes through many small functions. Doubling V8's default inlining budget saves
+  // about 5 % of the CPU time of a write.
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
   sizeHeapByLoad();
 }
