@@ -4,17 +4,21 @@ import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import { createCertificate, enableAuth } from './access.js';
 import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
+import { replayFigures, steadyFigures } from './cluster-traffic-bench.js';
 import { CommandBench } from './command-bench.js';
 import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
 import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
+import { goClientFigures } from './go-client-bench.js';
+import { largeFigures } from './large-bench.js';
 import type { LoadResult } from './load/job.js';
 import { runLoad } from './load-process.js';
 import { OfflineBench } from './offline-bench.js';
 import type { BenchOptions, ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
 import { type Figure, plainFigure, rateFigure } from './results.js';
+import { MEBIBYTE } from './rounds.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
 import type { ToolName } from './tool-process.js';
 import { verifySemantics } from './verify.js';
@@ -29,7 +33,6 @@ import {
   WORKLOAD_GROUPS,
 } from './workloads.js';
 
-const MEBIBYTE = 2 ** 20;
 /** Pause before each run, so that background work of the previous run does not affect it. */
 const PAUSE_MILLIS = 500;
 const MEMORY_TARGET = { most: 0.7 };
@@ -41,6 +44,8 @@ export interface BenchPrograms {
   readonly loadProgram: string;
   /** Our server, as a script for Node.js. */
   readonly ourProgram: string;
+  /** The server of `bare-server.ts`, as a script for Node.js. */
+  readonly bareProgram: string;
   /** The directory with our etcdctl, etcdutl and etcdkit. */
   readonly ourTools: string;
 }
@@ -84,6 +89,9 @@ export class Bench {
       progress,
       create: (kind, label, flags = [], nodeFlags = []) =>
         this.#create(kind, label, { flags, nodeFlags }),
+      createWithTls: (kind, label) => this.#create(kind, label, this.#certificate()),
+      createJoining: (kind, joins, flags) => this.#create(kind, 'joining', { flags, joins }),
+      createBare: (flags) => this.#create('ours', 'bare', { flags, isBare: true }),
       end: (server) => this.#end(server),
       tool: (kind, name) => this.#tool(kind, name),
       load: (server, load) => this.#load(server, load),
@@ -107,17 +115,28 @@ export class Bench {
 
   async run(): Promise<Figure[]> {
     const figures: Figure[] = [];
+    const { only, benchmark } = this.#options;
+    if (only.includes('apiserver')) {
+      const { apiserverFigures } = await import('./apiserver-bench.js');
+      figures.push(...(await apiserverFigures(this.#parts)));
+    }
+    if (only.includes('go-client') && benchmark !== undefined) {
+      figures.push(...(await goClientFigures(this.#parts, benchmark)));
+    }
+    if (only.includes('replay')) figures.push(...(await replayFigures(this.#parts)));
     for (const group of this.#groups()) figures.push(...(await this.#rates(group)));
     figures.push(...(await this.#flags.run()));
-    if (this.#options.only.includes('fair')) figures.push(...(await this.#fairness.run()));
-    if (this.#options.only.includes('cluster')) figures.push(...(await this.#clusterRates.run()));
-    if (this.#options.only.includes('million')) figures.push(...(await this.#memoryAndRestart()));
-    if (this.#options.only.some((name) => name === 'files' || name === 'snapshot'))
+    if (only.includes('fair')) figures.push(...(await this.#fairness.run()));
+    if (only.includes('cluster')) figures.push(...(await this.#clusterRates.run()));
+    if (only.includes('million')) figures.push(...(await this.#memoryAndRestart()));
+    if (only.some((name) => name === 'files' || name === 'snapshot'))
       figures.push(...(await this.#files.run()));
-    if (this.#options.only.includes('backup')) figures.push(...(await this.#backups.run()));
-    if (this.#options.only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
-    if (this.#options.only.includes('offline')) figures.push(...(await this.#offline.run()));
-    if (this.#options.only.includes('command')) figures.push(...(await this.#commands.run()));
+    if (only.includes('backup')) figures.push(...(await this.#backups.run()));
+    if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
+    if (only.includes('offline')) figures.push(...(await this.#offline.run()));
+    if (only.includes('command')) figures.push(...(await this.#commands.run()));
+    if (only.includes('large')) figures.push(...(await largeFigures(this.#parts)));
+    if (only.includes('steady')) figures.push(...(await steadyFigures(this.#parts)));
     return figures;
   }
 
@@ -285,13 +304,15 @@ export class Bench {
   async #create(
     kind: ServerKind,
     label: string,
-    { flags = [], nodeFlags = [], tls }: ServerSettings = {},
+    { flags = [], nodeFlags = [], tls, joins, isBare }: ServerSettings = {},
   ): Promise<ServerProcess> {
     const directory = join(this.#directory, `${kind}-${label}`);
     mkdirSync(directory);
-    const { command, args } = this.#program(kind, label);
-    const program = { command, args: [...(kind === 'ours' ? nodeFlags : []), ...args, ...flags] };
-    const server = await ServerProcess.create({ program, directory, tls });
+    const bare = { command: process.execPath, args: [this.#programs.bareProgram] };
+    const { command, args } = isBare === true ? bare : this.#program(kind, label);
+    const program = { command, args: [...(kind === 'ours' ? nodeFlags : []), ...args] };
+    const plan = { program, flags, directory, tls };
+    const server = await (joins?.createJoining(plan) ?? ServerProcess.create(plan));
     this.#servers.add(server);
     return server;
   }
@@ -340,6 +361,8 @@ interface ServerSettings {
   readonly flags?: readonly string[];
   readonly nodeFlags?: readonly string[];
   readonly tls?: PairFiles;
+  readonly joins?: ServerProcess;
+  readonly isBare?: boolean;
 }
 
 interface ManyKeys {

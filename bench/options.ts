@@ -18,6 +18,10 @@ export interface BenchOptions {
   /** Where the data directories are created. */
   readonly directory: string;
   readonly etcd: string;
+  /** Path of etcd's `tools/benchmark`; undefined if there is none. */
+  readonly benchmark: string | undefined;
+  /** Size of the values in the workload `large`. */
+  readonly gigabytes: number;
   readonly jsonFile: string | undefined;
   /** Directory for the CPU profiles of our server; undefined disables profiling. */
   readonly profileDirectory: string | undefined;
@@ -30,6 +34,8 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
+                   Default: all but large and steady, apiserver only with Kubernetes in
+                   $ETCDKIT_KUBERNETES_BIN_DIR, and go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
   --runs N         runs per workload and server, of which the median counts (default 3)
@@ -39,6 +45,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
                    (a quarter of them for backup and offline)
   --dir PATH       where the temporary data directories go (default ${tmpdir()})
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
+  --benchmark PATH the program tools/benchmark of etcd's sources, for go-client
+  --gigabytes N    size of the values for large (default 2)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
   --check          exit with 1 if a target is missed
@@ -62,6 +70,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       'many-keys': { type: 'string' },
       dir: { type: 'string', default: tmpdir() },
       etcd: { type: 'string', default: '/usr/bin/etcd' },
+      benchmark: { type: 'string' },
+      gigabytes: { type: 'string', default: '2' },
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
@@ -70,7 +80,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
   });
   if (values.help) return undefined;
   return {
-    only: workloadsOf(values.only),
+    only: workloadsOf(values.only, values.benchmark !== undefined),
     servers: serversOf(values.server, values.profile !== undefined),
     seconds: positive('seconds', values.seconds ?? (values.quick ? '2' : '4')),
     runs: positive('runs', values.runs ?? (values.quick ? '1' : '3')),
@@ -78,17 +88,25 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     manyKeys: powerOfTen('many-keys', values['many-keys'] ?? (values.quick ? '100000' : '1000000')),
     directory: values.dir,
     etcd: values.etcd,
+    benchmark: values.benchmark,
+    gigabytes: positive('gigabytes', values.gigabytes),
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,
   };
 }
 
-function workloadsOf(list: string | undefined): readonly WorkloadName[] {
-  if (list === undefined) return WORKLOAD_NAMES;
+function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly WorkloadName[] {
+  if (list === undefined) {
+    const left: WorkloadName[] = ['large', 'steady'];
+    if (!process.env.ETCDKIT_KUBERNETES_BIN_DIR) left.push('apiserver');
+    if (!hasBenchmark) left.push('go-client');
+    return WORKLOAD_NAMES.filter((name) => !left.includes(name));
+  }
   return list.split(',').map((name) => {
     const found = WORKLOAD_NAMES.find((known) => known === name);
     if (found === undefined) throw new Error(`no workload ${name}: ${WORKLOAD_NAMES.join(', ')}`);
+    if (found === 'go-client' && !hasBenchmark) throw new Error('go-client needs --benchmark');
     return found;
   });
 }

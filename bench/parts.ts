@@ -18,6 +18,16 @@ export interface BenchParts {
     /** Options of Node.js, for our server only. */
     nodeFlags?: readonly string[],
   ) => Promise<ServerProcess>;
+  /** Creates a server whose clients need certificates. */
+  readonly createWithTls: (kind: ServerKind, label: string) => Promise<ServerProcess>;
+  /** Creates a member that joins `first` once it has been added there. */
+  readonly createJoining: (
+    kind: ServerKind,
+    first: ServerProcess,
+    flags: readonly string[],
+  ) => Promise<ServerProcess>;
+  /** Creates the server of `bare-server.ts`. */
+  readonly createBare: (flags: readonly string[]) => Promise<ServerProcess>;
   readonly end: (server: ServerProcess) => Promise<void>;
   readonly tool: (kind: ServerKind, name: ToolName) => ServerProgram;
   readonly load: (server: ServerProcess, load: Load) => Promise<LoadResult>;

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
@@ -8,7 +8,7 @@ import type { ServerAccess } from './load/job.js';
 import { encodeRequestHeaders } from './load/request-headers.js';
 import { requestMaker } from './load/requests.js';
 
-const START_TIMEOUT_MILLIS = 120_000;
+const START_TIMEOUT_MILLIS = 1_800_000;
 const STOP_TIMEOUT_MILLIS = 60_000;
 const ATTEMPT_TIMEOUT_MILLIS = 2_000;
 const POLL_MILLIS = 5;
@@ -40,6 +40,8 @@ export interface Memory {
 export interface MemberPlan {
   readonly name: string;
   readonly program: ServerProgram;
+  /** Flags that override {@link COMMON_FLAGS}. */
+  readonly flags?: readonly string[];
   readonly directory: string;
   /** The certificate that both the client port and its clients use. If absent, TLS is off. */
   readonly tls?: PairFiles | undefined;
@@ -50,7 +52,8 @@ export class ServerProcess {
   readonly #name: string;
   readonly #program: ServerProgram;
   readonly directory: string;
-  readonly #peer: string;
+  readonly #flags: readonly string[];
+  readonly peerUrl: string;
   readonly port: number;
   readonly #tls: PairFiles | undefined;
   /** The token that calls must carry; undefined if authentication is off. */
@@ -63,10 +66,11 @@ export class ServerProcess {
   private constructor(plan: MemberPlan, port: number, peer: string, initialCluster: string) {
     this.#name = plan.name;
     this.#program = plan.program;
+    this.#flags = plan.flags ?? [];
     this.directory = plan.directory;
     this.port = port;
     this.#tls = plan.tls;
-    this.#peer = peer;
+    this.peerUrl = peer;
     this.#initialCluster = initialCluster;
   }
 
@@ -88,6 +92,15 @@ export class ServerProcess {
     );
   }
 
+  /** Prepares a second member for this single server. */
+  async createJoining(plan: Omit<MemberPlan, 'name'>): Promise<ServerProcess> {
+    const [port = 0, peerPort] = await freePorts(2);
+    const peer = `http://127.0.0.1:${peerPort}`;
+    const flags = [...(plan.flags ?? []), '--initial-cluster-state=existing'];
+    const cluster = `${this.#initialCluster},second=${peer}`;
+    return new ServerProcess({ ...plan, flags, name: 'second' }, port, peer, cluster);
+  }
+
   get access(): ServerAccess {
     return { port: this.port, tls: this.#tls, token: this.token };
   }
@@ -98,9 +111,10 @@ export class ServerProcess {
   }
 
   /**
-   * Starts the process. Returns the number of seconds that it took to answer a linearizable get.
+   * Starts the process. Returns the number of seconds that it took to answer a get, which is
+   * linearizable by default.
    */
-  async start(): Promise<number> {
+  async start({ serializable = false } = {}): Promise<number> {
     const client = `${this.#tls === undefined ? 'http' : 'https'}://127.0.0.1:${this.port}`;
     const log = openSync(this.#logPath, 'a');
     const started = performance.now();
@@ -109,13 +123,14 @@ export class ServerProcess {
       [
         ...this.#program.args,
         ...COMMON_FLAGS,
+        ...this.#flags,
         ...tlsFlags(this.#tls),
         `--name=${this.#name}`,
         `--data-dir=${join(this.directory, 'data')}`,
         `--listen-client-urls=${client}`,
         `--advertise-client-urls=${client}`,
-        `--listen-peer-urls=${this.#peer}`,
-        `--initial-advertise-peer-urls=${this.#peer}`,
+        `--listen-peer-urls=${this.peerUrl}`,
+        `--initial-advertise-peer-urls=${this.peerUrl}`,
         `--initial-cluster=${this.#initialCluster}`,
       ],
       { stdio: ['ignore', log, log] },
@@ -126,7 +141,7 @@ export class ServerProcess {
       child.once('exit', () => resolve());
       child.once('error', () => resolve());
     });
-    while (!(await answersGet(this.access))) {
+    while (!(await answersGet(this.access, serializable))) {
       if (!isRunning(child) || performance.now() - started > START_TIMEOUT_MILLIS) {
         this.killNow();
         throw new Error(`${this.#program.command} did not start:\n${this.#logTail()}`);
@@ -147,6 +162,27 @@ export class ServerProcess {
   /** Kills the process without waiting for it to exit. */
   killNow(): void {
     this.#child?.kill('SIGKILL');
+  }
+
+  /** Kills the process and waits for it to exit. */
+  async kill(): Promise<void> {
+    this.killNow();
+    await this.#exited;
+  }
+
+  /** Returns the CPU time so far, of the living threads or of the first one. */
+  cpuSeconds(which: 'all' | 'main' = 'all'): number {
+    const tasks = `/proc/${this.pid}/task`;
+    const nanosOf = (task: string | number): number =>
+      Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, 'latin1'), 10);
+    const nanos = which === 'main' ? [nanosOf(this.pid)] : readdirSync(tasks).map(nanosOf);
+    return nanos.reduce((sum, each) => sum + each, 0) / 1e9;
+  }
+
+  /** Returns the length of the database file. */
+  databaseBytes(): number {
+    const path = join(this.directory, 'data/member/snap/db');
+    return statSync(existsSync(`${path}.lmdb`) ? `${path}.lmdb` : path).size;
   }
 
   memory(): Memory {
@@ -181,11 +217,11 @@ function isRunning(child: ChildProcess): boolean {
 }
 
 /**
- * Returns whether the server answers a linearizable get, which needs a leader and an up-to-date
+ * Returns whether the server answers a get. A linearizable one needs a leader and an up-to-date
  * state.
  */
-function answersGet(access: ServerAccess): Promise<boolean> {
-  const { method, make } = linearizableGet();
+function answersGet(access: ServerAccess, serializable: boolean): Promise<boolean> {
+  const maker = requestMaker({ type: 'get', keyCount: 1, serializable });
   return new Promise((resolve) => {
     let connection: Connection | undefined;
     const settle = (isAnswered: boolean): void => {
@@ -202,18 +238,13 @@ function answersGet(access: ServerAccess): Promise<boolean> {
     Connection.open(access, listener).then(
       (open) => {
         connection = open;
-        open.call(encodeRequestHeaders(method, access), make(), true);
+        open.call(encodeRequestHeaders(maker.method, access), maker.make(0), true);
         open.flush();
       },
       // The server does not listen yet. The caller retries until its own timeout.
       () => settle(false),
     );
   });
-}
-
-function linearizableGet(): { method: string; make: () => Buffer } {
-  const maker = requestMaker({ type: 'get', keyCount: 1, serializable: false });
-  return { method: maker.method, make: () => maker.make(0) };
 }
 
 /**

@@ -12,12 +12,13 @@ export function clientCredentials({ tls }: ServerAccess): ChannelCredentials {
   return credentials.createSsl(certificate, readFileSync(tls.keyFile), certificate);
 }
 
-/** Makes a call with an encoded request. Rejects if there is no response within 10 s. */
+/** Makes a call with an encoded request. Rejects if there is no response in time. */
 export function unaryCall<Response>(
   client: Client,
   method: string,
   request: Buffer,
-  codec: MessageCodec<Response>,
+  codec: Pick<MessageCodec<Response>, 'decode'>,
+  deadlineMillis: number = DEADLINE_MILLIS,
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
@@ -25,10 +26,10 @@ export function unaryCall<Response>(
       (message: Buffer) => message,
       (bytes: Buffer) => codec.decode(bytes),
       request,
-      { deadline: Date.now() + DEADLINE_MILLIS },
+      { deadline: Date.now() + deadlineMillis },
       (error, response) => {
-        if (error === null && response !== undefined) resolve(response);
-        else reject(error ?? new Error('no response'));
+        if (error === null) resolve(response as Response);
+        else reject(error);
       },
     );
   });

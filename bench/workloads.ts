@@ -3,6 +3,7 @@ import type {
   CatchUpJob,
   HoardJob,
   KeepAliveJob,
+  KubernetesJob,
   LargePutJob,
   ProbeJob,
   ServerAccess,
@@ -11,6 +12,9 @@ import type {
 import type { RequestShape } from './load/requests.js';
 
 export const WORKLOAD_NAMES = [
+  'apiserver',
+  'go-client',
+  'replay',
   'empty',
   'put-one',
   'put',
@@ -40,6 +44,8 @@ export const WORKLOAD_NAMES = [
   'follow',
   'offline',
   'command',
+  'large',
+  'steady',
 ] as const;
 export type WorkloadName = (typeof WORKLOAD_NAMES)[number];
 
@@ -52,7 +58,8 @@ export type Load =
   | WithoutTarget<KeepAliveJob>
   | WithoutTarget<LargePutJob>
   | WithoutTarget<ProbeJob>
-  | WithoutTarget<HoardJob>;
+  | WithoutTarget<HoardJob>
+  | WithoutTarget<KubernetesJob>;
 
 /** Groups of workloads that run one after another on the same servers. */
 export const WORKLOAD_GROUPS = [

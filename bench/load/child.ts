@@ -1,9 +1,11 @@
 /** The load process: receives one job from its parent, runs it and sends the result. */
+
 import { runCalls } from './calls.js';
 import { runCatchUps } from './catch-up.js';
 import { runHoard } from './hoard.js';
 import type { LoadJob, LoadResult } from './job.js';
 import { runKeepAlives } from './keep-alives.js';
+import { runKubernetes } from './kubernetes.js';
 import { runLargePuts } from './large-puts.js';
 import { runProbe } from './probe.js';
 import { runWatchers } from './watchers.js';
@@ -40,5 +42,7 @@ function run(job: LoadJob): Promise<LoadResult> {
       return runProbe(job);
     case 'hoard':
       return runHoard(job);
+    case 'kubernetes':
+      return runKubernetes(job);
   }
 }

@@ -9,7 +9,8 @@ export type LoadJob =
   | KeepAliveJob
   | LargePutJob
   | ProbeJob
-  | HoardJob;
+  | HoardJob
+  | KubernetesJob;
 
 /** How clients reach a server. */
 export interface ServerAccess {
@@ -103,6 +104,14 @@ export interface HoardJob extends JobTarget {
   /** Whether the client reads the responses. */
   readonly reads: boolean;
   readonly seconds: number;
+}
+
+/** The writes and watches of a Kubernetes cluster; see `kubernetes-traffic.ts`. */
+export interface KubernetesJob extends JobTarget {
+  readonly kind: 'kubernetes';
+  readonly nodes: number;
+  /** Either updates at the cluster's rate, or one write for a share of the objects, unwatched. */
+  readonly extent: { readonly seconds: number } | { readonly share: number };
 }
 
 export interface Delays {

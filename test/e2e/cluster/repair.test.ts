@@ -135,18 +135,15 @@ it('a member that is alone names the damaged keys and the way to restore', {
   expect(existsSync(`${databaseOf(member)}.damaged`)).toBe(false);
 });
 
-it.runIf(process.platform === 'linux')(
-  'says why it ends if its database is cut off while it runs',
-  { timeout },
-  async () => {
-    const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
-    onTestFinished(() => cluster.stop());
-    const member = cluster.members[0] as ClusterMember;
-    await put(member, 'key', 'value');
-    await member.client.maintenance.hashKv(0);
-    truncateSync(databaseOf(member), 8192);
-    await expect(get(member, 'key')).rejects.toThrow();
-    expect(await member.exit).toBe('SIGBUS');
-    await until('the last line arrives', () => /database file may be damaged/.test(member.log));
-  },
-);
+it('says why it ends if its database is cut off while it runs', { timeout }, async () => {
+  const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
+  onTestFinished(() => cluster.stop());
+  const member = cluster.members[0] as ClusterMember;
+  await put(member, 'key', 'value');
+  await member.client.maintenance.hashKv(0);
+  truncateSync(databaseOf(member), 8192);
+  const bounds = { deadlineMillis: member.client.deadlineIn(2000) };
+  await expect(member.client.kv.range({ key: Buffer.from('key') }, bounds)).rejects.toThrow();
+  expect(await member.exit).toBe('SIGBUS');
+  await until('the last line arrives', () => /database file may be damaged/.test(member.log));
+});

@@ -1,0 +1,89 @@
+import { maintenanceOf } from './maintenance.js';
+import type { ServerKind } from './options.js';
+import type { BenchParts } from './parts.js';
+import type { Figure } from './results.js';
+import { inRounds, MEBIBYTE, type Reading } from './rounds.js';
+import type { ServerProcess } from './server-process.js';
+import type { Load } from './workloads.js';
+
+const REPLAY_NODES = 5000;
+const STEADY_NODES = 1000;
+/** An apiserver compacts every five minutes, up to the revision of five minutes ago. */
+const COMPACTION_SECONDS = 300;
+const STEADY_PERIODS = 12;
+
+function traffic(nodes: number, seconds: number): Load {
+  return { kind: 'kubernetes', nodes, extent: { seconds } };
+}
+
+async function withCluster(
+  parts: BenchParts,
+  kind: ServerKind,
+  nodes: number,
+  measure: (server: ServerProcess) => Promise<Reading[]>,
+): Promise<Reading[]> {
+  const server = await parts.createWithTls(kind, 'traffic');
+  try {
+    await server.start();
+    await parts.load(server, { kind: 'kubernetes', nodes, extent: { share: 1 } });
+    return await measure(server);
+  } finally {
+    await parts.end(server);
+  }
+}
+
+/** Measures latency and cost at the fixed rate at which 5,000 Kubernetes nodes write. */
+export function replayFigures(parts: BenchParts): Promise<Figure[]> {
+  const load = traffic(REPLAY_NODES, 5 * parts.options.seconds);
+  return inRounds(parts, 'replay', (kind) =>
+    withCluster(parts, kind, REPLAY_NODES, async (server) => {
+      await parts.load(server, traffic(REPLAY_NODES, parts.options.seconds));
+      const before = server.cpuSeconds('main');
+      const result = await parts.load(server, load);
+      const mainSeconds = server.cpuSeconds('main') - before;
+      const each = (seconds: number): number => (1e6 * seconds) / result.completed;
+      return [
+        { title: 'writes of 5,000 nodes', unit: '/s', value: result.completed / result.seconds },
+        { title: '  latency, median', unit: 'ms', value: result.p50Millis },
+        { title: '  latency, p99', unit: 'ms', value: result.p99Millis },
+        { title: '  server CPU each', unit: 'µs', value: each(result.serverCpuSeconds) },
+        { title: '  of it on the first thread', unit: 'µs', value: each(mainSeconds) },
+        { title: '  anonymous memory', unit: 'MiB', value: server.memory().anonymous / MEBIBYTE },
+        { title: '  database file', unit: 'MiB', value: server.databaseBytes() / MEBIBYTE },
+      ];
+    }),
+  );
+}
+
+/** Follows memory, file size and latency through an hour of updates with compaction. */
+export function steadyFigures(parts: BenchParts): Promise<Figure[]> {
+  const once = { ...parts, options: { ...parts.options, runs: 1 } };
+  return inRounds(once, 'steady', (kind) =>
+    withCluster(parts, kind, STEADY_NODES, async (server) => {
+      const maintenance = maintenanceOf(server);
+      const readings: Reading[] = [];
+      let revision = 0;
+      try {
+        for (let period = 1; period <= STEADY_PERIODS; period++) {
+          const earlier = revision;
+          revision = await maintenance.revision();
+          const [{ p99Millis }] = await Promise.all([
+            parts.load(server, traffic(STEADY_NODES, COMPACTION_SECONDS)),
+            earlier > 0 && maintenance.compact(earlier),
+          ]);
+          const title = `after ${(period * COMPACTION_SECONDS) / 60} minutes: anonymous memory`;
+          const latest = [
+            { title, unit: 'MiB', value: server.memory().anonymous / MEBIBYTE },
+            { title: '  database file', unit: 'MiB', value: server.databaseBytes() / MEBIBYTE },
+            { title: '  latency, p99', unit: 'ms', value: p99Millis },
+          ];
+          parts.progress(`${title}, file, p99: ${latest.map(({ value }) => value.toFixed(0))}`);
+          readings.push(...latest);
+        }
+      } finally {
+        maintenance.close();
+      }
+      return readings;
+    }),
+  );
+}
