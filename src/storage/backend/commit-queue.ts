@@ -61,6 +61,8 @@ export class CommitQueue {
   /** Sealed batches, oldest first. The first one is being committed, unless the queue is paused. */
   readonly #sealed: SealedBatch[] = [];
   #draining: Promise<void> | undefined;
+  /** Set before `#draining` is: an empty batch finishes at once, and may seal the next one. */
+  #isDraining = false;
   #due = false;
   #paused = false;
   #isHeld = false;
@@ -253,8 +255,10 @@ export class CommitQueue {
 
   #drain(): void {
     const cannot = this.#paused || this.#fatal !== undefined;
-    if (cannot || this.#draining !== undefined || this.#sealed.length === 0) return;
+    if (cannot || this.#isDraining || this.#sealed.length === 0) return;
+    this.#isDraining = true;
     this.#draining = this.#commitSealed().finally(() => {
+      this.#isDraining = false;
       this.#draining = undefined;
       this.#drain();
     });
