@@ -5,6 +5,11 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 
 /** Work also ends after this many ms, because units take ten times as long before V8 compiles them. */
 const TURN_MILLIS = 2;
+/**
+ * Unfinished work may take this share of the time for which it has waited, if that is more. It would
+ * otherwise starve on a member whose other work makes the turns long.
+ */
+const WAITED_SHARE = 1 / 2;
 /** The clock is read after this many units. */
 const UNITS_PER_LOOK = 128;
 
@@ -19,6 +24,8 @@ export class TurnBudget {
   /** The value of `#left` at which the clock is read next. */
   #nextLook = 0;
   #endMillis: number | undefined;
+  /** When the budget ran out; undefined if it did not in the last turn. */
+  #pausedMillis: number | undefined;
 
   constructor(clock: Pick<Clock, 'defer' | 'monotonicMillis'>, units: number) {
     this.#clock = clock;
@@ -39,10 +46,12 @@ export class TurnBudget {
     if (this.#endMillis === undefined) {
       // Small amounts add up over several turns, so that a single event schedules nothing.
       this.#clock.defer(() => this.renew());
-      this.#endMillis = now + TURN_MILLIS;
+      const waited = now - (this.#pausedMillis ?? now);
+      this.#endMillis = now + Math.max(TURN_MILLIS, WAITED_SHARE * waited);
     }
     if (now >= this.#endMillis) this.#left = 0;
-    this.#nextLook = this.#left - UNITS_PER_LOOK;
+    this.#pausedMillis = this.#left <= 0 ? now : undefined;
+    this.#nextLook = Math.max(0, this.#left - UNITS_PER_LOOK);
   }
 
   /** Called when a new turn begins. */

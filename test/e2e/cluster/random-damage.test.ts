@@ -115,7 +115,9 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
       expect(Date.now() - began, `${title}\n${victim.lastLines()}`).toBeLessThan(FAULT_MILLIS);
       if (!victim.isRunning) {
         // Only LMDB itself may end the process, and not in silence. The next start recovers.
-        expect(await victim.exit, `${title}\n${victim.lastLines()}`).toMatch(/SIG(BUS|SEGV|ABRT)/);
+        expect(String(await victim.exit), `${title}\n${victim.lastLines()}`).toMatch(
+          /SIG(BUS|SEGV|ABRT)/,
+        );
         expect(state, title).toBe('running');
         await until(`${title} has a message`, () => LAST_WORDS.test(victim.log));
         tally.signals++;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { TurnBudget } from '../../../src/member/watch/turn-budget.js';
 
 /** Returns how many units of work fit into each of two turns. */
-function unitsInTurns(millisPerUnit: number): number[] {
+function unitsInTurns(millisPerUnit: number, otherMillis = 0): number[] {
   let now = 0;
   const deferred: (() => void)[] = [];
   const budget = new TurnBudget(
@@ -13,6 +13,7 @@ function unitsInTurns(millisPerUnit: number): number[] {
     let units = 1;
     for (; !budget.spend(1); units++) now += millisPerUnit;
     for (const callback of deferred.splice(0)) callback();
+    now += otherMillis;
     return units;
   });
 }
@@ -20,4 +21,8 @@ function unitsInTurns(millisPerUnit: number): number[] {
 it('ends a turn when its units are used up, or earlier if they are slow', () => {
   expect(unitsInTurns(0.0001)).toEqual([4096, 4096]);
   expect(unitsInTurns(0.02)).toEqual([256, 256]);
+});
+
+it('gives unfinished work a share of long turns', () => {
+  expect(unitsInTurns(0.02, 100)).toEqual([256, 2816]);
 });
