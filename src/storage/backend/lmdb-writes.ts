@@ -1,5 +1,8 @@
 import type { KeyText } from '../../base/bytes.js';
-import { BackendDamageError } from './backend.js';
+import { errorMessage } from '../../base/errors.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { BackendDamageError, damageIn } from './backend.js';
+import { diskRefusal } from './disk-refusal.js';
 import type { LmdbTable } from './lmdb-view.js';
 
 /**
@@ -33,6 +36,20 @@ export function leaveToBatch(write: Promise<boolean>): void {
 
 /** LMDB's codes for a missing page, a page of the wrong type, and a tree that contradicts itself. */
 const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30779]);
+
+/** LMDB's code for a transaction in which an earlier write has failed, for whatever reason. */
+const BAD_TRANSACTION = -30782;
+
+/** Adds the disk's reason to the error of a commit. If the disk has none, it may be damage. */
+export async function explainCommit(fs: Fs, path: string, error: unknown): Promise<unknown> {
+  if (damageIn(error) !== undefined) return error;
+  const cause = await diskRefusal(fs, path);
+  if (cause !== undefined) return new Error(`commit failed: ${cause.message}`, { cause });
+  const isBad = (error as { cause?: { code?: unknown } }).cause?.code === BAD_TRANSACTION;
+  return isBad
+    ? new BackendDamageError(`${path}: ${errorMessage(error)}`, { cause: error })
+    : error;
+}
 
 /** Explains the error with which lmdb-js rejects a commit. */
 export async function commitFailure(path: string, error: unknown): Promise<Error> {

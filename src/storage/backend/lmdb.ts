@@ -22,7 +22,6 @@ import {
 import { BatchTimer } from './batch-timer.js';
 import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
-import { diskRefusal } from './disk-refusal.js';
 import { FORMAT } from './format-record.js';
 import { buildingPath, buildLmdbFile, removeLmdbFile, syncFile } from './lmdb-builder.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
@@ -31,6 +30,7 @@ import { Migration } from './lmdb-migration.js';
 import { openFailure } from './lmdb-open.js';
 import type { LmdbBackendOptions } from './lmdb-options.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
+import { explainCommit } from './lmdb-writes.js';
 import { type Layer, mergeRows } from './merge-rows.js';
 import { SCRUB_REST_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
 import type { DeferredRows } from './sorted-rows.js';
@@ -131,11 +131,7 @@ export class LmdbBackend implements Backend {
         try {
           await this.#environment.write(batch);
         } catch (error) {
-          if (damageIn(error) !== undefined) throw error;
-          const cause = await diskRefusal(this.#fs, join(options.directory, LMDB_FILE_NAME));
-          throw cause === undefined
-            ? error
-            : new Error(`commit failed: ${cause.message}`, { cause });
+          throw await explainCommit(this.#fs, join(options.directory, LMDB_FILE_NAME), error);
         }
         const millis = options.clock.monotonicMillis() - started;
         (options.metrics?.commitSeconds ?? silentHistogram).observe(millis / 1000);
