@@ -243,7 +243,7 @@ export class Limiter {
     account.refusals++;
     throw new RpcError(
       GrpcCode.ResourceExhausted,
-      `etcdkit: the rule ${name} allows ${rangeKeys} keys in one range; set a limit or use a smaller range`,
+      `etcdkit: the rule ${name} allows ${rangeKeys} keys in one range; use a smaller range, or set a limit for a read`,
     );
   }
 }

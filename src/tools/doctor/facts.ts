@@ -103,6 +103,8 @@ export interface ServerFacts {
   readonly clients: readonly ClientTraffic[] | undefined;
   /** The largest clients by the server's own list. Undefined if it has none, as etcd. */
   readonly clientGroups?: readonly ClientGroup[] | undefined;
+  /** The rules that refused requests while the server was observed, and how many. */
+  readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
   /** The server's limits file, and why it is invalid; `error` is empty if it is valid. */
   readonly limits?: { readonly file: string; readonly error: string } | undefined;
 }
@@ -156,7 +158,7 @@ export interface DirectoryFacts {
   readonly alarms: readonly AlarmKind[];
   /** Damage to the log or the database that prevents the member from starting. */
   readonly damage: readonly string[];
-  /** Whether only etcdkit's database is damaged, which a member repairs from another member. */
+  /** Whether only etcdkit's database is damaged, and the member would repair it from another. */
   readonly isRepairable?: boolean;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;

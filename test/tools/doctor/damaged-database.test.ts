@@ -1,9 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
 import type { Member } from '../../../src/member/membership/member.js';
+import { MAX_REPAIRS, setAside } from '../../../src/member/repair/damaged-file.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { startEtcd } from '../../../src/testing.js';
 import { examineDirectory } from '../../../src/tools/doctor/collect/examine-directory.js';
@@ -14,7 +15,7 @@ import { cluster } from './facts.js';
 import { commandsOf } from './verdicts.js';
 
 /** Diagnoses the damaged database of a member to which a second one was added. */
-async function verdictOf(other: 'stays' | 'is removed') {
+async function verdictOf(other: 'stays' | 'is removed', repairs = 0) {
   const directory = await makeTempDir();
   onTestFinished(() => directory.remove());
   const peer = await startEtcd();
@@ -33,6 +34,8 @@ async function verdictOf(other: 'stays' | 'is removed') {
   const file = join(directory.path, 'member/snap/db.lmdb');
   const bytes = readFileSync(file, 'latin1');
   writeFileSync(file, bytes.replaceAll('balance=1000', 'balance=9000'), 'latin1');
+  for (let done = 0; done < repairs; done++)
+    await setAside(nodeFs, dirname(file), Date.now(), false);
   const directories = [await examineDirectory(nodeFs, directory.path)];
   const verdict = diagnose(cluster([], { directories })).find(({ id }) => id === 'data-damaged');
   if (verdict === undefined) throw new Error('the damage was not found');
@@ -62,4 +65,15 @@ it('a member that the log promotes keeps its peer URLs', () => {
   learn(ConfChangeType.AddLearnerNode, { peerURLs: peerUrls, isLearner: true });
   learn(ConfChangeType.AddNode, { peerURLs: null, isPromote: true });
   expect(known.get(7n)).toMatchObject({ peerUrls, isLearner: false });
+});
+
+it('a member whose repair was interrupted is told to start again', async () => {
+  const verdict = await verdictOf('stays', 1);
+  expect(verdict.next[0]?.text).toContain('it repairs its database from another member');
+});
+
+it('a member that has used up its repairs is not told to start again', async () => {
+  const verdict = await verdictOf('stays', MAX_REPAIRS);
+  expect(verdict.title).toMatch(/^No member can start/);
+  expect(verdict.evidence.join()).toContain('probably failing');
 });

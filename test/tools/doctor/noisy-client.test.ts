@@ -49,3 +49,10 @@ it.each([
 it('does not report a client that leaves most of the time to others', () => {
   expect(diagnose(factsOf(BUSY))).toEqual([]);
 });
+
+it('names a rule that is refusing requests', () => {
+  const more = { refusingRules: [{ name: 'events', refused: 7 }] };
+  const verdicts = diagnose(cluster([server(1, { more })]));
+  expect(verdicts.map(({ id }) => id)).toEqual(['limit-refusals']);
+  expect(verdicts[0]?.evidence[0]).toContain('the rule events has just refused 7');
+});

@@ -4,6 +4,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { isDirectoryLocked } from '../../../base/platform/locks/directory-lock.js';
 import { isFileLocked } from '../../../base/platform/locks/kernel-locks.js';
 import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { MAX_REPAIRS, REPAIRS, recentRepairs } from '../../../member/repair/damaged-file.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   type Database,
@@ -28,7 +29,12 @@ export async function examineDirectory(
 ): Promise<DirectoryFacts> {
   const member = join(path, 'member');
   const file = await attempt(() => databasePath(fs, path));
-  const isOwn = typeof file === 'string' && file.endsWith('.lmdb');
+  const snap = join(member, 'snap');
+  // A repair that was interrupted leaves no database.
+  const isOwn =
+    typeof file === 'string'
+      ? file.endsWith('.lmdb')
+      : (await fs.stat(join(snap, REPAIRS))) !== undefined;
   const hasMember = (await fs.stat(member)) !== undefined;
   const isInUse =
     (hasMember && (await isDirectoryLocked(member))) ||
@@ -57,6 +63,12 @@ export async function examineDirectory(
   const known = await attempt(() => knownMembers(fs, path));
   const state = database instanceof Error ? undefined : database;
   const logged = known instanceof Error ? undefined : known;
+  const repairs = (await recentRepairs(fs, snap, Date.now())).length;
+  const isFailing = state === undefined && repairs >= MAX_REPAIRS;
+  if (isFailing)
+    damage.push(
+      `it was repaired ${repairs} times within a day: the disk or the memory is probably failing`,
+    );
   const self = logged?.byId.get(memberId);
   return {
     ...base,
@@ -67,7 +79,7 @@ export async function examineDirectory(
     isRemoved: state?.removed.includes(hex(memberId)) ?? false,
     alarms: state?.alarms ?? [],
     damage,
-    isRepairable: isOwn && state === undefined && logDamage(log).length === 0,
+    isRepairable: isOwn && state === undefined && logDamage(log).length === 0 && !isFailing,
   };
 }
 

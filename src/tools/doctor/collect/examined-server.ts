@@ -146,13 +146,17 @@ export class ExaminedServer {
     }
   }
 
-  #clientFacts(): Pick<ServerFacts, 'clientGroups' | 'limits'> {
+  #clientFacts(): Pick<ServerFacts, 'clientGroups' | 'limits' | 'refusingRules'> {
     const [first] = this.#clientLists;
     const last = this.#clientLists.at(-1);
     if (first === undefined || last === undefined) return {};
     const { limitsFile: file, limitsError: error } = last;
     return {
       clientGroups: clientGroups(first, last),
+      refusingRules: last.rules.flatMap(({ name, onlyCounts, refused: total }) => {
+        const refused = total - (first.rules.find((rule) => rule.name === name)?.refused ?? 0);
+        return onlyCounts || refused <= 0 ? [] : [{ name, refused }];
+      }),
       limits: file === '' ? undefined : { file, error },
     };
   }

@@ -8,7 +8,7 @@ import { damagedDirectories, fullDirectories, removedMembers } from './directori
 import { slowDisk } from './disk.js';
 import { laggingCopy, lateWrites } from './following.js';
 import { differentKeys } from './keys.js';
-import { invalidLimits, noisyClient } from './noisy-client.js';
+import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
 import { versions } from './versions.js';
@@ -34,6 +34,7 @@ const RULES: readonly Rule[] = [
   largeReads,
   runawayWatcher,
   noisyClient,
+  refusingRules,
   missingCompaction,
   fragmentation,
   clocks,

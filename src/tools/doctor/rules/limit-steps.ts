@@ -43,7 +43,7 @@ export function limitStep(
   const place =
     server.limits === undefined
       ? 'start the member with --limits-file, and put this under "rules:" in that file'
-      : `add this under "rules:" in ${server.limits.file}`;
+      : `add this under "rules:" in ${server.limits.file}, in place of a "[]"`;
   const others = client.by === 'address' ? ', and all others on its host' : '';
   return {
     text: `To limit ${clientName(client)}${others}, ${place}`,

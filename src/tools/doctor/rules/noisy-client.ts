@@ -48,6 +48,30 @@ export const noisyClient: Rule = (facts) =>
     ];
   });
 
+/** Reports rules of the limits file that are refusing requests. */
+export const refusingRules: Rule = (facts) =>
+  answering(facts).flatMap((server) => {
+    const { refusingRules: rules = [], limits } = server;
+    if (rules.length === 0) return [];
+    return [
+      {
+        id: 'limit-refusals',
+        title: 'A rule of the limits file refuses requests',
+        evidence: rules.map(
+          ({ name, refused }) =>
+            `${serverName(facts, server)}: the rule ${name} has just refused ${refused}`,
+        ),
+        next: [
+          {
+            text: 'See whose requests are refused',
+            command: clusterCommand(facts, ['endpoint', 'clients'], [server]),
+          },
+          { text: `If that is not intended, raise the limit in ${limits?.file}` },
+        ],
+      },
+    ];
+  });
+
 /** Reports a limits file that the member has rejected. */
 export const invalidLimits: Rule = (facts) =>
   answering(facts).flatMap((server) => {
