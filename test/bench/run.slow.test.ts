@@ -54,6 +54,26 @@ describe.skipIf(!hasRealEtcd)('npm run bench', () => {
     TIMEOUT_MILLIS,
   );
 
+  test(
+    'maintains a database of Kubernetes’ objects on our server',
+    async () => {
+      const json = join(await tempDir(), 'figures.json');
+      const args = [
+        '--only=large',
+        '--gigabytes=0.005',
+        '--runs=1',
+        '--server=ours',
+        '--json',
+        json,
+      ];
+      execFileSync(process.execPath, [RUN, ...args], { stdio: 'pipe' });
+      const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
+      expect(figures.map(({ title }) => title)).toContain("a new member's catch-up");
+      for (const { title, values } of figures) expect(values.ours, title).toBeGreaterThan(0);
+    },
+    TIMEOUT_MILLIS,
+  );
+
   test('refuses a profile unless only etcdkit is measured', () => {
     expect(() =>
       execFileSync(process.execPath, [RUN, '--profile', 'x', '--server', 'both'], {

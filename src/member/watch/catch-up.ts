@@ -17,6 +17,8 @@ const NEAR_PAGE = { events: 1000, bytes: 2 * 1024 * 1024 };
 const FAR_QUEUE_BYTES = 8 * 1024 * 1024;
 /** Units of work that each lane may do per turn of the event loop. */
 const TURN_UNITS = 4096;
+/** In long turns, a lane gets half the time of all other work. */
+const WAITED_SHARE = 1 / 2;
 
 export interface CatchUpOptions {
   readonly history: MvccHistory;
@@ -67,7 +69,7 @@ export class CatchUp {
     this.#events = options.events ?? silentCounter;
     const newLane = (): Lane => ({
       watchers: new Set(),
-      budget: new TurnBudget(options.clock, TURN_UNITS),
+      budget: new TurnBudget(options.clock, TURN_UNITS, WAITED_SHARE),
       isDue: false,
       passes: 0,
       work: undefined,

@@ -6,10 +6,13 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 /** Work also ends after this many ms, because units take ten times as long before V8 compiles them. */
 const TURN_MILLIS = 2;
 /**
- * Unfinished work may take this share of the time for which it has waited, if that is more. It would
+ * By default, unfinished work may take this share of the time for which it has waited, if that is more. It would
  * otherwise starve on a member whose other work makes the turns long.
  */
-const WAITED_SHARE = 1 / 2;
+const WAITED_SHARE = 1 / 3;
+/** Bounds of such a longer turn: its time in ms, and its units as a multiple of the usual ones. */
+const LONGEST_TURN_MILLIS = 30;
+const LONGEST_TURN_FACTOR = 16;
 /** The clock is read after this many units. */
 const UNITS_PER_LOOK = 128;
 
@@ -20,6 +23,7 @@ const UNITS_PER_LOOK = 128;
 export class TurnBudget {
   readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   readonly #units: number;
+  readonly #share: number;
   #left: number;
   /** The value of `#left` at which the clock is read next. */
   #nextLook = 0;
@@ -27,7 +31,12 @@ export class TurnBudget {
   /** When the budget ran out; undefined if it did not in the last turn. */
   #pausedMillis: number | undefined;
 
-  constructor(clock: Pick<Clock, 'defer' | 'monotonicMillis'>, units: number) {
+  constructor(
+    clock: Pick<Clock, 'defer' | 'monotonicMillis'>,
+    units: number,
+    share: number = WAITED_SHARE,
+  ) {
+    this.#share = share;
     this.#clock = clock;
     this.#units = units;
     this.#left = units;
@@ -46,8 +55,9 @@ export class TurnBudget {
     if (this.#endMillis === undefined) {
       // Small amounts add up over several turns, so that a single event schedules nothing.
       this.#clock.defer(() => this.renew());
-      const waited = now - (this.#pausedMillis ?? now);
-      this.#endMillis = now + Math.max(TURN_MILLIS, WAITED_SHARE * waited);
+      const share = this.#share * (now - (this.#pausedMillis ?? now));
+      this.#endMillis = now + Math.min(Math.max(TURN_MILLIS, share), LONGEST_TURN_MILLIS);
+      if (share > TURN_MILLIS) this.#left += (LONGEST_TURN_FACTOR - 1) * this.#units;
     }
     if (now >= this.#endMillis) this.#left = 0;
     this.#pausedMillis = this.#left <= 0 ? now : undefined;

@@ -15,6 +15,8 @@ import type { WatcherOptions } from './watcher-options.js';
 const CATCH_UP_REVISIONS = 1000;
 /** Work allowed per turn of the event loop, in units of {@link TurnBudget}. */
 const TURN_UNITS = 1024;
+/** All synced watchers wait for a large change, so it gets twice the time of all other work. */
+const WAITED_SHARE = 2;
 /**
  * Maximum number of events that wait for delivery. If the limit is exceeded, all watchers catch up
  * from the store instead.
@@ -93,7 +95,7 @@ export class WatchHub implements StreamRegistry {
     this.#delivery = {
       history,
       watchers: this.#synced,
-      budget: new TurnBudget(clock, TURN_UNITS),
+      budget: new TurnBudget(clock, TURN_UNITS, WAITED_SHARE),
       send: (watcher, revision, events) => this.#send(watcher, revision, events),
     };
   }
