@@ -6,8 +6,8 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 /** Work also ends after this many ms, because units take ten times as long before V8 compiles them. */
 const TURN_MILLIS = 2;
 /**
- * By default, unfinished work may take this share of the time for which it has waited, if that is more. It would
- * otherwise starve on a member whose other work makes the turns long.
+ * By default, unfinished work may take this share of the time for which it has waited, if that is
+ * more. It would otherwise starve on a member whose other work makes the turns long.
  */
 const WAITED_SHARE = 1 / 3;
 /** Bounds of such a longer turn: its time in ms, and its units as a multiple of the usual ones. */

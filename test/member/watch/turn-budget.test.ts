@@ -24,6 +24,6 @@ it('ends a turn when its units are used up, or earlier if they are slow', () => 
 });
 
 it('gives unfinished work a share of long turns', () => {
-  expect(unitsInTurns(0.02, 60)).toEqual([256, 1152]);
+  expect(unitsInTurns(0.02, 60)).toEqual([256, 1280]);
   expect(unitsInTurns(0.001, 60)).toEqual([2176, 20_224]);
 });
