@@ -95,6 +95,10 @@ export async function expectEqualAfterKills(from: Endpoint, to: Endpoint, kills:
   } finally {
     await load.stop();
   }
+  // A short load may end without a leased key.
+  const { ID: lease } = await source.lease.grant({ TTL: LONG_SECONDS });
+  load.leases.push(lease);
+  await source.put('a/leased', 'last', { lease });
   await until('the short leases have expired', async () => {
     return (await source.lease.list()).leases.length === load.leases.length;
   });

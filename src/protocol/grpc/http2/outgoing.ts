@@ -142,7 +142,8 @@ export class Outgoing {
     this.#hasNewSlab = true;
     // Take a spare slab only if no data is queued. Otherwise a client that reads slowly would hold
     // a large slab for each small write.
-    const isIdle = this.#socket.writableLength === 0;
+    // Streams other than sockets never give a slab back.
+    const isIdle = this.#socket instanceof Socket && this.#socket.writableLength === 0;
     const spare = bytes <= MAX_SLAB_BYTES && isIdle ? borrowSlab() : undefined;
     this.#slab = spare ?? Buffer.allocUnsafeSlow(Math.max(this.#slabBytes, bytes));
     this.#from = 0;

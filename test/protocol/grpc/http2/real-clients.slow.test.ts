@@ -32,10 +32,10 @@ describe('a connection stays open for a client', () => {
     const client = peer().open();
     await sendAll(client, 30_000, (at) => [call(2 * at + 1, SAY, ''), PING]);
     expect(client.goaway).toBeUndefined();
-    const acks = client.frames.filter(
-      ({ type, flags }) => type === FrameType.Ping && flags === FLAG_ACK,
-    );
-    expect(acks).toHaveLength(30_000);
+    const acks = () =>
+      client.frames.filter(({ type, flags }) => type === FrameType.Ping && flags === FLAG_ACK);
+    // The last answer is held back for a while.
+    await expect.poll(() => acks().length, { timeout: 30_000 }).toBe(30_000);
   });
 
   it('that sends a ping with each message of a long stream', async () => {
