@@ -113,7 +113,9 @@ class Simulation {
     this.#changes = profile;
     this.#network = new SimulatedNetwork(this.#scheduler, this.#random);
     this.#invariants = new Invariants(this.#scheduler, this.#chronicle);
-    this.#network.ignoresStateRequests = this.#profile.ignoresStateRequests;
+    // Beside etcd, a repair can wait forever once a removal has left two voters (docs/damage.md).
+    const { ignoresStateRequests, faults } = this.#profile;
+    this.#network.ignoresStateRequests = ignoresStateRequests && !faults.includes('member-change');
     this.#network.onSent = (from, message) => {
       if (message.type === MessageType.Snap) this.#snapshots++;
       this.#invariants.noteMessage(from, message);
