@@ -122,14 +122,7 @@ async function deleteAndRestore({ api, directory, url, encryption, run }: Site):
   for (const collections of namespaced) {
     expect(Object.keys(await uidsOf(api, collections)).length).toBeGreaterThanOrEqual(300);
   }
-  const blog = [
-    OTHER.deployments,
-    OTHER.replicaSets,
-    OTHER.pods,
-    OTHER.services,
-    OTHER.endpoints,
-    OTHER.slices,
-  ];
+  const blog = [OTHER.deployments, OTHER.replicaSets, OTHER.pods, OTHER.services, OTHER.endpoints];
   const watched = [...namespaced.flat(), ...blog, NAMESPACES, VOLUMES, DEFINITIONS];
   const before = await uidsOf(api, watched);
   const backups = join(directory, 'backups');
@@ -146,7 +139,7 @@ async function deleteAndRestore({ api, directory, url, encryption, run }: Site):
   await untilGone(api, ...needed);
   await untilSettled(
     'the blog is gone',
-    async () => Object.keys(await uidsOf(api, blog)).length === 0,
+    async () => Object.keys(await uidsOf(api, [...blog, OTHER.slices])).length === 0,
   );
 
   expectSuccess(await run(Undelete, '--namespace=shop'));
@@ -168,6 +161,8 @@ async function deleteAndRestore({ api, directory, url, encryption, run }: Site):
 
   await sleep(OBSERVATION_MILLIS);
   expect(await uidsOf(api, watched)).toEqual(before);
+  // In a namespace that exists, the controller may keep a slice of its own instead.
+  expect(await api.list(OTHER.slices)).toHaveLength(1);
   expect((await api.list(OTHER.secrets)).map(({ metadata }) => metadata.name)).toEqual(['kept']);
   for (const [namespace, port] of Object.entries(NODE_PORTS)) {
     const { claims, secrets, services } = collectionsOf(namespace);

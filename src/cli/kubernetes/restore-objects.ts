@@ -25,7 +25,6 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { ObjectRestoreFlags } from './restore-flags.js';
 import {
-  failuresText,
   incompleteHint,
   isComplete,
   namespacesWarning,
@@ -33,6 +32,7 @@ import {
   planText,
   type RestoreReport,
   reportObject,
+  resultText,
 } from './restore-report.js';
 import { findSelectedKeys, requireKnownKinds } from './selection-flags.js';
 
@@ -236,7 +236,7 @@ async function carryOut(
     const hints = hint === undefined ? done : `${hint}\n${done}`;
     throw new CommandFailure(exitCode, message, { cause, hint: hints });
   });
-  if (!isJson) await write(failuresText(result));
+  if (!isJson) await write(resultText(result));
   return { source, plan, result };
 }
 

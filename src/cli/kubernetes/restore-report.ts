@@ -60,8 +60,8 @@ export function planText(source: string, plan: RestorePlan, listsAll: boolean): 
   ]);
 }
 
-export function failuresText({ failed }: RestoreResult): string {
-  return linesText([findingLines('Not restored', failed)]);
+export function resultText({ replaced, failed }: RestoreResult): string {
+  return linesText([findingLines('Left out', replaced), findingLines('Not restored', failed)]);
 }
 
 export function objectCount(count: number): string {
@@ -117,7 +117,7 @@ export function reportObject(report: RestoreReport): PlainObject {
     restored: result?.restored.length ?? 0,
     steps: plan.steps.map((step) => step.flat().map(objectOf)),
     present: plan.present.length,
-    left_out: findings(plan.leftOut),
+    left_out: findings([...plan.leftOut, ...(result?.replaced ?? [])]),
     dependencies: plan.dependencies.map(({ object, neededBy }) => ({
       ...objectOf(object),
       needed_by: objectOf(neededBy),

@@ -176,6 +176,26 @@ describe('the check', () => {
     expect(paths).toEqual(['namespaces/other', ...Object.keys(WEB), 'namespaces/shop']);
   });
 
+  it.each([
+    ['gives up an EndpointSlice that its controller has replaced', SERVICE, false],
+    [
+      'writes an EndpointSlice again if only another Service has one',
+      'services/specs/shop/db',
+      true,
+    ],
+  ])('%s', async (_, owner, isWrittenAgain) => {
+    const scene = await deletedService();
+    const run = await planned(scene);
+    let pauses = 0;
+    const failures = await run(async () => {
+      if (++pauses !== 2) return;
+      await scene.put({ 'endpointslices/shop/new': { owners: [owner] } });
+      await scene.delete('endpointslices/shop/web-a');
+    });
+    expect(failures).toEqual({});
+    expect((await scene.value('endpointslices/shop/web-a')) !== undefined).toBe(isWrittenAgain);
+  });
+
   it('reports an object that does not stay', async () => {
     const scene = await deletedWeb();
     const run = await planned(scene);

@@ -3,11 +3,12 @@ import type { KvClient } from '../../../client/kv-client.js';
 import { compare, operation } from '../../../client/transactions.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { ConditionalPut } from './allocations.js';
-import type { Finding, RestorePlan } from './restore-plan.js';
+import { type Finding, REPLACED, type RestorePlan } from './restore-plan.js';
 import {
   isSameObject,
   NAMESPACES,
   SERVICES,
+  SLICES,
   type StoredObject,
   shownObject,
 } from './stored-object.js';
@@ -30,6 +31,8 @@ export interface WriterOptions {
 export interface RestoreResult {
   /** Written, and still there at the check. */
   readonly restored: readonly StoredObject[];
+  /** Written, and then replaced by their controllers, which is no loss. */
+  readonly replaced: readonly Finding[];
   /** Not written after all, or gone again. */
   readonly failed: readonly Finding[];
 }
@@ -41,6 +44,7 @@ export class ObjectWriter {
   /** The objects that are still to be written, with the mod_revision that their keys must have. */
   readonly #pending: Map<StoredObject, number>;
   readonly #written = new Set<StoredObject>();
+  readonly #replaced: Finding[] = [];
   readonly #failed = new Map<StoredObject, string>();
 
   constructor(plan: RestorePlan, options: WriterOptions) {
@@ -62,23 +66,21 @@ export class ObjectWriter {
       await this.#writeStep(step);
     }
     await this.#rewriteLost(steps);
-    const objects = [...this.#written];
-    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
-    for (const object of objects) {
+    const current = await this.#readWritten();
+    for (const object of [...this.#written]) {
       const reason =
         lossOf(object, current.get(object.path)) ?? (await this.#plan.allocations.lossOf(object));
       if (reason !== undefined) this.#fail(object, reason);
     }
     const failed = [...this.#failed].map(([object, reason]) => ({ object, reason }));
-    return { restored: [...this.#written], failed };
+    return { restored: [...this.#written], replaced: this.#replaced, failed };
   }
 
   /** A garbage collector that is still busy with the deletion, or far behind, deletes some again. */
   async #rewriteLost(steps: readonly Step[]): Promise<void> {
     for (let round = 0; round < MAX_REWRITES; round++) {
-      const objects = [...this.#written];
-      const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
-      const lost = objects.filter(({ path }) => !current.has(path));
+      const current = await this.#readWritten();
+      const lost = [...this.#written].filter(({ path }) => !current.has(path));
       if (lost.length === 0) return;
       for (const object of lost) {
         this.#written.delete(object);
@@ -86,6 +88,25 @@ export class ObjectWriter {
       }
       for (const step of steps) await this.#writeStep(step);
     }
+  }
+
+  /** Returns what the cluster has of the written objects, and gives up those that were replaced. */
+  async #readWritten(): Promise<Map<string, StoredObject>> {
+    const objects = [...this.#written];
+    const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
+    const lost = objects.filter(
+      ({ directory, path }) => directory === SLICES && !current.has(path),
+    );
+    if (lost.length === 0) return current;
+    const served = new Set<string | undefined>();
+    for await (const { path, owners } of this.#plan.now.list(SLICES)) {
+      if (!current.has(path)) for (const { uid } of owners) served.add(uid);
+    }
+    for (const object of lost.filter(({ owners }) => served.has(owners[0]?.uid))) {
+      this.#written.delete(object);
+      this.#replaced.push({ object, reason: REPLACED });
+    }
+    return current;
   }
 
   async #writeStep(step: Step): Promise<void> {

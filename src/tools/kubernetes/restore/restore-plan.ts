@@ -14,6 +14,7 @@ import {
   PODS,
   pathOf,
   SERVICES,
+  SLICES,
   type StoredObject,
   shownObject,
   shownText,
@@ -23,8 +24,8 @@ import { type Step, writeOrder } from './write-order.js';
 
 const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
 /** Objects that a running controller replaces. */
-const REPLACED_DIRECTORIES = new Set([PODS, 'endpointslices']);
-const REPLACED = 'their owners replace them';
+const REPLACED_DIRECTORIES = new Set([PODS, SLICES]);
+export const REPLACED = 'their owners replace them';
 export const EXISTS_AGAIN = 'it exists again, as another object';
 
 /** Something that a user should know about an object. Names in the reason are escaped. */

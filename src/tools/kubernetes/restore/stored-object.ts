@@ -10,6 +10,7 @@ import { builtInAt } from '../resources.js';
 export const NAMESPACES = 'namespaces';
 export const PODS = 'pods';
 export const SERVICES = 'services/specs';
+export const SLICES = 'endpointslices';
 export const ADDRESSES = 'ipaddresses';
 export const CLAIMS = 'persistentvolumeclaims';
 export const VOLUMES = 'persistentvolumes';
