@@ -8,6 +8,11 @@ export function keyText(bytes: Uint8Array): KeyText {
   return (asBuffer(bytes) as Latin1Buffer).latin1Slice();
 }
 
+/** Returns the text form of the key `bytes[start, end)`. */
+export function keyTextOf(bytes: Buffer, start: number, end: number): KeyText {
+  return (bytes as Latin1Buffer).latin1Slice(start, end);
+}
+
 /** Returns the text form of a key that may already be in text form. */
 export function asKeyText(key: Uint8Array | KeyText): KeyText {
   return typeof key === 'string' ? key : keyText(key);
@@ -31,7 +36,7 @@ export function writeKeyText(target: Buffer, text: KeyText, offset: number): num
  */
 interface Latin1Buffer extends Buffer {
   latin1Write(text: string, offset: number): number;
-  latin1Slice(): string;
+  latin1Slice(start?: number, end?: number): string;
 }
 
 /** Up to this length, copying bytes one by one is faster than a call into Node.js. */

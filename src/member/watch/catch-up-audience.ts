@@ -1,3 +1,4 @@
+import type { EventParts } from '../../protocol/proto/hot/watch.js';
 import { type EncodableEvent, isWanted } from './event-encoding.js';
 import type { KeyRange } from './interval-tree.js';
 import { RangeIndex } from './range-index.js';
@@ -20,7 +21,7 @@ export interface Cohort {
   readonly options: WatcherOptions;
   readonly minimumRevision: number;
   readonly watchers: Watcher[];
-  readonly events: Buffer[];
+  readonly events: EventParts[];
   bytes: number;
   /** Number of distinct revisions in `events`. */
   revisions: number;
@@ -113,9 +114,9 @@ export class CatchUpAudience {
       cohort.lastRevision = modRevision;
       cohort.revisions++;
     }
-    const encoded = encodable.encode(cohort.options.wantsPreviousValues);
-    cohort.events.push(encoded);
-    cohort.bytes += encoded.length;
-    this.#bytes += encoded.length;
+    const parts = encodable.parts(cohort.options.wantsPreviousValues);
+    cohort.events.push(parts);
+    cohort.bytes += parts.length;
+    this.#bytes += parts.length;
   }
 }

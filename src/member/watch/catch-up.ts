@@ -3,7 +3,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Cohort } from './catch-up-audience.js';
 import { LOOK_UNITS, PAGE, scanPass, unitsOf } from './catch-up-pass.js';
-import { EventList } from './event-encoding.js';
+import { encodeEvents } from './event-encoding.js';
 import { type Steps, TurnBudget } from './turn-budget.js';
 import type { WatchClient } from './watch-memory.js';
 import type { Watcher } from './watcher.js';
@@ -249,9 +249,7 @@ export class CatchUp {
    */
   *#deliver(lane: Lane, cohort: Cohort, next: number, isAtEnd: boolean): Steps {
     const { history, onCaughtUp } = this.#options;
-    const events = new EventList(cohort.events);
-    const isWhole = cohort.watchers.some(({ options }) => !options.wantsFragments);
-    if (isWhole) yield* events.prepare(lane.budget);
+    const events = yield* encodeEvents(cohort.events, lane.budget);
     for (const watcher of cohort.watchers) {
       // Since the pass began, the watcher may have been cancelled, or other watchers may have
       // filled the queue of its stream.

@@ -1,5 +1,6 @@
+import type { EventParts } from '../../protocol/proto/hot/watch.js';
 import type { MvccChange, MvccHistory } from '../../storage/mvcc/types.js';
-import { EncodableEvent, EventList, isWanted } from './event-encoding.js';
+import { EncodableEvent, type EventList, encodeEvents, isWanted } from './event-encoding.js';
 import type { Steps, TurnBudget } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
 import type { SameRange, WatcherGroup } from './watcher-group.js';
@@ -49,10 +50,9 @@ export function* deliverChange(context: DeliveryContext, change: MvccChange): St
       if (change.revision < watcher.minimumRevision) continue;
       const variant = variantOf(watcher.options);
       let list = lists.get(variant);
-      if (list === undefined || needsEncoding(list, watcher.options)) {
-        list ??= yield* encodeFor(watcher.options, events, budget);
+      if (list === undefined) {
+        list = yield* encodeFor(watcher.options, events, budget);
         lists.set(variant, list);
-        if (needsEncoding(list, watcher.options)) yield* list.prepare(budget);
         // The watcher may have been removed, or added again, while the events were encoded.
         if (!group.watchers.has(watcher) || change.revision < watcher.minimumRevision) continue;
       }
@@ -62,25 +62,17 @@ export function* deliverChange(context: DeliveryContext, change: MvccChange): St
   }
 }
 
-/**
- * Whether the list must still be encoded for this watcher. A response that may be split does not
- * use the encoded list.
- */
-function needsEncoding(list: EventList, { wantsFragments }: WatcherOptions): boolean {
-  return !wantsFragments && !list.isPrepared;
-}
-
 function* encodeFor(
   options: WatcherOptions,
   events: readonly EncodableEvent[],
   budget: TurnBudget,
 ): Steps<EventList> {
-  const encoded: Buffer[] = [];
+  const wanted: EventParts[] = [];
   const units = options.wantsPreviousValues ? PREVIOUS_VALUE_UNITS : 1;
   for (const encodable of events) {
     if (!isWanted(encodable.event, options)) continue;
-    encoded.push(encodable.encode(options.wantsPreviousValues));
+    wanted.push(encodable.parts(options.wantsPreviousValues));
     if (budget.spend(units)) yield;
   }
-  return new EventList(encoded);
+  return yield* encodeEvents(wanted, budget);
 }

@@ -1,29 +1,25 @@
-import { bytesFieldSize } from '../../protocol/proto/wire/fields.js';
+import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 
 /**
- * Splits the events of a response into parts smaller than `limitBytes`. Each part has at least one
- * event, even if that event exceeds the limit. A revision may be split across parts (etcd:
+ * Splits the encoded events of a response into parts smaller than `limitBytes`. Each part has at
+ * least one event, even if that event exceeds the limit. A revision may be split across parts (etcd:
  * server/etcdserver/api/v3rpc/watch.go).
  * @param limitBytes size limit for the whole encoded response
  * @param overheadBytes length of the response without events
  */
-export function splitEvents(
-  events: readonly Buffer[],
+export function* splitEvents(
+  list: Buffer,
   limitBytes: number,
   overheadBytes: number,
-): (readonly Buffer[])[] {
-  const parts: (readonly Buffer[])[] = [];
+): Generator<{ readonly events: Buffer; readonly isLast: boolean }, void> {
+  const reader = new BinaryReader(list);
   let start = 0;
-  let size = overheadBytes;
-  for (let position = 0; position < events.length; position++) {
-    const eventSize = bytesFieldSize((events[position] as Buffer).length);
-    if (position > start && size + eventSize >= limitBytes) {
-      parts.push(events.slice(start, position));
-      start = position;
-      size = overheadBytes;
-    }
-    size += eventSize;
+  while (reader.pos < list.length) {
+    const before = reader.pos;
+    reader.skip(reader.tag());
+    if (before === start || overheadBytes + reader.pos - start < limitBytes) continue;
+    yield { events: list.subarray(start, before), isLast: false };
+    start = before;
   }
-  parts.push(start === 0 ? events : events.slice(start));
-  return parts;
+  yield { events: list.subarray(start), isLast: true };
 }

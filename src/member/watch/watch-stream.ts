@@ -174,7 +174,7 @@ export class WatchStream implements WatcherStream {
   admits(watcher: Watcher, events: EventList): boolean {
     if (this.#isClosed || this.#memory.bytes >= CAPACITY_BYTES) return false;
     if (this.#queuedEvents >= WATCH_STREAM_CAPACITY && watcher.queued > 0) return false;
-    return this.#memory.admits(events.bytes);
+    return this.#memory.admits(events.encoded.length);
   }
 
   get canCatchUp(): boolean {
@@ -276,7 +276,7 @@ export class WatchStream implements WatcherStream {
     watcher.sentSinceTick = true;
     watcher.queued++;
     this.#queuedEvents++;
-    this.#memory.add(events.bytes);
+    this.#memory.add(events.encoded.length);
     this.#hub.addPending(events.length);
     this.#push(new EventMessage(watcher, revision, events));
   }
@@ -319,7 +319,7 @@ export class WatchStream implements WatcherStream {
     } else {
       watcher.queued--;
       this.#queuedEvents--;
-      this.#memory.add(-events.bytes);
+      this.#memory.add(-events.encoded.length);
       this.#hub.addPending(-events.length);
     }
     if (!couldCatchUp && this.canCatchUp) this.#hub.scheduleCatchUp();

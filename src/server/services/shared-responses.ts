@@ -27,7 +27,7 @@ export class SharedResponses {
 
   /** Returns the maximum number of watchers for one call of {@link encode}. */
   static most(events: EventList): number {
-    return Math.ceil(TOGETHER_BYTES / events.bytes);
+    return Math.ceil(TOGETHER_BYTES / events.encoded.length);
   }
 
   encode(header: Uint8Array, watchers: readonly Watcher[], events: EventList): FramedMessages {

@@ -23,9 +23,7 @@ import {
   WatchRequest,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
-  encodeEventList,
   encodeWatchResponse,
-  eventListSize,
   type WatchResponseFields,
   watchResponseSize,
 } from '../../protocol/proto/hot/watch.js';
@@ -312,8 +310,8 @@ class WatchSession implements Sender {
     if (mayFragment && events.length > 1) {
       const overhead = watchResponseSize(header, fields, 0);
       const limit = this.#options.fragmentLimitBytes;
-      if (overhead + eventListSize(events.events) >= limit) {
-        this.#fragments = fragmentsOf(header, fields, splitEvents(events.events, limit, overhead));
+      if (overhead + events.encoded.length >= limit) {
+        this.#fragments = fragmentsOf(header, fields, splitEvents(events.encoded, limit, overhead));
         return 1;
       }
     }
@@ -326,7 +324,7 @@ class WatchSession implements Sender {
 
   /** Whether a response is so small that it should be sent together with the next ones. */
   #canShare({ events }: WatchMessage): boolean {
-    const { bytes } = events;
+    const bytes = events.encoded.length;
     return (
       this.#stream.sendFramed !== undefined &&
       bytes > 0 &&
@@ -362,11 +360,10 @@ class WatchSession implements Sender {
 function* fragmentsOf(
   header: Uint8Array,
   fields: WatchResponseFields,
-  parts: readonly (readonly Buffer[])[],
+  parts: ReturnType<typeof splitEvents>,
 ): Generator<Buffer, void> {
-  for (const [position, events] of parts.entries()) {
-    const fragment = position < parts.length - 1;
-    yield encodeWatchResponse(header, { ...fields, fragment }, encodeEventList(events));
+  for (const { events, isLast } of parts) {
+    yield encodeWatchResponse(header, { ...fields, fragment: !isLast }, events);
   }
 }
 

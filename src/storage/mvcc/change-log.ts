@@ -1,5 +1,5 @@
-import { keyText } from '../../base/bytes.js';
-import { keyOf, versionOf } from '../../protocol/proto/hot/key-value.js';
+import { keyText, keyTextOf } from '../../base/bytes.js';
+import { keyOf, PlainKeyValue, versionOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../backend/backend.js';
 import { DeleteEvent } from './delete-event.js';
 import {
@@ -36,10 +36,16 @@ export function* readChanges(state: MvccState, from: number): Generator<MvccChan
   }
 }
 
+const plain = new PlainKeyValue();
+
 /** Converts a row of the bucket `key` into the event that watchers receive. */
-export function eventOf([rowKey, value]: Row, main: number): MvccEvent {
-  const key = keyText(keyOf(value));
-  if (isTombstoneKey(rowKey)) return new DeleteEvent(key, main);
-  const isCreate = versionOf(value) === 1;
-  return { isDelete: false, key, keyValue: value, isCreate, modRevision: main };
+export function eventOf(row: Row, main: number): MvccEvent {
+  const keyValue = row[1];
+  const isPlain = plain.read(keyValue, 0, keyValue.length);
+  const key = isPlain
+    ? keyTextOf(keyValue, plain.keyStart, plain.keyEnd)
+    : keyText(keyOf(keyValue));
+  if (isTombstoneKey(row[0])) return new DeleteEvent(key, main);
+  const isCreate = (isPlain ? plain.version : versionOf(keyValue)) === 1;
+  return { isDelete: false, key, keyValue, isCreate, modRevision: main };
 }

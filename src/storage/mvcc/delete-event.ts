@@ -1,4 +1,4 @@
-import { type KeyText, keyBytes } from '../../base/bytes.js';
+import type { KeyText } from '../../base/bytes.js';
 import { encodeDeletedKeyValue } from '../../protocol/proto/hot/key-value.js';
 import type { MvccEvent } from './types.js';
 
@@ -6,6 +6,7 @@ import type { MvccEvent } from './types.js';
 export class DeleteEvent implements MvccEvent {
   readonly key: KeyText;
   readonly modRevision: number;
+  #keyValue: Buffer | undefined;
 
   constructor(key: KeyText, modRevision: number) {
     this.key = key;
@@ -21,6 +22,7 @@ export class DeleteEvent implements MvccEvent {
   }
 
   get keyValue(): Buffer {
-    return encodeDeletedKeyValue(keyBytes(this.key), this.modRevision);
+    this.#keyValue ??= encodeDeletedKeyValue(this.key, this.modRevision);
+    return this.#keyValue;
   }
 }

@@ -3,7 +3,7 @@ import type { Random } from '../../../src/base/platform/random/random.js';
 import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
-import { openTestHub, showEvent, type TestHub, watch } from './support.js';
+import { eventsOf, openTestHub, showEvent, type TestHub, watch } from './support.js';
 
 const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
 const STEPS = 400;
@@ -182,7 +182,7 @@ class Run {
         watched.cancelled = true;
       } else if (!message.created) {
         expect(watched.compacted).toBeUndefined();
-        const events = message.events.events.map(showEvent);
+        const events = eventsOf(message.events).map(showEvent);
         const last = Number(/@(\d+)$/.exec(events.at(-1) ?? '')?.[1]);
         expect(message.revision).toBeGreaterThanOrEqual(last);
         expect(message.revision).toBeGreaterThanOrEqual(watched.lastHeader);

@@ -2,10 +2,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { type Gauge, silentCounter, silentGauge } from '../../../src/base/metrics.js';
 import { WatchHub, type WatchMetrics } from '../../../src/member/watch/watch-hub.js';
 import type { WatchMessage, WatchStream } from '../../../src/member/watch/watch-stream.js';
+import type { Event } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import type { MvccHistory } from '../../../src/storage/mvcc/types.js';
 import { openTestStore } from '../../storage/mvcc/support.js';
-import { watch } from './support.js';
+import { eventsOf, watch } from './support.js';
 
 /** More events than the hub delivers in one turn of the event loop. */
 const TURN_WORK = 10_000;
@@ -100,8 +101,8 @@ function takeAll(stream: WatchStream): WatchMessage[] {
 }
 
 /** Reads until there are no more responses. Returns the events of each watcher. */
-function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string, Buffer[]> {
-  const seen = new Map<string, Buffer[]>();
+function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string, Event[]> {
+  const seen = new Map<string, Event[]>();
   for (let isBusy = true; isBusy; ) {
     isBusy = hub.turn();
     for (const [position, stream] of streams.entries()) {
@@ -109,7 +110,7 @@ function readAll(hub: CountingHub, streams: readonly WatchStream[]): Map<string,
         isBusy = true;
         const name = `${position}/${watchId}`;
         const list = seen.get(name) ?? [];
-        list.push(...events.events);
+        list.push(...eventsOf(events));
         seen.set(name, list);
       }
     }

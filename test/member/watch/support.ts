@@ -1,11 +1,13 @@
 import { onTestFinished } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import type { EventList } from '../../../src/member/watch/event-encoding.js';
 import { WatchHub, type WatchHubOptions } from '../../../src/member/watch/watch-hub.js';
 import type { WatchMessage, WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { WatcherOptions } from '../../../src/member/watch/watcher-options.js';
+import { WatchResponse } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import {
-  Event,
+  type Event,
   Event_EventType as EventType,
   KeyValue,
 } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
@@ -56,12 +58,15 @@ export function watch(stream: WatchStream, key: string, options: Watched = {}): 
   });
 }
 
+export function eventsOf({ encoded }: EventList): Event[] {
+  return WatchResponse.decode(encoded).events;
+}
+
 /**
  * Formats an event as `PUT key=value@revision` or `DELETE key@revision`, with ` was value` for a
  * previous value.
  */
-export function showEvent(bytes: Uint8Array): string {
-  const { type, kv = KeyValue.create(), prevKv } = Event.decode(bytes);
+export function showEvent({ type, kv = KeyValue.create(), prevKv }: Event): string {
   const { key, value, modRevision } = kv;
   const was = prevKv === undefined ? '' : ` was ${prevKv.value}`;
   if (type === EventType.DELETE) return `DELETE ${key}@${modRevision}${was}`;
@@ -89,7 +94,7 @@ function showMessage(message: WatchMessage): string {
     `r=${revision}`,
     ...(compactRevision === 0 ? [] : [`compacted=${compactRevision}`]),
     ...(cancelReason === '' ? [] : [`(${cancelReason})`]),
-    ...events.events.map(showEvent),
+    ...eventsOf(events).map(showEvent),
   ];
   return parts.join(' ');
 }

@@ -3,9 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
 import { WATCH_STREAM_CAPACITY, type WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { WatcherOptions } from '../../../src/member/watch/watcher-options.js';
-import { Event, Event_EventType } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { Event_EventType } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { openTestStore } from '../../storage/mvcc/support.js';
+import { eventsOf } from './support.js';
 
 /** Watch id of a progress report that concerns all watchers of the stream. */
 const PROGRESS_FOR_ALL = -1n;
@@ -114,8 +115,7 @@ class HubFixture {
         followed.compactRevision = message.compactRevision;
       }
       const before = followed.seen.at(-1)?.revision ?? 0;
-      for (const bytes of message.events.events) {
-        const { type, kv } = Event.decode(bytes);
+      for (const { type, kv } of eventsOf(message.events)) {
         const revision = kv?.modRevision ?? 0;
         // The events of a revision are never split between two responses.
         expect(revision).toBeGreaterThan(before);

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, type KeyText, writeKeyText } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyTextOf, writeKeyText } from '../../../base/bytes.js';
 import { DecodeError } from '../decode-error.js';
 import type { KeyValue } from '../gen/mvccpb/kv.js';
 import {
@@ -74,10 +74,11 @@ export function encodeTombstones(keys: readonly KeyText[]): Buffer[] {
 }
 
 /** Encodes the KeyValue of a DELETE event. It contains the key and the revision of the deletion. */
-export function encodeDeletedKeyValue(key: Uint8Array, modRevision: number): Buffer {
+export function encodeDeletedKeyValue(key: KeyText, modRevision: number): Buffer {
   const size = optionalBytesFieldSize(key.length) + numberFieldSize(modRevision);
   const buffer = Buffer.allocUnsafe(size);
-  const offset = writeOptionalBytesField(buffer, 0, KEY, key);
+  let offset = key === '' ? 0 : writeLengthPrefix(buffer, 0, KEY, key.length);
+  offset += writeKeyText(buffer, key, offset);
   writeNumberField(buffer, offset, MOD_REVISION, modRevision);
   return buffer;
 }
@@ -266,7 +267,7 @@ export interface KeyValueSummary {
 export function summaryOf(bytes: Buffer): KeyValueSummary {
   if (plain.read(bytes, 0, bytes.length)) {
     const { keyStart, keyEnd, createRevision, version } = plain;
-    return { key: bytes.toString('latin1', keyStart, keyEnd), createRevision, version, lease: 0n };
+    return { key: keyTextOf(bytes, keyStart, keyEnd), createRevision, version, lease: 0n };
   }
   const key = keyOfChecked(bytes).toString('latin1');
   const [createRevision, version] = [createRevisionOf(bytes), versionOf(bytes)];

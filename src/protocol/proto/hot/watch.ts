@@ -9,6 +9,7 @@ import {
   optionalNumberFieldSize,
   writeBytesField,
   writeBytesFields,
+  writeLengthPrefix,
   writeNumberField,
   writeOptionalBigintField,
   writeOptionalBytesField,
@@ -19,46 +20,45 @@ import {
 /** Field number of the events in a WatchResponse. */
 const EVENTS_FIELD = 11;
 
-/** Encodes a mvccpb.Event from encoded KeyValues. */
-export function encodeEvent(
-  isDelete: boolean,
-  keyValue: Uint8Array,
-  previous: Uint8Array | undefined,
-): Buffer {
-  const size =
-    optionalFlagSize(isDelete) +
-    bytesFieldSize(keyValue.length) +
-    (previous === undefined ? 0 : bytesFieldSize(previous.length));
-  const buffer = Buffer.allocUnsafe(size);
-  let offset = isDelete ? writeNumberField(buffer, 0, 1, Event_EventType.DELETE) : 0;
-  offset = writeBytesField(buffer, offset, 2, keyValue);
-  if (previous !== undefined) {
-    writeBytesField(buffer, offset, 3, previous);
+/** A mvccpb.Event whose KeyValues are encoded. */
+export class EventParts {
+  readonly isDelete: boolean;
+  readonly keyValue: Uint8Array;
+  readonly previous: Uint8Array | undefined;
+  /** Length of the encoded event. */
+  readonly length: number;
+
+  constructor(isDelete: boolean, keyValue: Uint8Array, previous: Uint8Array | undefined) {
+    this.isDelete = isDelete;
+    this.keyValue = keyValue;
+    this.previous = previous;
+    this.length =
+      optionalFlagSize(isDelete) +
+      bytesFieldSize(keyValue.length) +
+      (previous === undefined ? 0 : bytesFieldSize(previous.length));
   }
-  return buffer;
 }
 
-/** Returns the number of bytes that encoded events take in a WatchResponse. */
-export function eventListSize(events: readonly Uint8Array[]): number {
-  return bytesFieldsSize(events);
+/** Returns the number of bytes that events take in a WatchResponse. */
+export function eventListSize(events: readonly EventParts[]): number {
+  let size = 0;
+  for (const { length } of events) size += bytesFieldSize(length);
+  return size;
 }
 
-/**
- * Encodes the list of events at the end of a WatchResponse. Watchers that receive the same events
- * share the result.
- */
+/** Writes an event into the list at the end of a WatchResponse. Returns the offset after it. */
+export function writeEvent(list: Buffer, start: number, event: EventParts): number {
+  let offset = writeLengthPrefix(list, start, EVENTS_FIELD, event.length);
+  if (event.isDelete) offset = writeNumberField(list, offset, 1, Event_EventType.DELETE);
+  offset = writeBytesField(list, offset, 2, event.keyValue);
+  return event.previous === undefined ? offset : writeBytesField(list, offset, 3, event.previous);
+}
+
+/** Returns the list at the end of a WatchResponse, from events that are already encoded. */
 export function encodeEventList(events: readonly Uint8Array[]): Buffer {
-  const buffer = Buffer.allocUnsafe(eventListSize(events));
+  const buffer = Buffer.allocUnsafe(bytesFieldsSize(events));
   writeBytesFields(buffer, 0, EVENTS_FIELD, events);
   return buffer;
-}
-
-/**
- * Writes `events` into the buffer of an encoded event list, starting at `offset`. Returns the
- * offset after the last event.
- */
-export function writeEvents(list: Buffer, offset: number, events: readonly Uint8Array[]): number {
-  return writeBytesFields(list, offset, EVENTS_FIELD, events);
 }
 
 /** Returns the length of a WatchResponse that contains only a header, the watch id and events. */
@@ -122,7 +122,7 @@ export function watchResponseSize(
   );
 }
 
-/** Encodes a WatchResponse from an encoded header and the result of {@link encodeEventList}. */
+/** Encodes a WatchResponse from an encoded header and an encoded list of events. */
 export function encodeWatchResponse(
   header: Uint8Array,
   fields: WatchResponseFields,

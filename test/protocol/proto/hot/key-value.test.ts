@@ -49,7 +49,7 @@ describe('KeyValue', () => {
           KeyValue.encode(KeyValue.create(fields)).finish();
         expect(encodeTombstone(key)).toEqual(encode({ key }));
         const deletedAt = Math.max(modRevision, 1);
-        expect(encodeDeletedKeyValue(key, deletedAt)).toEqual(
+        expect(encodeDeletedKeyValue(key.toString('latin1'), deletedAt)).toEqual(
           encode({ key, modRevision: deletedAt }),
         );
       }),

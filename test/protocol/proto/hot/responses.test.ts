@@ -14,10 +14,12 @@ import {
 } from '../../../../src/protocol/proto/hot/range.js';
 import { type EncodedResponse, encodeTxnResponse } from '../../../../src/protocol/proto/hot/txn.js';
 import {
-  encodeEvent,
+  EventParts,
   encodeEventList,
   encodeWatchResponse,
+  eventListSize,
   watchResponseSize,
+  writeEvent,
 } from '../../../../src/protocol/proto/hot/watch.js';
 import * as arbitrary from '../support/messages.js';
 
@@ -143,12 +145,13 @@ describe('the hand-written encoders return the same bytes as the generated ones'
         const events = response.events.map((event) => {
           const previous = event.prevKv === undefined ? undefined : encodedKeyValue(event.prevKv);
           const keyValue = encodedKeyValue(KeyValue.create(event.kv));
-          const encoded = encodeEvent(event.type === 1, keyValue, previous);
-          expect(hex(encoded)).toBe(hex(Event.encode(event).finish()));
-          return encoded;
+          return new EventParts(event.type === 1, keyValue, previous);
         });
         const header = rpc.ResponseHeader.encode(response.header).finish();
-        const list = encodeEventList(events);
+        const list = Buffer.alloc(eventListSize(events));
+        events.reduce((offset, event) => writeEvent(list, offset, event), 0);
+        const encoded = response.events.map((event) => Event.encode(event).finish());
+        expect(hex(encodeEventList(encoded))).toBe(hex(list));
         const actual = encodeWatchResponse(header, response, list);
         expect(hex(actual)).toBe(hex(rpc.WatchResponse.encode(response).finish()));
         expect(watchResponseSize(header, response, list.length)).toBe(actual.length);
