@@ -1,10 +1,11 @@
 import { dirname } from 'node:path';
+import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError, type RowBatch, type RowSource } from './backend.js';
 import { removeCleanStop } from './clean-stop.js';
 import { LmdbEnvironment } from './lmdb-environment.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
-import { RowOrderCheck } from './row-source.js';
+import { RowOrderCheck, snapshotRows } from './row-source.js';
 
 const BUILDING_SUFFIX = '.new';
 
@@ -64,6 +65,27 @@ export async function buildLmdbFile(fs: Fs, path: string, source: RowSource): Pr
     throw error;
   } finally {
     await environment.close();
+  }
+  await syncFile(fs, path);
+}
+
+/**
+ * Copies the newest commit to a new file without free pages, and syncs it. LMDB refuses that if its
+ * list of free pages does not match the file. The rows may still be sound, so they are then read,
+ * which verifies them, and written anew.
+ */
+export async function compactLmdbFile(
+  fs: Fs,
+  source: LmdbEnvironment,
+  path: string,
+): Promise<void> {
+  try {
+    await source.copyCompacted(path);
+  } catch (error) {
+    if (!source.hasChecksums || !errorMessage(error).startsWith('MDB_')) throw error;
+    const snapshot = source.snapshot();
+    await buildLmdbFile(fs, path, snapshotRows(snapshot)).finally(() => snapshot.close());
+    await removeLmdbLock(fs, path);
   }
   await syncFile(fs, path);
 }

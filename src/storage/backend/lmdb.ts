@@ -23,7 +23,7 @@ import { BatchTimer } from './batch-timer.js';
 import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
 import { FORMAT } from './format-record.js';
-import { buildingPath, buildLmdbFile, removeLmdbFile, syncFile } from './lmdb-builder.js';
+import { buildingPath, buildLmdbFile, compactLmdbFile, removeLmdbFile } from './lmdb-builder.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
 import { checkLmdbFile } from './lmdb-file-check.js';
 import { Migration } from './lmdb-migration.js';
@@ -324,8 +324,7 @@ export class LmdbBackend implements Backend {
     // Uncommitted writes stay in the queue and go to the new file.
     await this.#queue.pause();
     try {
-      await this.#environment.copyCompacted(copyPath);
-      await syncFile(this.#fs, copyPath);
+      await compactLmdbFile(this.#fs, this.#environment, copyPath);
       await this.#replaceFile(copyPath, () => {});
     } catch (error) {
       await removeLmdbFile(this.#fs, copyPath);

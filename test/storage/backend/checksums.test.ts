@@ -269,3 +269,33 @@ describe('the scrub', () => {
     expect(String(failures)).toMatch(/"key-3999" at revision 3999 does not match/);
   });
 });
+
+describe('a file whose list of free pages is lost', () => {
+  async function leaking() {
+    const { backend, directory, change } = await filled();
+    for (let main = 2; main < 100; main++) backend.delete('key', rowKey(main));
+    const rows = all(backend);
+    await backend.close();
+    change('', (file) => {
+      // In both meta pages: no levels, no pages, no rows and no root.
+      for (const tree of [48, PAGE + 48])
+        file.fill(0, tree + 6, tree + 40).fill(255, tree + 40, tree + 48);
+    });
+    return { ...(await openIn(directory)), rows, change };
+  }
+
+  it('is made whole by a defragmentation', async () => {
+    const { backend, rows, failures } = await leaking();
+    await backend.defragment();
+    put(backend, 'k', 'value', 'meta');
+    await backend.commit();
+    expect(all(backend)).toEqual(rows);
+    expect(failures).toEqual([]);
+  });
+
+  it('does not give a damaged row a new checksum', async () => {
+    const { backend, change } = await leaking();
+    change('value-150-', flip);
+    await expect(backend.defragment()).rejects.toThrow(BackendDamageError);
+  });
+});

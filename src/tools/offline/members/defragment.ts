@@ -5,7 +5,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { lockFile } from '../../../base/platform/locks/file-lock.js';
 import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
-import { syncFile } from '../../../storage/backend/lmdb-builder.js';
+import { compactLmdbFile } from '../../../storage/backend/lmdb-builder.js';
 import { LmdbEnvironment } from '../../../storage/backend/lmdb-environment.js';
 import { streamBboltFile } from '../../../storage/bbolt/stream-file.js';
 import { type CheckedDatabase, checkDatabase } from '../database/check-database.js';
@@ -134,11 +134,10 @@ async function copyBbolt(
 async function copyLmdb(path: string, copy: string): Promise<void> {
   const environment = await LmdbEnvironment.open(path, { noSync: false });
   try {
-    await environment.copyCompacted(copy);
+    await compactLmdbFile(nodeFs, environment, copy);
   } finally {
     await environment.close();
   }
-  await syncFile(nodeFs, copy);
 }
 
 function requireSame(path: string, original: CheckedDatabase, copy: CheckedDatabase): void {
