@@ -94,6 +94,8 @@ export interface ServerFacts {
   /** Undefined if the server does not answer and no member has this address. */
   readonly memberId: string | undefined;
   readonly failure: ServerFailure | undefined;
+  /** Whether it refuses calls because it repairs its database. */
+  readonly isRepairing?: boolean;
   readonly status: ServerStatus | undefined;
   readonly metrics: MetricsWindow | undefined;
   readonly clock: ClockOffset | undefined;

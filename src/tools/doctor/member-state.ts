@@ -9,6 +9,8 @@ import { total } from './metrics.js';
 export function isDown(facts: Facts, { id }: MemberFacts): boolean {
   const servers = answering(facts);
   if (servers.some(({ memberId }) => memberId === id)) return false;
+  if (facts.servers.some(({ memberId, isRepairing }) => isRepairing && memberId === id))
+    return false;
   const connections = servers.map(({ metrics }) =>
     total(metrics?.last ?? {}, 'etcd_network_active_peers', `Remote="${id}"`),
   );

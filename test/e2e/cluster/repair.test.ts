@@ -1,9 +1,11 @@
 import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import Doctor from '../../../src/commands/doctor.js';
 import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { databaseOf, flipText, REPAIRED, timesLogged } from '../../support/damaged-member.js';
+import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
@@ -92,6 +94,8 @@ describe('a member of three whose database is damaged', { timeout }, () => {
     const status = async (path: string) => (await fetch(`http://${victim.endpoint}${path}`)).status;
     await victim.until('is not ready', async () => (await status('/readyz')) === 503);
     expect([await status('/livez'), await status('/health')]).toEqual([200, 503]);
+    const { stdout } = await runCommand(Doctor, [victim.endpoint, '-w=json']);
+    expect(JSON.parse(stdout).verdicts).toMatchObject([{ id: 'repairing' }]);
     second.start();
     await untilRepaired(victim, 3);
     expect(await get(victim, 'waited')).toBe(value);

@@ -77,3 +77,23 @@ it('a member that has used up its repairs is not told to start again', async () 
   expect(verdict.title).toMatch(/^No member can start/);
   expect(verdict.evidence.join()).toContain('probably failing');
 });
+
+it('an empty database is no damage while the log has every entry', async () => {
+  const directory = await makeTempDir();
+  onTestFinished(() => directory.remove());
+  const withClient = async (use: (client: Client) => Promise<unknown>) => {
+    const etcd = await startEtcd({ storage: { directory: directory.path } });
+    const client = new Client({ endpoints: [etcd.endpoint] });
+    try {
+      return await use(client);
+    } finally {
+      client.close();
+      await etcd.stop();
+    }
+  };
+  await withClient((client) => client.put('account', 'balance=1000'));
+  writeFileSync(join(directory.path, 'member/snap/db.lmdb'), '');
+  expect((await examineDirectory(nodeFs, directory.path)).damage).toEqual([]);
+  const range = await withClient(({ kv }) => kv.range({ key: Buffer.from('account') }));
+  expect(range).toMatchObject({ kvs: [{ value: Buffer.from('balance=1000') }] });
+});

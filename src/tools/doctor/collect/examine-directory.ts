@@ -57,7 +57,8 @@ export async function examineDirectory(
 
   const log = await attempt(() => verifyLog(fs, path, onProgress));
   const database = file instanceof Error ? file : await readState(fs, file, onProgress);
-  const damage = [...logDamage(log), ...(database instanceof Error ? [database.message] : [])];
+  const isDamaged = database instanceof Error && !(isOwn && (await isRebuilt(fs, file, log)));
+  const damage = [...logDamage(log), ...(isDamaged ? [database.message] : [])];
   if (log instanceof Error) return { ...base, ...nothing, damage };
   const { memberId, clusterId } = log.identity;
   const known = await attempt(() => knownMembers(fs, path));
@@ -81,6 +82,13 @@ export async function examineDirectory(
     damage,
     isRepairable: isOwn && state === undefined && logDamage(log).length === 0 && !isFailing,
   };
+}
+
+/** Whether the database is empty, and a start would fill it from the log. */
+async function isRebuilt(fs: Fs, file: string | Error, log: LogVerdict | Error): Promise<boolean> {
+  if (file instanceof Error || log instanceof Error) return false;
+  const isWhole = log.snapshots?.length === 0 && log.extent.firstIndex === 1;
+  return isWhole && (await fs.stat(file))?.size === 0;
 }
 
 function logDamage(log: LogVerdict | Error): string[] {

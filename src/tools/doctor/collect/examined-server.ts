@@ -10,11 +10,13 @@ import {
 import { SILENCE } from '../../../client/diagnosis.js';
 import { addressOf } from '../../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../../client/errors.js';
+import { httpRequest } from '../../../client/http-request.js';
 import type { Environment } from '../../../client/proxy.js';
 import { serverCertificates } from '../../../client/server-certificates.js';
 import { MetricsTimeoutError, readMetricsPage } from '../../../client/server-metrics.js';
 import type { ClientTlsOptions } from '../../../client/transport/connection-options.js';
 import { isUnanswered } from '../../../client/unanswered.js';
+import { REPAIR_NOTICE } from '../../../protocol/net/repair-notice.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
@@ -55,6 +57,7 @@ export class ExaminedServer {
   client: Client | undefined;
   status: ServerStatus | undefined;
   #failure: ServerFailure | undefined;
+  #isRepairing = false;
   #certificate: ServerFacts['certificate'];
   #clock: ClockOffset | undefined;
   readonly #samples: TimedSamples[] = [];
@@ -88,6 +91,7 @@ export class ExaminedServer {
     await Promise.all([server.#ask(), server.#readCertificate()]);
     const layer = server.#failure?.layer ?? 'call';
     if (layer === 'call' || layer === 'deadline') await server.sample();
+    else if (layer === 'http2' || layer === 'tls') await server.#askForRepair();
     const known = server.status ?? leaderlessStatus(server.newestSamples);
     if (known?.memberId === (expectedId ?? known?.memberId)) server.status = known;
     return server;
@@ -107,6 +111,18 @@ export class ExaminedServer {
     } catch (error) {
       this.#failure = failureOf(error);
     }
+  }
+
+  /** A member in repair closes gRPC connections, as a server with other TLS settings does. */
+  async #askForRepair(): Promise<void> {
+    const { tls, environment, connectMillis } = this.#access;
+    const server = { endpoint: this.endpoint, tls, environment };
+    const timeout = AbortSignal.timeout(Math.ceil(connectMillis));
+    // Without an answer, the failure of the gRPC connection stands.
+    const answer = await httpRequest(server, { path: '/readyz' }, timeout).catch(() => undefined);
+    if (answer?.status !== 503 || !answer.body.includes(REPAIR_NOTICE)) return;
+    this.#isRepairing = true;
+    this.#failure = { layer: 'call', problem: REPAIR_NOTICE, hint: undefined };
   }
 
   async #readCertificate(): Promise<void> {
@@ -209,6 +225,7 @@ export class ExaminedServer {
       isNamed: this.isNamed,
       memberId: this.status?.memberId ?? this.#expectedId ?? memberId,
       failure: this.#failure,
+      ...(this.#isRepairing && { isRepairing: true }),
       status: this.status,
       metrics:
         first === undefined || last === undefined

@@ -16,7 +16,9 @@ import { hasExpired } from './certificates.js';
 export const connection: Rule = (facts) =>
   facts.servers
     .filter(({ failure, memberId }) => failure !== undefined && memberId === undefined)
-    .filter((server) => !hasExpired(server) && !mayBeDown(facts, server))
+    .filter(
+      (server) => server.isRepairing !== true && !hasExpired(server) && !mayBeDown(facts, server),
+    )
     .map((server) => (facts.members.length > 0 ? foreign : unreachable)(facts, server));
 
 /** Whether an endpoint may be another address of a member that is known to be down. */

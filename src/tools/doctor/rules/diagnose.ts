@@ -10,6 +10,7 @@ import { laggingCopy, lateWrites } from './following.js';
 import { differentKeys } from './keys.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { lostQuorum, missingMembers } from './quorum.js';
+import { repairs } from './repairs.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
 import { versions } from './versions.js';
 
@@ -21,6 +22,7 @@ import { versions } from './versions.js';
 const RULES: readonly Rule[] = [
   expiredCertificates,
   lostQuorum,
+  repairs,
   missingMembers,
   removedMembers,
   damagedDirectories,
