@@ -1,7 +1,7 @@
 import type { EventPage, MvccHistory, Revision } from '../../storage/mvcc/types.js';
 import { CatchUpAudience } from './catch-up-audience.js';
 import { EncodableEvent } from './event-encoding.js';
-import type { Steps, TurnBudget } from './turn-budget.js';
+import { type Steps, type TurnBudget, URGENT } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
 
 /** Maximum number of watchers that one pass serves. */
@@ -12,6 +12,8 @@ const PASS_WATCHERS = 8192;
  */
 const PASS_EVENTS = 4096;
 const PASS_READ_BYTES = 16 * 1024 * 1024;
+/** A pass becomes urgent when it meets a revision with more events than this. */
+const LARGE_REVISION_EVENTS = 1000;
 /** Limits for a single read from the store. */
 export const PAGE = { events: 256, bytes: 1024 * 1024 };
 /**
@@ -69,6 +71,7 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
     const units = firstPage === undefined ? unitsOf(page) : 0;
     firstPage = undefined;
     position = page.next;
+    if (position.sub > LARGE_REVISION_EVENTS) budget.priority = URGENT;
     if (budget.spend(units)) yield;
     if (position.main > joinedUpTo && joined < PASS_WATCHERS) {
       joinedUpTo = position.main;
@@ -91,7 +94,7 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
         if (isLong || audience.isFull) return { audience, next: revision };
       }
       read.events++;
-      read.bytes += event.keyValue.length;
+      read.bytes += event.isDelete ? event.key.length : event.keyValue.length;
       if (budget.spend(audience.collect(new EncodableEvent(event, history)))) yield;
     }
   } while (position.main <= history.currentRevision);

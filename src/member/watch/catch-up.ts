@@ -4,7 +4,7 @@ import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Cohort } from './catch-up-audience.js';
 import { LOOK_UNITS, PAGE, scanPass, unitsOf } from './catch-up-pass.js';
 import { encodeEvents } from './event-encoding.js';
-import { type Steps, TurnBudget } from './turn-budget.js';
+import { type Steps, TurnBudget, USUAL } from './turn-budget.js';
 import type { WatchClient } from './watch-memory.js';
 import type { Watcher } from './watcher.js';
 
@@ -17,8 +17,6 @@ const NEAR_PAGE = { events: 1000, bytes: 2 * 1024 * 1024 };
 const FAR_QUEUE_BYTES = 8 * 1024 * 1024;
 /** Units of work that each lane may do per turn of the event loop. */
 const TURN_UNITS = 4096;
-/** In long turns, a lane gets half the time of all other work. */
-const WAITED_SHARE = 1 / 2;
 
 export interface CatchUpOptions {
   readonly history: MvccHistory;
@@ -69,7 +67,7 @@ export class CatchUp {
     this.#events = options.events ?? silentCounter;
     const newLane = (): Lane => ({
       watchers: new Set(),
-      budget: new TurnBudget(options.clock, TURN_UNITS, WAITED_SHARE),
+      budget: new TurnBudget(options.clock, TURN_UNITS),
       isDue: false,
       passes: 0,
       work: undefined,
@@ -148,6 +146,7 @@ export class CatchUp {
       const ready = this.#readyIn(lane);
       if (ready.length === 0) return;
       lane.passes++;
+      lane.budget.priority = USUAL;
       yield* lane === this.#near ? this.#nearPass(ready) : this.#farPass(ready);
       if (lane.budget.spend(1 + LOOK_UNITS * lane.watchers.size)) yield;
     }

@@ -52,12 +52,12 @@ export class EncodableEvent {
   parts(wantsPrevious: boolean): EventParts {
     const { event } = this;
     if (!wantsPrevious || event.isCreate) {
-      this.#plain ??= new EventParts(event.isDelete, event.keyValue, undefined);
+      this.#plain ??= new EventParts(event, undefined);
       return this.#plain;
     }
     if (this.#withPrevious === undefined) {
       const previous = this.#history.keyValueAt(event.key, event.modRevision - 1);
-      this.#withPrevious = new EventParts(event.isDelete, event.keyValue, previous);
+      this.#withPrevious = new EventParts(event, previous);
     }
     return this.#withPrevious;
   }

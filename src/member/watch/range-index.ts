@@ -59,7 +59,8 @@ export class RangeIndex<Entry extends KeyRange> {
 
   /** Calls `visit` for each entry that contains `key`. */
   forKey(key: KeyText, visit: (entry: Entry) => void): void {
-    const exact = this.#byKey.get(key);
+    // A search would compute the key's hash.
+    const exact = this.#byKey.size === 0 ? undefined : this.#byKey.get(key);
     if (exact !== undefined) visit(exact);
     if (this.#byRange.size > 0) this.#tree.stab(key, visit);
   }

@@ -4,7 +4,7 @@ import type { MvccChange, MvccHistory } from '../../storage/mvcc/types.js';
 import { CatchUp } from './catch-up.js';
 import { type DeliveryContext, deliverChange } from './change-delivery.js';
 import type { EventList } from './event-encoding.js';
-import { type Steps, TurnBudget } from './turn-budget.js';
+import { type Steps, TurnBudget, URGENT } from './turn-budget.js';
 import { UNLIMITED_CLIENT, type WatchClient } from './watch-memory.js';
 import { type StreamRegistry, WatchStream } from './watch-stream.js';
 import type { Watcher, WatcherStream } from './watcher.js';
@@ -15,8 +15,6 @@ import type { WatcherOptions } from './watcher-options.js';
 const CATCH_UP_REVISIONS = 1000;
 /** Work allowed per turn of the event loop, in units of {@link TurnBudget}. */
 const TURN_UNITS = 1024;
-/** All synced watchers wait for a large change, so it gets twice the time of all other work. */
-const WAITED_SHARE = 2;
 /**
  * Maximum number of events that wait for delivery. If the limit is exceeded, all watchers catch up
  * from the store instead.
@@ -95,9 +93,11 @@ export class WatchHub implements StreamRegistry {
     this.#delivery = {
       history,
       watchers: this.#synced,
-      budget: new TurnBudget(clock, TURN_UNITS, WAITED_SHARE),
+      budget: new TurnBudget(clock, TURN_UNITS),
       send: (watcher, revision, events) => this.#send(watcher, revision, events),
     };
+    // All synced watchers wait for a large change.
+    this.#delivery.budget.priority = URGENT;
   }
 
   get currentRevision(): number {

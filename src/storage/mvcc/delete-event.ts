@@ -2,11 +2,10 @@ import type { KeyText } from '../../base/bytes.js';
 import { encodeDeletedKeyValue } from '../../protocol/proto/hot/key-value.js';
 import type { MvccEvent } from './types.js';
 
-/** A deletion. Its KeyValue is encoded only when a watcher needs it. */
+/** A deletion. Its KeyValue is encoded only on request. */
 export class DeleteEvent implements MvccEvent {
   readonly key: KeyText;
   readonly modRevision: number;
-  #keyValue: Buffer | undefined;
 
   constructor(key: KeyText, modRevision: number) {
     this.key = key;
@@ -22,7 +21,6 @@ export class DeleteEvent implements MvccEvent {
   }
 
   get keyValue(): Buffer {
-    this.#keyValue ??= encodeDeletedKeyValue(this.key, this.modRevision);
-    return this.#keyValue;
+    return encodeDeletedKeyValue(this);
   }
 }

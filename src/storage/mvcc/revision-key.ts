@@ -1,4 +1,4 @@
-import type { KeyText } from '../../base/bytes.js';
+import { type KeyText, keyTextOf } from '../../base/bytes.js';
 
 /**
  * Keys of the bucket `key` have the same format as in etcd (server/storage/mvcc/revision.go): the
@@ -29,7 +29,7 @@ export function encodeRevisionKey(main: number, sub: number, isTombstone = false
 export function revisionKeyText(main: number, sub: number, isTombstone: boolean): KeyText {
   if (isTombstone || main >= WORD || sub >= WORD) {
     writeRevisionKey(scratch, main, sub);
-    return scratch.toString('latin1', 0, isTombstone ? scratch.length : REVISION_KEY_BYTES);
+    return keyTextOf(scratch, 0, isTombstone ? scratch.length : REVISION_KEY_BYTES);
   }
   // Almost every put has such a key. Building it without a call into Node.js is faster.
   // biome-ignore format: one line for each part of the key
@@ -73,8 +73,16 @@ export function isTombstoneKey(key: Buffer, at = 0, end = key.length): boolean {
 }
 
 function writeWords(target: Buffer, offset: number, value: number): void {
-  target.writeUInt32BE(Math.floor(value / WORD), offset);
-  target.writeUInt32BE(value >>> 0, offset + 4);
+  writeWord(target, offset, Math.floor(value / WORD));
+  writeWord(target, offset + 4, value);
+}
+
+/** Writes the low 32 bits. The checks of `writeUInt32BE` would take longer than the writing. */
+function writeWord(target: Buffer, offset: number, value: number): void {
+  target[offset] = value >>> 24;
+  target[offset + 1] = value >>> 16;
+  target[offset + 2] = value >>> 8;
+  target[offset + 3] = value;
 }
 
 function readWords(source: Buffer, offset: number): number {

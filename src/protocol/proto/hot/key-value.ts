@@ -1,4 +1,10 @@
-import { EMPTY_BYTES, type KeyText, keyTextOf, writeKeyText } from '../../../base/bytes.js';
+import {
+  BufferView,
+  EMPTY_BYTES,
+  type KeyText,
+  keyTextOf,
+  writeKeyText,
+} from '../../../base/bytes.js';
 import { DecodeError } from '../decode-error.js';
 import type { KeyValue } from '../gen/mvccpb/kv.js';
 import {
@@ -62,6 +68,7 @@ export function encodeTombstones(keys: readonly KeyText[]): Buffer[] {
   let size = 0;
   for (const { length } of keys) size += optionalBytesFieldSize(length);
   const buffer = Buffer.allocUnsafe(size);
+  const { buffer: memory, byteOffset } = buffer;
   let end = 0;
   return keys.map((key) => {
     const start = end;
@@ -69,17 +76,35 @@ export function encodeTombstones(keys: readonly KeyText[]): Buffer[] {
       end = writeLengthPrefix(buffer, start, KEY, key.length);
       end += writeKeyText(buffer, key, end);
     }
-    return buffer.subarray(start, end);
+    return new BufferView(memory, byteOffset + start, end - start);
   });
 }
 
-/** Encodes the KeyValue of a DELETE event. It contains the key and the revision of the deletion. */
-export function encodeDeletedKeyValue(key: KeyText, modRevision: number): Buffer {
-  const size = optionalBytesFieldSize(key.length) + numberFieldSize(modRevision);
-  const buffer = Buffer.allocUnsafe(size);
-  let offset = key === '' ? 0 : writeLengthPrefix(buffer, 0, KEY, key.length);
-  offset += writeKeyText(buffer, key, offset);
-  writeNumberField(buffer, offset, MOD_REVISION, modRevision);
+/** The KeyValue of a DELETE event: the key and the revision of the deletion. */
+export interface DeletedKey {
+  readonly key: KeyText;
+  readonly modRevision: number;
+}
+
+export function deletedKeyValueSize({ key, modRevision }: DeletedKey): number {
+  return optionalBytesFieldSize(key.length) + numberFieldSize(modRevision);
+}
+
+/** Returns the offset after the KeyValue. */
+export function writeDeletedKeyValue(buffer: Buffer, start: number, deleted: DeletedKey): number {
+  const { key, modRevision } = deleted;
+  const offset = key === '' ? start : writeLengthPrefix(buffer, start, KEY, key.length);
+  return writeNumberField(
+    buffer,
+    offset + writeKeyText(buffer, key, offset),
+    MOD_REVISION,
+    modRevision,
+  );
+}
+
+export function encodeDeletedKeyValue(deleted: DeletedKey): Buffer {
+  const buffer = Buffer.allocUnsafe(deletedKeyValueSize(deleted));
+  writeDeletedKeyValue(buffer, 0, deleted);
   return buffer;
 }
 

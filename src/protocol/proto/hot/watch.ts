@@ -16,25 +16,32 @@ import {
   writeOptionalFlag,
   writeOptionalNumberField,
 } from '../wire/fields.js';
+import { type DeletedKey, deletedKeyValueSize, writeDeletedKeyValue } from './key-value.js';
 
 /** Field number of the events in a WatchResponse. */
 const EVENTS_FIELD = 11;
 
-/** A mvccpb.Event whose KeyValues are encoded. */
-export class EventParts {
+/** A change of one key. The `keyValue` of a deletion is not used. */
+export interface ChangedKey extends DeletedKey {
   readonly isDelete: boolean;
   readonly keyValue: Uint8Array;
+}
+
+/** The parts of a mvccpb.Event. */
+export class EventParts {
+  readonly change: ChangedKey;
+  /** The encoded previous KeyValue. */
   readonly previous: Uint8Array | undefined;
   /** Length of the encoded event. */
   readonly length: number;
 
-  constructor(isDelete: boolean, keyValue: Uint8Array, previous: Uint8Array | undefined) {
-    this.isDelete = isDelete;
-    this.keyValue = keyValue;
+  constructor(change: ChangedKey, previous: Uint8Array | undefined) {
+    const { isDelete } = change;
+    this.change = change;
     this.previous = previous;
     this.length =
       optionalFlagSize(isDelete) +
-      bytesFieldSize(keyValue.length) +
+      bytesFieldSize(isDelete ? deletedKeyValueSize(change) : change.keyValue.length) +
       (previous === undefined ? 0 : bytesFieldSize(previous.length));
   }
 }
@@ -49,9 +56,15 @@ export function eventListSize(events: readonly EventParts[]): number {
 /** Writes an event into the list at the end of a WatchResponse. Returns the offset after it. */
 export function writeEvent(list: Buffer, start: number, event: EventParts): number {
   let offset = writeLengthPrefix(list, start, EVENTS_FIELD, event.length);
-  if (event.isDelete) offset = writeNumberField(list, offset, 1, Event_EventType.DELETE);
-  offset = writeBytesField(list, offset, 2, event.keyValue);
-  return event.previous === undefined ? offset : writeBytesField(list, offset, 3, event.previous);
+  const { change, previous } = event;
+  if (change.isDelete) {
+    offset = writeNumberField(list, offset, 1, Event_EventType.DELETE);
+    offset = writeLengthPrefix(list, offset, 2, deletedKeyValueSize(change));
+    offset = writeDeletedKeyValue(list, offset, change);
+  } else {
+    offset = writeBytesField(list, offset, 2, change.keyValue);
+  }
+  return previous === undefined ? offset : writeBytesField(list, offset, 3, previous);
 }
 
 /** Returns the list at the end of a WatchResponse, from events that are already encoded. */

@@ -49,9 +49,9 @@ describe('KeyValue', () => {
           KeyValue.encode(KeyValue.create(fields)).finish();
         expect(encodeTombstone(key)).toEqual(encode({ key }));
         const deletedAt = Math.max(modRevision, 1);
-        expect(encodeDeletedKeyValue(key.toString('latin1'), deletedAt)).toEqual(
-          encode({ key, modRevision: deletedAt }),
-        );
+        expect(
+          encodeDeletedKeyValue({ key: key.toString('latin1'), modRevision: deletedAt }),
+        ).toEqual(encode({ key, modRevision: deletedAt }));
       }),
     );
   });

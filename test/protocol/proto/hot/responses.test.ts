@@ -142,10 +142,16 @@ describe('the hand-written encoders return the same bytes as the generated ones'
   it('watch', () => {
     fc.assert(
       fc.property(arbitrary.watchResponse, (response) => {
+        for (const event of response.events.filter(({ type }) => type === 1)) {
+          const { key, modRevision } = KeyValue.create(event.kv);
+          event.kv = KeyValue.create({ key, modRevision: modRevision || 1 });
+        }
         const events = response.events.map((event) => {
           const previous = event.prevKv === undefined ? undefined : encodedKeyValue(event.prevKv);
           const keyValue = encodedKeyValue(KeyValue.create(event.kv));
-          return new EventParts(event.type === 1, keyValue, previous);
+          const { key, modRevision } = KeyValue.create(event.kv);
+          const change = { isDelete: event.type === 1, key: key.toString('latin1'), modRevision };
+          return new EventParts({ ...change, keyValue }, previous);
         });
         const header = rpc.ResponseHeader.encode(response.header).finish();
         const list = Buffer.alloc(eventListSize(events));
