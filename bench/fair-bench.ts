@@ -16,6 +16,8 @@ const MAX_MILLIS = 250;
 const SAMPLE_MILLIS = 50;
 /** The modest client starts this much earlier, so that it sees the beginning of the flood. */
 const HEAD_START_MILLIS = 300;
+/** A flood lasts this many times `--seconds`, so that a 99th percentile rests on 1,000 answers. */
+const LENGTH_FACTOR = 5;
 const RANGE_KEYS = 10_000;
 
 interface Flood {
@@ -117,7 +119,7 @@ export class FairBench {
       await load(server, fillLoad(options.keys));
       await load(server, { ...grantLoad(1), connections: 1, streams: 1 });
       await pause();
-      const outcome = await this.#beside(server, flood.load(options.keys, options.seconds));
+      const outcome = await this.#beside(server, flood);
       const { p99Millis, firstFailure = 'no error' } = outcome.probe;
       progress(
         `another client ${flood.title}: ${kind} ${p99Millis.toFixed(1)} ms, ${firstFailure}`,
@@ -129,13 +131,13 @@ export class FairBench {
     }
   }
 
-  async #beside(server: ServerProcess, flood: Load): Promise<Outcome> {
+  async #beside(server: ServerProcess, flood: Flood): Promise<Outcome> {
     const { options, tryLoad } = this.#parts;
-    const seconds = options.seconds + HEAD_START_MILLIS / 1000;
+    const seconds = LENGTH_FACTOR * options.seconds;
     // The flooding client may be refused or cut off.
     const loads = Promise.all([
-      tryLoad(server, { kind: 'probe', seconds }),
-      sleep(HEAD_START_MILLIS).then(() => tryLoad(server, flood)),
+      tryLoad(server, { kind: 'probe', seconds: seconds + HEAD_START_MILLIS / 1000 }),
+      sleep(HEAD_START_MILLIS).then(() => tryLoad(server, flood.load(options.keys, seconds))),
     ]);
     let peakBytes = 0;
     for (;;) {
