@@ -9,7 +9,7 @@ const APPLY_SLICE = 256;
 /** The clock is checked after this many entries, and after each step of a large entry. */
 const ENTRIES_PER_LOOK = 8;
 /** Time after which the queue yields to the event loop, even within a large entry, in ms. */
-const APPLY_SLICE_MILLIS = 10;
+const APPLY_SLICE_MILLIS = 5;
 
 export interface ApplyQueueOptions {
   readonly clock: Pick<Clock, 'defer' | 'monotonicMillis'>;

@@ -39,6 +39,8 @@ export class ClientAccount {
   commonName: string | undefined;
   /** Number of unary calls so far. */
   requests = 0;
+  /** Number of HTTP/2 frames received so far. */
+  frames = 0;
   /** Number of unary calls in progress. */
   openRequests = 0;
   watchers = 0;

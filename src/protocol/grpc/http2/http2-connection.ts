@@ -31,7 +31,6 @@ import type { CallConnection } from './http2-call.js';
 import type { Http2Stream } from './http2-stream.js';
 import {
   CONNECTION_WINDOW_BYTES,
-  FRAMES_PER_READ,
   LATE_BODY_MILLIS,
   LINGER_MILLIS,
   SOCKET_CHOKED_BYTES,
@@ -132,7 +131,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     });
     this.#control.settings(core.maxConcurrentStreams);
     this.#control.windowUpdate(0, CONNECTION_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
-    this.#input = new SocketInput(socket, this.account, core.turns, (chunk) => this.#read(chunk));
+    this.#input = new SocketInput(socket, this.account, core.turns, this.#read.bind(this));
     socket.on('drain', () => this.#onDrain());
     socket.once('close', () => this.#onClose());
   }
@@ -171,6 +170,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     start: number,
     end: number,
   ): void {
+    this.account.frames++;
     if (this.#headers.isInside && type !== FrameType.Continuation) {
       throw protocolError('another frame within a header block');
     }
@@ -213,13 +213,13 @@ export class Http2Connection implements FrameSink, CallConnection {
     }
   }
 
-  #read(chunk: Buffer): Buffer | undefined {
+  #read(chunk: Buffer, maxFrames: number): Buffer | undefined {
     if (this.#isOver) return undefined;
     this.#serverPings.heard();
     this.#outgoing.hold();
     let rest: Buffer | undefined;
     try {
-      rest = this.#splitter.push(chunk, FRAMES_PER_READ);
+      rest = this.#splitter.push(chunk, maxFrames);
     } catch (error) {
       this.#fail(error);
     }

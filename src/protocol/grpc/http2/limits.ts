@@ -41,8 +41,6 @@ export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
 export const SOCKET_FULL_BYTES: number = 256 * 1024;
 /** When the socket has buffered this many bytes, the server stops reading from the client. */
 export const SOCKET_CHOKED_BYTES: number = 1024 * 1024;
-/** Number of frames after which a connection lets others take their turn, if it is time. */
-export const FRAMES_PER_READ = 512;
 /** How long a closing connection may take to deliver the last frames, ms. */
 export const LINGER_MILLIS = 1000;
 /** How long an HTTP client may keep sending its request body after the response, in ms. */

@@ -6,6 +6,7 @@ import type { InputReader, InputTurns } from './input-turns.js';
 export class SocketInput implements InputReader {
   readonly account: ClientAccount;
   readonly read: InputReader['read'];
+  busyUntil = Number.NEGATIVE_INFINITY;
   readonly #socket: Socket;
   #isWaiting = false;
   #isChoked = false;
