@@ -7,13 +7,15 @@ import type { ServerProcess } from './server-process.js';
 import type { Load } from './workloads.js';
 
 const REPLAY_NODES = 5000;
+/** The second rate shows how much less a write costs when several share a wake-up. */
+const REPLAY_SPEEDS = [1, 5];
 const STEADY_NODES = 1000;
 /** An apiserver compacts every five minutes, up to the revision of five minutes ago. */
 const COMPACTION_SECONDS = 300;
 const STEADY_PERIODS = 12;
 
-function traffic(nodes: number, seconds: number): Load {
-  return { kind: 'kubernetes', nodes, extent: { seconds } };
+function traffic(nodes: number, seconds: number, speed = 1): Load {
+  return { kind: 'kubernetes', nodes, speed, extent: { seconds } };
 }
 
 async function withCluster(
@@ -34,25 +36,31 @@ async function withCluster(
 
 /** Measures latency and cost at the fixed rate at which 5,000 Kubernetes nodes write. */
 export function replayFigures(parts: BenchParts): Promise<Figure[]> {
-  const load = traffic(REPLAY_NODES, 5 * parts.options.seconds);
   return inRounds(parts, 'replay', (kind) =>
     withCluster(parts, kind, REPLAY_NODES, async (server) => {
       await parts.load(server, traffic(REPLAY_NODES, parts.options.seconds));
-      const before = server.cpuSeconds('main');
-      const result = await parts.load(server, load);
-      const mainSeconds = server.cpuSeconds('main') - before;
-      const each = (seconds: number): number => (1e6 * seconds) / result.completed;
-      return [
-        { title: 'writes of 5,000 nodes', unit: '/s', value: result.completed / result.seconds },
-        { title: '  latency, median', unit: 'ms', value: result.p50Millis },
-        { title: '  latency, p99', unit: 'ms', value: result.p99Millis },
-        { title: '  server CPU each', unit: 'µs', value: each(result.serverCpuSeconds) },
-        { title: '  of it on the first thread', unit: 'µs', value: each(mainSeconds) },
-        { title: '  anonymous memory', unit: 'MiB', value: server.memory().anonymous / MEBIBYTE },
-        { title: '  database file', unit: 'MiB', value: server.databaseBytes() / MEBIBYTE },
-      ];
+      const readings: Reading[] = [];
+      for (const speed of REPLAY_SPEEDS) readings.push(...(await replay(parts, server, speed)));
+      return readings;
     }),
   );
+}
+
+async function replay(parts: BenchParts, server: ServerProcess, speed: number): Promise<Reading[]> {
+  const before = server.cpuSeconds('main');
+  const result = await parts.load(server, traffic(REPLAY_NODES, 5 * parts.options.seconds, speed));
+  const mainSeconds = server.cpuSeconds('main') - before;
+  const each = (seconds: number): number => (1e6 * seconds) / result.completed;
+  const title = `writes of 5,000 nodes${speed === 1 ? '' : `, ${speed} times as fast`}`;
+  return [
+    { title, unit: '/s', value: result.completed / result.seconds },
+    { title: '  latency, median', unit: 'ms', value: result.p50Millis },
+    { title: '  latency, p99', unit: 'ms', value: result.p99Millis },
+    { title: '  server CPU each', unit: 'µs', value: each(result.serverCpuSeconds) },
+    { title: '  of it on the first thread', unit: 'µs', value: each(mainSeconds) },
+    { title: '  anonymous memory', unit: 'MiB', value: server.memory().anonymous / MEBIBYTE },
+    { title: '  database file', unit: 'MiB', value: server.databaseBytes() / MEBIBYTE },
+  ];
 }
 
 /** Follows memory, file size and latency through an hour of updates with compaction. */

@@ -110,6 +110,8 @@ export interface HoardJob extends JobTarget {
 export interface KubernetesJob extends JobTarget {
   readonly kind: 'kubernetes';
   readonly nodes: number;
+  /** Multiplies the rate of updates. Default: 1. */
+  readonly speed?: number;
   /** Either updates at the cluster's rate, or one write for a share of the objects, unwatched. */
   readonly extent: { readonly seconds: number } | { readonly share: number };
 }

@@ -94,7 +94,8 @@ class KindWriter {
     this.#watchStream = connection.call(headers, Buffer.from(watch), false);
     connection.flush();
     await this.#until(() => this.#watched.takeCreated() > 0);
-    const gapMillis = 1000 / (this.#kind.rate * this.#job.nodes);
+    const { nodes, speed = 1 } = this.#job;
+    const gapMillis = 1000 / (this.#kind.rate * nodes * speed);
     const end = performance.now() + seconds * 1000;
     for (let due = performance.now(); due < end && this.failures.length === 0; due += gapMillis) {
       const early = due - performance.now();
