@@ -30,6 +30,13 @@ const TURN_BYTES = 4 * 1024 * 1024;
 const DEFAULT_COMPACTION_BATCH_LIMIT = 1000;
 /** Default of `--compaction-sleep-interval`: milliseconds between two batches. */
 const DEFAULT_COMPACTION_SLEEP_MILLIS = 10;
+/**
+ * On a busy member, the pause between two batches is much longer than asked for, and compactions
+ * would fall ever further behind the writes. The next batch therefore has the limit's rows once for
+ * each such delay in ms, but at most {@link MAX_BATCH_FACTOR} times.
+ */
+const DELAY_MILLIS = 25;
+export const MAX_BATCH_FACTOR = 8;
 
 export interface CompactionLimits {
   readonly compactionBatchLimit?: number | undefined;
@@ -183,28 +190,26 @@ export class CompactionQueue {
     const end = encodeMainRevision(job.revision + 1);
     let start = encodeRevisionKey(0, 0);
     let deleted = 0;
-    /** Number of rows examined in this batch. */
-    let visited = 0;
+    /** Number of rows that this batch may still examine. */
+    let left = batchLimit;
     for (;;) {
       this.#requireRunning();
       const began = clock.monotonicMillis();
-      const limit = Math.min(TURN_ROWS, batchLimit - visited);
+      const limit = Math.min(TURN_ROWS, left);
       const { last, rows, deletedRows } = this.#compactSome(start, end, limit, hasher);
       deleted += deletedRows;
-      visited += rows;
+      left -= rows;
       if (last === undefined) {
         markFinished(state.backend, job.revision);
       }
       metrics.compactionPauseMillis.observe(clock.monotonicMillis() - began);
       if (last === undefined) return deleted;
       start = encodeRevisionKey(mainRevisionOf(last), subRevisionOf(last) + 1);
-      if (visited < batchLimit) {
+      if (left > 0) {
         await this.#nextTurn();
         continue;
       }
-      visited = 0;
-      await state.backend.commit();
-      await this.#sleep();
+      left = batchLimit * (await this.#endBatch());
     }
   }
 
@@ -248,11 +253,17 @@ export class CompactionQueue {
     return this.#pause((wake) => this.#context.clock.defer(wake));
   }
 
-  #sleep(): Promise<void> {
-    const millis = this.#context.compactionSleepMillis ?? DEFAULT_COMPACTION_SLEEP_MILLIS;
-    return this.#pause((wake) => {
-      this.#timer = this.#context.clock.setTimer(millis, wake);
+  /** Commits and sleeps. Returns the size of the next batch, as a multiple of the limit. */
+  async #endBatch(): Promise<number> {
+    const { state, clock, compactionSleepMillis } = this.#context;
+    const millis = compactionSleepMillis ?? DEFAULT_COMPACTION_SLEEP_MILLIS;
+    const due = clock.monotonicMillis() + millis;
+    await state.backend.commit();
+    await this.#pause((wake) => {
+      this.#timer = clock.setTimer(millis, wake);
     });
+    const delays = Math.floor((clock.monotonicMillis() - due) / DELAY_MILLIS);
+    return Math.max(1, Math.min(delays, MAX_BATCH_FACTOR));
   }
 
   /** Waits until the callback passed to `arrange` is called, or until the queue is stopped. */

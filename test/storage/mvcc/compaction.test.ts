@@ -2,10 +2,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { silentCounter } from '../../../src/base/metrics.js';
+import type { Clock } from '../../../src/base/platform/time/clock.js';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
+import { MAX_BATCH_FACTOR } from '../../../src/storage/mvcc/compaction.js';
 import { silentMvccMetrics } from '../../../src/storage/mvcc/metrics.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
-import { del, get, openClosingStore, put, show, stateAt } from './support.js';
+import { del, eagerClock, get, openClosingStore, put, show, stateAt } from './support.js';
 
 describe('compact', () => {
   it('keeps everything readable from the compacted revision on', async () => {
@@ -223,3 +225,28 @@ describe('compact', () => {
     expect(failures.map((error) => error.message)).toEqual(['disk on fire']);
   });
 });
+
+it.each([
+  [0, 99],
+  [1000, Math.ceil(99 / MAX_BATCH_FACTOR)],
+])(
+  'if each pause is %d ms late, a compaction of 100 batches pauses %d times',
+  async (late, expected) => {
+    let now = 0;
+    let pauses = 0;
+    const clock: Clock = {
+      ...eagerClock,
+      monotonicMillis: () => now,
+      setTimer(millis, callback) {
+        now += millis + late;
+        pauses++;
+        return eagerClock.setTimer(millis, callback);
+      },
+    };
+    const { store } = await openClosingStore({ clock, compactionBatchLimit: 10 });
+    for (let row = 0; row < 995; row++) put(store, 'key', 'value');
+    await store.compact(store.currentRevision);
+    expect(pauses).toBe(expected);
+    expect([...store.changesFrom(1)]).toHaveLength(1);
+  },
+);
