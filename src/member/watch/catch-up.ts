@@ -10,6 +10,8 @@ import type { Watcher } from './watcher.js';
 
 /** A watcher is nearly current if a read with these limits reaches the current revision. */
 const NEAR_PAGE = { events: 1000, bytes: 2 * 1024 * 1024 };
+/** A watcher is also nearly current if it lacks at most this many revisions, however large. */
+const NEAR_REVISIONS = 100;
 /**
  * Watchers that are far behind fill the queue of their stream only up to this many bytes, because
  * the events of the stream's other watchers have to wait behind them.
@@ -46,16 +48,18 @@ interface Lane {
  * Sends older events from the store to watchers that are behind. One pass reads a short stretch of
  * the history for many watchers, and delivers it before the next stretch is read.
  *
- * Two lanes work side by side in every turn of the event loop, so a watcher that is nearly current
- * never waits for one that is far behind. Each watcher starts in the near lane, and moves to the
- * far lane if one read does not bring it up to date.
+ * Three lanes work side by side in every turn of the event loop, so a watcher that is nearly current
+ * never waits for one that is far behind. Each watcher starts in the near lane. If one read does not
+ * bring it up to date, it moves to the far lane, or for one pass to the lane of large revisions.
  */
 export class CatchUp {
   readonly #options: CatchUpOptions;
   readonly #slowWatchers: Gauge;
   readonly #events: Counter;
   readonly #near: Lane;
+  readonly #large: Lane;
   readonly #far: Lane;
+  readonly #lanes: readonly Lane[];
   /** For each client, the last pass of the far lane that started at one of its watchers. */
   readonly #lastLed = new WeakMap<WatchClient, number>();
   #isScheduled = false;
@@ -73,7 +77,9 @@ export class CatchUp {
       work: undefined,
     });
     this.#near = newLane();
+    this.#large = newLane();
     this.#far = newLane();
+    this.#lanes = [this.#near, this.#large, this.#far];
   }
 
   add(watcher: Watcher): void {
@@ -84,19 +90,19 @@ export class CatchUp {
   }
 
   remove(watcher: Watcher): void {
-    if (!this.#near.watchers.delete(watcher)) this.#far.watchers.delete(watcher);
+    for (const lane of this.#lanes) lane.watchers.delete(watcher);
     this.#count();
   }
 
   /** Called when the queue of a stream has room again. */
   schedule(): void {
-    this.#wake(this.#near);
-    this.#wake(this.#far);
+    for (const lane of this.#lanes) this.#wake(lane);
   }
 
   /** Cancels all watchers as if they needed compacted revisions. */
   cancelAll(): void {
-    for (const watcher of [...this.#far.watchers, ...this.#near.watchers]) this.#cancel(watcher);
+    for (const watcher of this.#lanes.toReversed().flatMap((lane) => [...lane.watchers]))
+      this.#cancel(watcher);
   }
 
   close(): void {
@@ -104,7 +110,7 @@ export class CatchUp {
   }
 
   #count(): void {
-    this.#slowWatchers.set(this.#near.watchers.size + this.#far.watchers.size);
+    this.#slowWatchers.set(this.#lanes.reduce((sum, lane) => sum + lane.watchers.size, 0));
   }
 
   #cancel(watcher: Watcher): void {
@@ -125,8 +131,7 @@ export class CatchUp {
     this.#options.clock.defer(() => {
       this.#isScheduled = false;
       if (this.#isClosed) return;
-      this.#step(this.#near);
-      this.#step(this.#far);
+      for (const lane of this.#lanes) this.#step(lane);
     });
   }
 
@@ -147,7 +152,9 @@ export class CatchUp {
       if (ready.length === 0) return;
       lane.passes++;
       lane.budget.priority = USUAL;
-      yield* lane === this.#near ? this.#nearPass(ready) : this.#farPass(ready);
+      if (lane === this.#near) yield* this.#nearPass(ready);
+      else if (lane === this.#far) yield* this.#farPass(ready);
+      else yield* this.#pass(lane, ready[0]?.minimumRevision ?? 0, ready);
       if (lane.budget.spend(1 + LOOK_UNITS * lane.watchers.size)) yield;
     }
   }
@@ -181,9 +188,11 @@ export class CatchUp {
     }
     for (const watcher of ready) {
       if (watcher.minimumRevision > from) continue;
+      const isFar = history.currentRevision - watcher.minimumRevision > NEAR_REVISIONS;
       near.watchers.delete(watcher);
-      this.#far.watchers.add(watcher);
+      (isFar ? this.#far : this.#large).watchers.add(watcher);
     }
+    this.#wake(this.#large);
     this.#wake(this.#far);
   }
 
@@ -255,7 +264,7 @@ export class CatchUp {
       if (!lane.watchers.has(watcher)) continue;
       const { stream } = watcher;
       if (events.length > 0) {
-        if (lane === this.#far && stream.queuedBytes >= FAR_QUEUE_BYTES) continue;
+        if (lane !== this.#near && stream.queuedBytes >= FAR_QUEUE_BYTES) continue;
         if (!stream.admits(watcher, events)) continue;
         stream.pushEvents(watcher, history.currentRevision, events);
         this.#events.inc(events.length);
@@ -265,7 +274,7 @@ export class CatchUp {
       if (next > history.currentRevision) {
         this.#count();
         onCaughtUp(watcher);
-      } else if (isAtEnd) {
+      } else if (isAtEnd || lane === this.#large) {
         this.add(watcher);
       } else {
         lane.watchers.add(watcher);

@@ -141,6 +141,20 @@ describe.each([1, 1_000_000])('with revisions that grow by %d', (step) => {
   });
 });
 
+it('a watcher that lacks a few large revisions does not wait for those far behind', () => {
+  const history = new RegularHistory(1_000_000, { bytes: MIB / 16 });
+  const far = history.open(Array.from({ length: 100 }, (_, i) => 1 + 50 * i));
+  for (let round = 0; round < 5; round++) {
+    const near = history.open([history.currentRevision - 39]);
+    for (let turn = 0; turn < 2; turn++) {
+      history.turn();
+      read(far);
+    }
+    expect(read(near)).toBe(40);
+    near.close();
+  }
+});
+
 describe('the memory of watches', () => {
   it('stays within the share of a client that does not read, and no event is lost', async () => {
     const history = new RegularHistory(0, { bytes: MIB / 4 });
