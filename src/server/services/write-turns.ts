@@ -1,4 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
+import { Deferred, type Receiver } from '../../base/deferred.js';
 import { FairQueue } from '../../base/fair-queue.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
@@ -45,8 +46,7 @@ interface WaitingWrite {
   readonly propose: () => PromiseLike<unknown>;
   /** The write may be proposed during another call, but belongs to the trace of its own. */
   readonly scope: AsyncResource;
-  readonly resolve: (result: unknown) => void;
-  readonly reject: (error: unknown) => void;
+  readonly result: Receiver<unknown>;
 }
 
 /**
@@ -92,7 +92,7 @@ export class WriteTurns {
    * Calls `propose` when it is the client's turn.
    * @throws EtcdError RequestTooManyRequests if that takes too long; nothing was proposed then
    */
-  run<T>(context: CallContext, bytes: number, propose: () => PromiseLike<T>): Promise<T> {
+  run<T>(context: CallContext, bytes: number, propose: () => PromiseLike<T>): PromiseLike<T> {
     const { clock, requestTimeoutMillis } = this.#member;
     const account = accountOf(context);
     const now = clock.monotonicMillis();
@@ -101,12 +101,12 @@ export class WriteTurns {
       context.deadlineMillis ?? Number.POSITIVE_INFINITY,
     );
     this.#noteWriter(account);
-    return new Promise<unknown>((resolve, reject) => {
-      const scope = new AsyncResource('Write');
-      this.#waiting.push(account, { account, bytes, lateMillis, propose, scope, resolve, reject });
-      this.#advance(now);
-      if (this.#waiting.size > 0) this.#waitedMillis.set(account, now);
-    }) as Promise<T>;
+    const result = new Deferred<T>();
+    const scope = new AsyncResource('Write');
+    this.#waiting.push(account, { account, bytes, lateMillis, propose, scope, result });
+    this.#advance(now);
+    if (this.#waiting.size > 0) this.#waitedMillis.set(account, now);
+    return result;
   }
 
   #noteWriter(account: ClientAccount): void {
@@ -139,10 +139,10 @@ export class WriteTurns {
       const write = this.#waiting.shift();
       if (write === undefined) return;
       if (write.account.isGone) {
-        write.reject(etcdError('ContextCanceled'));
+        write.result.reject(etcdError('ContextCanceled'));
       } else if (now > write.lateMillis) {
         write.account.refusals++;
-        write.reject(etcdError('RequestTooManyRequests'));
+        write.result.reject(etcdError('RequestTooManyRequests'));
       } else {
         this.#start(write, now);
       }
@@ -150,27 +150,33 @@ export class WriteTurns {
   }
 
   #start(write: WaitingWrite, now: number): void {
-    const { account, bytes, propose, scope, resolve, reject } = write;
+    const { account, bytes, propose, scope, result } = write;
     const cost = 1 + bytes / WRITE_BYTES;
     this.#waiting.charge(cost);
     account.busyMillis += cost * WRITE_MILLIS;
     this.#running++;
     this.#runningBytes += bytes;
+    // The answer goes out at once, so that it keeps its place among those of writes that did not
+    // wait. The next writes start later, when no entry is being applied.
+    const end = (): void => void Promise.resolve().then(() => this.#end(bytes, now));
+    const receiver: Receiver<unknown> = {
+      resolve: (value) => {
+        result.resolve(value);
+        end();
+      },
+      reject: (error) => {
+        result.reject(error);
+        end();
+      },
+    };
     try {
-      scope.runInAsyncScope(propose).then(
-        (result) => {
-          resolve(result);
-          this.#end(bytes, now);
-        },
-        (error: unknown) => {
-          reject(error);
-          this.#end(bytes, now);
-        },
-      );
+      const proposal = scope.runInAsyncScope(propose);
+      if (proposal instanceof Deferred) proposal.passTo(receiver);
+      else proposal.then(receiver.resolve, receiver.reject);
     } catch (error) {
       this.#running--;
       this.#runningBytes -= bytes;
-      reject(error);
+      result.reject(error);
     }
   }
 

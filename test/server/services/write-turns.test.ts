@@ -1,8 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { Deferred } from '../../../src/base/deferred.js';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { ClientAccount } from '../../../src/protocol/grpc/clients/client-account.js';
+import { passResult } from '../../../src/protocol/grpc/transport.js';
 import {
   MODEST_MILLIS,
   MODEST_WRITER_FACTOR,
@@ -39,7 +41,7 @@ class HandLog {
     const result = this.turns.admits(context, bytes)
       ? propose()
       : this.turns.run(context, bytes, propose);
-    return result.finally(() => account.endRequest(bytes));
+    return Promise.resolve(result).finally(() => account.endRequest(bytes));
   }
 
   async apply(count: number): Promise<void> {
@@ -65,6 +67,20 @@ describe('writes', () => {
     while (log.pendingRequests > 0) await log.apply(500);
     await Promise.all(writes);
     expect(log.names.filter((name) => name !== 'modest')).toEqual(names);
+  });
+
+  it('that have taken turns are answered as soon as they are applied, like the others', () => {
+    const [account] = accountsOf();
+    const context = { ...callContext('/etcdserverpb.KV/Put'), account };
+    const proposal = new Deferred<Buffer>();
+    const answers: unknown[] = [];
+    const note = (answer: unknown) => void answers.push(answer);
+    passResult(
+      new HandLog().turns.run(context, 100, () => proposal),
+      { resolve: note, reject: note },
+    );
+    proposal.resolve(Buffer.from('applied'));
+    expect(answers).toEqual([Buffer.from('applied')]);
   });
 
   it('of a flood get the narrow window from the start if another client writes, too', async () => {
