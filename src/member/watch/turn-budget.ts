@@ -5,6 +5,7 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 
 /** Work also ends after this many ms, because units take ten times as long before V8 compiles them. */
 const TURN_MILLIS = 2;
+
 /** How much longer than {@link TURN_MILLIS} unfinished work may run if other work makes turns long. */
 export interface Priority {
   /** Its share of the time that the other work took. Without it, the work would starve. */

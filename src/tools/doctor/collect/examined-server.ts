@@ -117,9 +117,13 @@ export class ExaminedServer {
   async #askForRepair(): Promise<void> {
     const { tls, environment, connectMillis } = this.#access;
     const server = { endpoint: this.endpoint, tls, environment };
-    const timeout = AbortSignal.timeout(Math.ceil(connectMillis));
+    const abort = new AbortController();
+    const timer = nodeClock.setTimer(connectMillis, () => abort.abort());
     // Without an answer, the failure of the gRPC connection stands.
-    const answer = await httpRequest(server, { path: '/readyz' }, timeout).catch(() => undefined);
+    const answer = await httpRequest(server, { path: '/readyz' }, abort.signal).catch(
+      () => undefined,
+    );
+    timer.cancel();
     if (answer?.status !== 503 || !answer.body.includes(REPAIR_NOTICE)) return;
     this.#isRepairing = true;
     this.#failure = { layer: 'call', problem: REPAIR_NOTICE, hint: undefined };
