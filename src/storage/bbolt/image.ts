@@ -49,6 +49,8 @@ export interface ImageLayout {
  */
 export const BLOCK_BYTES = 7 * PAGE_BYTES;
 
+/** Pages that span two blocks are first encoded in a reused buffer of this size. */
+const SCRATCH_BYTES = 128 * 1024;
 /** A step ends after this many rows or bytes, so that the caller can do other work in between. */
 const STEP_ROWS = 256;
 const STEP_BYTES = 64 * 1024;
@@ -222,6 +224,7 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
   next: number;
   #block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   #used = 0;
+  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #finished: Buffer[] = [];
 
   constructor(first: number) {
@@ -269,10 +272,10 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
       this.#advance(bytes);
       return;
     }
-    const pages = Buffer.allocUnsafeSlow(bytes);
+    const pages = bytes > SCRATCH_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#scratch;
     encode(pages, 0);
     for (let at = 0; at < bytes; ) {
-      const copied = pages.copy(this.#block, this.#used, at);
+      const copied = pages.copy(this.#block, this.#used, at, bytes);
       at += copied;
       this.#advance(copied);
     }

@@ -4,6 +4,8 @@ import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './
 
 /** Initial buffer size, enough for most leaf pages. */
 const USUAL_DATA_BYTES = 4096;
+/** A buffer that has grown beyond this many bytes is not used for the next page. */
+const MAX_KEPT_BYTES = 256 * 1024;
 /** Initial capacity, in elements. */
 const USUAL_ELEMENTS = 128;
 const NO_BYTES = new Uint8Array(0);
@@ -138,7 +140,7 @@ export class PackedLeaf implements OpenLeaf {
     this.count = 0;
     this.#dataBytes = 0;
     // Shrink the buffer, so that one large value does not keep it large for all following pages.
-    if (this.#data.length > USUAL_DATA_BYTES) this.#data = new Uint8Array(USUAL_DATA_BYTES);
+    if (this.#data.length > MAX_KEPT_BYTES) this.#data = new Uint8Array(USUAL_DATA_BYTES);
   }
 
   /** Adds an element's lengths and returns the offset for its key and value in `#data`. */

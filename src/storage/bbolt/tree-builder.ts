@@ -24,6 +24,8 @@ export type BuiltTree = { readonly page: number } | { readonly inline: Buffer };
  * (bbolt: node.go).
  */
 const LEAST_CHILDREN = 2;
+/** A leaf with large rows takes further rows until at most this share of its pages is unused. */
+const MAX_UNUSED_SHARE = 1 / 8;
 /** A bucket is stored inline if its only leaf takes at most this fraction of a page. */
 const INLINE_FRACTION = 1 / 4;
 
@@ -87,8 +89,14 @@ export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
   #makeRoom(dataBytes: number): void {
     const { count, bytes } = this.#leaf;
     if (count === 0) return;
-    const isFull = bytes + ELEMENT_BYTES + dataBytes > this.#pageBytes || count === MAX_ELEMENTS;
-    if (isFull) this.#finishLeaf();
+    const pageBytes = this.#pageBytes;
+    const rowBytes = ELEMENT_BYTES + dataBytes;
+    const room = Math.ceil(bytes / pageBytes) * pageBytes;
+    if (bytes + rowBytes <= room && count < MAX_ELEMENTS) return;
+    // Alone in their leaves, rows of a little more than a page would double the file.
+    const hasLarge = bytes > pageBytes || 2 * rowBytes > pageBytes;
+    const isWasteful = hasLarge && room - bytes > MAX_UNUSED_SHARE * room;
+    if (!isWasteful) this.#finishLeaf();
   }
 
   #finishLeaf(): void {

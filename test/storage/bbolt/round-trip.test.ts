@@ -127,14 +127,24 @@ describe('a bbolt file', () => {
   it('never has a branch page with a single child, for any number of levels', async () => {
     // Long keys lead to few children per branch page, and so to many levels.
     for (let count = 2; count < 140; count++) {
-      const image = imageOf({ key: numbered(count, 2000, 900) });
+      const image = imageOf({ key: numbered(count, 2900, 900) });
       for (const size of branchSizes(image)) expect(size).toBeGreaterThanOrEqual(2);
     }
-    const content = { key: numbered(700, 1500, 1900) };
+    const content = { key: numbered(700, 1900, 1900) };
     const image = imageOf(content);
     expect(branchSizes(image).length).toBeGreaterThan(300);
     expect(digest(await readBack(image))).toEqual(digest(content));
   });
+
+  it.each([2100, 3000, 4070, 4200, 6000, 8200, 20_000])(
+    'wastes little space on values of %i bytes',
+    async (valueBytes) => {
+      const content = { key: numbered(200, valueBytes) };
+      const image = imageOf(content);
+      expect(image.length).toBeLessThan(1.25 * 200 * valueBytes);
+      expect(digest(await readBack(image))).toEqual(digest(content));
+    },
+  );
 
   it('is returned in blocks whose total length is known in advance', () => {
     const source = sourceOf({ key: numbered(5000, 50) });
