@@ -3,8 +3,8 @@ import { errorMessage } from '../../base/errors.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError } from './backend.js';
 import { decodeTableList } from './format-record.js';
+import { checkLmdbLeaf } from './lmdb-leaf.js';
 import {
-  checkLmdbLeaf,
   decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
@@ -29,6 +29,8 @@ import {
 
 /** Leaf pages are read in file order, this many at a time (1 MiB). */
 const WINDOW_PAGES = 256;
+/** A gap of more pages than this between two wanted pages is skipped, not read. */
+const MAX_GAP_PAGES = 32;
 
 /** Maximum number of pages by which a valid file is too short, besides its free pages. */
 const MAX_UNWRITTEN_PAGES = 1024;
@@ -36,6 +38,8 @@ const MAX_UNWRITTEN_PAGES = 1024;
 export interface LmdbCheckOptions {
   /** Check the leaf pages too. Default false. */
   readonly leaves?: boolean;
+  /** With `leaves`, check the first page of each value that has its own pages. Default true. */
+  readonly values?: boolean;
   /** Called periodically with the current position in the file and the file's length, in bytes. */
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
@@ -103,6 +107,7 @@ class LmdbFileChecker {
   #lastPage = 0;
   #transaction = 0;
   #readsLeaves = false;
+  #readsValues = false;
 
   constructor(path: string, file: FileHandle, fileBytes: number) {
     this.#path = path;
@@ -110,7 +115,7 @@ class LmdbFileChecker {
     this.#fileBytes = fileBytes;
   }
 
-  async check({ leaves = false, onProgress }: LmdbCheckOptions): Promise<void> {
+  async check({ leaves = false, values = true, onProgress }: LmdbCheckOptions): Promise<void> {
     const first = await this.#readMeta(0);
     const second = await this.#readMeta(1);
     const newest = newestMeta(this.#path, first, second);
@@ -126,6 +131,7 @@ class LmdbFileChecker {
     // from truncation, the pages of large values must be checked too, and only the leaves refer to
     // them.
     this.#readsLeaves = leaves || (newest.lastPage + 1) * LMDB_PAGE_BYTES > this.#fileBytes;
+    this.#readsValues = this.#readsLeaves && values;
     if (newest.tables.flags !== 0) throw this.#damaged(0, 'the list of tables has flags');
     await this.#checkTree(newest.freePages, 'free pages');
     await this.#checkTree(newest.tables, 'tables');
@@ -217,6 +223,7 @@ class LmdbFileChecker {
 
   /** Checks the header of each value's first page; the rest is the value itself. */
   async #checkValues(): Promise<void> {
+    if (this.#values.size === 0) return;
     const heads = new PageSet(this.#used.pages);
     for (const first of this.#values.keys()) heads.add(first);
     for await (const page of this.#pagesOf(heads)) {
@@ -226,7 +233,7 @@ class LmdbFileChecker {
 
   #noteValue({ first, pages }: OverflowValue): void {
     this.#use(first, pages);
-    if (this.#readsLeaves) this.#values.set(first, pages);
+    if (this.#readsValues) this.#values.set(first, pages);
   }
 
   /**
@@ -235,11 +242,9 @@ class LmdbFileChecker {
    */
   async *#pagesOf(set: PageSet): AsyncGenerator<LmdbPage, void> {
     let memory = EMPTY_BYTES;
-    for (let window = 0; window < set.pages; window += WINDOW_PAGES) {
-      const numbers = set.within(window, window + WINDOW_PAGES);
-      const first = numbers[0];
-      const last = numbers.at(-1);
-      if (first === undefined || last === undefined) continue;
+    for (const numbers of set.runs()) {
+      const first = numbers[0] as number;
+      const last = numbers.at(-1) as number;
       const length = (last + 1 - first) * LMDB_PAGE_BYTES;
       const reused = length <= memory.length ? memory : undefined;
       const bytes = await this.#file.read(first * LMDB_PAGE_BYTES, length, reused);
@@ -339,6 +344,21 @@ class PageSet {
     const byte = this.#bits.findIndex((bits, at) => (bits & (other.#bits[at] ?? 0)) !== 0);
     if (byte < 0) return undefined;
     return this.within(8 * byte, 8 * byte + 8).find((number) => other.has(number));
+  }
+
+  /** Yields the pages in ascending order, in groups that are worth one read each. */
+  *runs(): Generator<number[], void> {
+    let run: number[] = [];
+    for (let number = 0; number < this.pages; number++) {
+      if (!this.has(number)) continue;
+      const isFar = number - (run.at(-1) ?? number) > MAX_GAP_PAGES;
+      if (isFar || number - (run[0] ?? number) >= WINDOW_PAGES) {
+        yield run;
+        run = [];
+      }
+      run.push(number);
+    }
+    if (run.length > 0) yield run;
   }
 
   /** Returns the pages with `start` <= page < `end` in ascending order. */

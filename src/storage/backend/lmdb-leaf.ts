@@ -1,14 +1,18 @@
 import { copyOf } from '../../base/bytes.js';
 import {
   boundsOf,
-  decodeLeafNode,
+  decodeOverflow,
   LMDB_PAGE_BYTES,
   type LmdbPage,
   lmdbError,
   NODE_HEADER_BYTES,
+  NODE_ON_OVERFLOW_PAGES,
+  nodeOffset,
   OVERFLOW_RECORD_BYTES,
   type OverflowValue,
   PAGE_HEADER_BYTES,
+  uint16At,
+  uint32At,
 } from './lmdb-page.js';
 
 /** The range of keys that a subtree may contain: `from` <= key < `below`. */
@@ -30,6 +34,9 @@ export class LeafCursor {
   end = 0;
   /** Set if the value has pages of its own. */
   large: OverflowValue | undefined;
+  /** Whether any row's value has pages of its own. */
+  readonly hasLarge: boolean = false;
+  #isDetached = false;
 
   /**
    * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
@@ -51,6 +58,7 @@ export class LeafCursor {
       if (row > 0 && this.compareKey(bytes, keyAt, valueAt) <= 0) {
         throw lmdbError(page, this.keyAt, `page ${number} has rows out of order`);
       }
+      if (this.large !== undefined) this.hasLarge = true;
       // Rows begin at even offsets.
       unused -= (NODE_HEADER_BYTES + this.end - this.keyAt + 1) & ~1;
     }
@@ -67,21 +75,21 @@ export class LeafCursor {
     const { page } = this;
     const { bytes } = page;
     const pointer = PAGE_HEADER_BYTES + 2 * row;
-    const offset = PAGE_HEADER_BYTES + wordAt(bytes, pointer);
+    const offset = PAGE_HEADER_BYTES + uint16At(bytes, pointer);
     if (offset + NODE_HEADER_BYTES > LMDB_PAGE_BYTES) {
       throw lmdbError(page, pointer, `page ${page.number} refers to a row outside of the page`);
     }
     this.keyAt = offset + NODE_HEADER_BYTES;
-    this.valueAt = this.keyAt + wordAt(bytes, offset + 6);
-    const flags = wordAt(bytes, offset + 4);
+    this.valueAt = this.keyAt + uint16At(bytes, offset + 6);
+    const flags = uint16At(bytes, offset + 4);
     if (flags > 1) throw lmdbError(page, offset, `a row has unknown flags ${flags}`);
     if (flags === 1) {
-      this.large = decodeLeafNode(page, offset).value as OverflowValue;
+      this.large = decodeOverflow(page, offset);
       this.end = this.valueAt + OVERFLOW_RECORD_BYTES;
       return;
     }
     this.large = undefined;
-    this.end = this.valueAt + wordAt(bytes, offset) + wordAt(bytes, offset + 2) * 2 ** 16;
+    this.end = this.valueAt + uint32At(bytes, offset);
     if (this.end > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
   }
 
@@ -91,6 +99,8 @@ export class LeafCursor {
 
   /** Continues on a copy of the page. */
   detach(): void {
+    if (this.#isDetached) return;
+    this.#isDetached = true;
     const { file, number, bytes } = this.page;
     this.page = { file, number, bytes: copyOf(bytes, 0, bytes.length) };
   }
@@ -107,20 +117,85 @@ export class LeafCursor {
     return low;
   }
 
-  /** Compares the key with `other[start, end)`. For short keys a native call would be slower. */
+  /** Compares the key with `other[start, end)`. */
   compareKey(other: Uint8Array, start = 0, end = other.length): number {
-    const { bytes } = this.page;
-    const { keyAt, valueAt } = this;
-    const shared = Math.min(valueAt - keyAt, end - start);
-    for (let at = 0; at < shared; at++) {
-      const difference = (bytes[keyAt + at] as number) - (other[start + at] as number);
-      if (difference !== 0) return difference;
-    }
-    return valueAt - keyAt - (end - start);
+    return compareBytes(this.page.bytes, this.keyAt, this.valueAt, other, start, end);
   }
 }
 
-/** Like `readUInt16LE`, but without its checks, which would double the time to visit a row. */
-function wordAt(bytes: Buffer, at: number): number {
-  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+/** Compares two keys. For short keys a native call would be slower. */
+function compareBytes(
+  one: Uint8Array,
+  oneStart: number,
+  oneEnd: number,
+  other: Uint8Array,
+  otherStart: number,
+  otherEnd: number,
+): number {
+  const shared = Math.min(oneEnd - oneStart, otherEnd - otherStart);
+  for (let at = 0; at < shared; at++) {
+    const difference = (one[oneStart + at] as number) - (other[otherStart + at] as number);
+    if (difference !== 0) return difference;
+  }
+  return oneEnd - oneStart - (otherEnd - otherStart);
+}
+
+/** Scratch memory for sorted node offsets. A page cannot have more nodes than this. */
+const SORTED_OFFSETS = new Uint16Array(LMDB_PAGE_BYTES / 2);
+
+/**
+ * Checks the rows of a leaf page like `decodeLmdbLeaf` but creates no objects for them. With
+ * `isOrdered` it also checks that the keys ascend in byte order.
+ *
+ * @param onLarge called for each value that has pages of its own
+ * @returns the number of rows
+ * @throws LmdbFileError
+ */
+export function checkLmdbLeaf(
+  page: LmdbPage,
+  isOrdered: boolean,
+  onLarge: (value: OverflowValue) => void,
+): number {
+  const { bytes } = page;
+  const { lower, upper } = boundsOf(page);
+  const offsets = SORTED_OFFSETS.subarray(0, lower / 2);
+  let beforeStart = -1;
+  let beforeEnd = -1;
+  for (let row = 0; row < offsets.length; row++) {
+    const offset = nodeOffset(page, 2 * row, upper);
+    const start = offset + NODE_HEADER_BYTES;
+    const end = start + uint16At(bytes, offset + 6);
+    if (end > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
+    if (
+      isOrdered &&
+      row > 0 &&
+      compareBytes(bytes, start, end, bytes, beforeStart, beforeEnd) <= 0
+    ) {
+      throw lmdbError(page, offset, `page ${page.number} has rows out of order`);
+    }
+    beforeStart = start;
+    beforeEnd = end;
+    offsets[row] = offset;
+  }
+  offsets.sort();
+  let next = PAGE_HEADER_BYTES + upper;
+  for (const offset of offsets) {
+    if (offset !== next)
+      throw lmdbError(page, offset, 'there is a gap or an overlap between two rows');
+    const keyBytes = uint16At(bytes, offset + 6);
+    const flags = uint16At(bytes, offset + 4);
+    let valueBytes = uint32At(bytes, offset);
+    if (flags === NODE_ON_OVERFLOW_PAGES) {
+      valueBytes = OVERFLOW_RECORD_BYTES;
+      onLarge(decodeOverflow(page, offset));
+    } else if (flags !== 0) {
+      throw lmdbError(page, offset, `a row has unknown flags ${flags}`);
+    }
+    const length = NODE_HEADER_BYTES + keyBytes + valueBytes;
+    next += length + (length % 2);
+  }
+  if (next !== LMDB_PAGE_BYTES) {
+    throw lmdbError(page, 22, `the rows of page ${page.number} do not end where the page ends`);
+  }
+  return offsets.length;
 }

@@ -44,6 +44,11 @@ export interface LmdbBackendOptions extends BatchLimits {
    */
   readonly checkWholeFile?: boolean;
   /**
+   * Whether the caller visits the whole bucket `key` before it uses it. That verifies the pages of
+   * large values, so the check of the file does not read them.
+   */
+  readonly visitsAllRows?: boolean;
+  /**
    * Whether the caller only reads. If so, the clean-stop record is neither removed nor replaced.
    */
   readonly isReadOnly?: boolean;

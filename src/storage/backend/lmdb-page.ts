@@ -35,7 +35,7 @@ export const PAGE_HEADER_BYTES = 24;
 export const NODE_HEADER_BYTES = 8;
 /** Number of bytes in a page that are available for node offsets and nodes. */
 const NODE_SPACE_BYTES = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES;
-const NODE_ON_OVERFLOW_PAGES = 0x01;
+export const NODE_ON_OVERFLOW_PAGES = 0x01;
 const NODE_IS_TABLE = 0x02;
 /**
  * Tree record: padding (4 bytes), flags (2), depth (2), three page counts and the number of entries
@@ -201,16 +201,30 @@ function requireNotNewer(page: LmdbPage, last: number): void {
 
 /** The page number stored in the page header. */
 export function pageNumberOf(bytes: Buffer): number {
-  return Number(bytes.readBigUInt64LE(0));
+  return uint64At(bytes, 0);
 }
 
 /** The number of the transaction that wrote the page. */
 export function transactionOf(bytes: Buffer): number {
-  return Number(bytes.readBigUInt64LE(8));
+  return uint64At(bytes, 8);
 }
 
 export function flagsOf(bytes: Buffer): number {
-  return bytes.readUInt16LE(18);
+  return uint16At(bytes, 18);
+}
+
+/** Like `readUInt16LE`, but without its checks, which would double the time to visit a row. */
+export function uint16At(bytes: Buffer, at: number): number {
+  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+}
+
+export function uint32At(bytes: Buffer, at: number): number {
+  return uint16At(bytes, at) + uint16At(bytes, at + 2) * 2 ** 16;
+}
+
+function uint64At(bytes: Buffer, at: number): number {
+  const high = uint32At(bytes, at + 4);
+  return high === 0 ? uint32At(bytes, at) : high * 2 ** 32 + uint32At(bytes, at);
 }
 
 /** Returns the free space of a branch page or a leaf page. */
@@ -220,7 +234,7 @@ export function unusedBytesOf(page: Buffer): number {
 
 /** The number of pages occupied by the value that starts on this overflow page. */
 export function overflowPagesOf(bytes: Buffer): number {
-  return bytes.readUInt32LE(20);
+  return uint32At(bytes, 20);
 }
 
 /** @throws LmdbFileError */
@@ -245,61 +259,6 @@ export function decodeLmdbLeaf(page: LmdbPage): LmdbLeafNode[] {
   const nodes = nodeOffsets(page).map((offset) => decodeLeafNode(page, offset));
   requireNoGaps(page, nodes, ({ key, kind, value }) => key.length + BYTES_IN_LEAF[kind](value));
   return nodes;
-}
-
-/** Scratch memory for sorted node offsets. A page cannot have more nodes than this. */
-const SORTED_OFFSETS = new Uint16Array(LMDB_PAGE_BYTES / 2);
-
-/**
- * Checks the rows of a leaf page like {@link decodeLmdbLeaf} but creates no objects for them. With
- * `isOrdered` it also checks that the keys ascend in byte order.
- *
- * @param onLarge called for each value that has pages of its own
- * @returns the number of rows
- * @throws LmdbFileError
- */
-export function checkLmdbLeaf(
-  page: LmdbPage,
-  isOrdered: boolean,
-  onLarge: (value: OverflowValue) => void,
-): number {
-  const { bytes } = page;
-  const { lower, upper } = boundsOf(page);
-  const offsets = SORTED_OFFSETS.subarray(0, lower / 2);
-  let beforeStart = -1;
-  let beforeEnd = -1;
-  for (let row = 0; row < offsets.length; row++) {
-    const offset = nodeOffset(page, 2 * row, upper);
-    const start = offset + NODE_HEADER_BYTES;
-    const end = start + bytes.readUInt16LE(offset + 6);
-    if (end > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
-    if (isOrdered && row > 0 && bytes.compare(bytes, start, end, beforeStart, beforeEnd) >= 0) {
-      throw lmdbError(page, offset, `page ${page.number} has rows out of order`);
-    }
-    [beforeStart, beforeEnd] = [start, end];
-    offsets[row] = offset;
-  }
-  offsets.sort();
-  let next = PAGE_HEADER_BYTES + upper;
-  for (const offset of offsets) {
-    if (offset !== next)
-      throw lmdbError(page, offset, 'there is a gap or an overlap between two rows');
-    const keyBytes = bytes.readUInt16LE(offset + 6);
-    const flags = bytes.readUInt16LE(offset + 4);
-    let valueBytes = bytes.readUInt32LE(offset);
-    if (flags === NODE_ON_OVERFLOW_PAGES) {
-      valueBytes = OVERFLOW_RECORD_BYTES;
-      onLarge(decodeLeafNode(page, offset).value as OverflowValue);
-    } else if (flags !== 0) {
-      throw lmdbError(page, offset, `a row has unknown flags ${flags}`);
-    }
-    const length = NODE_HEADER_BYTES + keyBytes + valueBytes;
-    next += length + (length % 2);
-  }
-  if (next !== LMDB_PAGE_BYTES) {
-    throw lmdbError(page, 22, `the rows of page ${page.number} do not end where the page ends`);
-  }
-  return offsets.length;
 }
 
 const BYTES_IN_LEAF: Readonly<
@@ -339,24 +298,16 @@ export function lmdbError(
   return new LmdbFileError(file, number * LMDB_PAGE_BYTES + at, reason);
 }
 
-export function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {
+function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {
   const { bytes } = page;
   const key = keyAt(page, offset);
   const flags = bytes.readUInt16LE(offset + 4);
   const size = bytes.readUInt32LE(offset);
   const data = offset + NODE_HEADER_BYTES + key.length;
-  const isOverflow = (flags & NODE_ON_OVERFLOW_PAGES) !== 0;
-  if (data + (isOverflow ? OVERFLOW_RECORD_BYTES : size) > LMDB_PAGE_BYTES) {
-    throw lmdbError(page, offset, 'a row reaches beyond its page');
+  if ((flags & NODE_ON_OVERFLOW_PAGES) !== 0) {
+    return { offset, key, kind: 'overflow', value: decodeOverflow(page, offset) };
   }
-  if (isOverflow) {
-    const first = Number(bytes.readBigUInt64LE(data));
-    const pages = Number(bytes.readBigUInt64LE(data + 16));
-    if (pages * LMDB_PAGE_BYTES < PAGE_HEADER_BYTES + size) {
-      throw lmdbError(page, offset, `a value of ${size} bytes does not fit on its ${pages} pages`);
-    }
-    return { offset, key, kind: 'overflow', value: { first, pages, bytes: size } };
-  }
+  if (data + size > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
   if ((flags & NODE_IS_TABLE) !== 0) {
     if (size !== TREE_RECORD_BYTES) {
       throw lmdbError(page, offset, 'the record of a table has a wrong size');
@@ -364,6 +315,21 @@ export function decodeLeafNode(page: LmdbPage, offset: number): LmdbLeafNode {
     return { offset, key, kind: 'table', value: decodeTree(page, data) };
   }
   return { offset, key, kind: 'value', value: bytes.subarray(data, data + size) };
+}
+
+/** Decodes the reference of a node whose value has pages of its own. */
+export function decodeOverflow(page: LmdbPage, offset: number): OverflowValue {
+  const { bytes } = page;
+  const size = uint32At(bytes, offset);
+  const data = offset + NODE_HEADER_BYTES + uint16At(bytes, offset + 6);
+  if (data + OVERFLOW_RECORD_BYTES > LMDB_PAGE_BYTES) {
+    throw lmdbError(page, offset, 'a row reaches beyond its page');
+  }
+  const pages = uint64At(bytes, data + 16);
+  if (pages * LMDB_PAGE_BYTES < PAGE_HEADER_BYTES + size) {
+    throw lmdbError(page, offset, `a value of ${size} bytes does not fit on its ${pages} pages`);
+  }
+  return { first: uint64At(bytes, data), pages, bytes: size };
 }
 
 function keyAt(page: LmdbPage, offset: number): Buffer {
@@ -398,16 +364,16 @@ function nodeOffsets(page: LmdbPage): number[] {
 
 /** Returns the bounds of the page's free space, counted from the end of the page header. */
 export function boundsOf(page: LmdbPage): { lower: number; upper: number } {
-  const lower = page.bytes.readUInt16LE(20);
-  const upper = page.bytes.readUInt16LE(22);
+  const lower = uint16At(page.bytes, 20);
+  const upper = uint16At(page.bytes, 22);
   if (lower > upper || upper > NODE_SPACE_BYTES || lower % 2 !== 0) {
     throw lmdbError(page, 20, `page ${page.number} has impossible bounds ${lower} and ${upper}`);
   }
   return { lower, upper };
 }
 
-function nodeOffset(page: LmdbPage, pointer: number, upper: number): number {
-  const node = page.bytes.readUInt16LE(PAGE_HEADER_BYTES + pointer);
+export function nodeOffset(page: LmdbPage, pointer: number, upper: number): number {
+  const node = uint16At(page.bytes, PAGE_HEADER_BYTES + pointer);
   if (node < upper || node + NODE_HEADER_BYTES > NODE_SPACE_BYTES) {
     const at = PAGE_HEADER_BYTES + pointer;
     throw lmdbError(page, at, `page ${page.number} refers to a row outside of the page`);

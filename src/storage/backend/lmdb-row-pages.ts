@@ -6,6 +6,8 @@ import type { LmdbTrees } from './lmdb-trees.js';
 import { CHECKSUM_BYTES, checksumAt, Digest, endsWithChecksum, seedOf } from './row-checksum.js';
 import { wrongChecksum, wrongDigest } from './row-damage.js';
 
+/** A step of a visit ends after this many bytes of large values. A leaf can refer to 80 of them. */
+const STEP_BYTES = 256 * 1024;
 const EMPTY_TREE: LmdbTree = { flags: 0, depth: 0, root: undefined, entries: 0 };
 
 /** The end of the bucket `key`. */
@@ -54,7 +56,7 @@ export class LmdbRowPages {
       if (first > 0) {
         isWhole = false;
         leaf.moveTo(first - 1);
-        this.#verified(bucket, leaf, undefined);
+        this.#verified(bucket, leaf, undefined, false);
       }
       // Copy the page, because this reader and other readers of the same commit reuse its memory.
       if (first < leaf.rows) leaf.detach();
@@ -62,7 +64,7 @@ export class LmdbRowPages {
       const { buffer, byteOffset } = view;
       for (let row = first; row < leaf.rows; row++) {
         leaf.moveTo(row);
-        const large = this.#verified(bucket, leaf, view);
+        const large = this.#verified(bucket, leaf, view, true);
         if (end !== undefined && leaf.compareKey(end) >= 0) return;
         const source = large ?? leaf.page.bytes;
         const keyAt = large === undefined ? leaf.keyAt : 0;
@@ -84,7 +86,8 @@ export class LmdbRowPages {
   }
 
   /**
-   * Calls `visit` for the rows of a bucket in key order, one leaf page per step.
+   * Calls `visit` for the rows of a bucket in key order, one leaf page per step, or a part of it if
+   * its values are large.
    *
    * @param lengthsOnly if true, values are neither read nor verified, and `end` is where the value
    *   would end
@@ -92,9 +95,12 @@ export class LmdbRowPages {
   *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
     const seen = new Digest();
     for (const leaf of this.#trees.leaves(this.#tree(bucket))) {
-      if (lengthsOnly) this.#showLengths(leaf, visit);
-      else this.#show(bucket, leaf, visit, seen);
-      yield;
+      for (let row = 0; row < leaf.rows; ) {
+        row = lengthsOnly
+          ? this.#showLengths(leaf, visit)
+          : this.#show(bucket, leaf, row, visit, seen);
+        yield;
+      }
     }
     if (!lengthsOnly) this.requireAll(bucket, seen);
   }
@@ -114,33 +120,43 @@ export class LmdbRowPages {
     return { lastKey: keyText(leaf.key()), room: unusedBytesOf(leaf.page.bytes) };
   }
 
-  #show(bucket: Bucket, leaf: LeafCursor, visit: RowVisitor, seen: Digest): void {
+  /** Visits the rows of one step. Returns the next row. */
+  #show(bucket: Bucket, leaf: LeafCursor, from: number, visit: RowVisitor, seen: Digest): number {
     const { checksumBytes } = this;
     const { bytes } = leaf.page;
     const view = dataViewOf(bytes);
-    for (let row = 0; row < leaf.rows; row++) {
+    let row = from;
+    for (let largeBytes = 0; row < leaf.rows && largeBytes < STEP_BYTES; row++) {
       leaf.moveTo(row);
-      const large = this.#verified(bucket, leaf, view);
+      const large = this.#verified(bucket, leaf, view, false);
+      largeBytes += large?.length ?? 0;
       const end = (large?.length ?? leaf.end) - checksumBytes;
       seen.add(checksumAt(large ?? bytes, end));
       if (large === undefined) visit(bytes, leaf.keyAt, leaf.valueAt, end);
       else visit(large, 0, leaf.valueAt - leaf.keyAt, end);
     }
+    return row;
   }
 
-  #showLengths(leaf: LeafCursor, visit: RowVisitor): void {
+  #showLengths(leaf: LeafCursor, visit: RowVisitor): number {
     for (let row = 0; row < leaf.rows; row++) {
       leaf.moveTo(row);
       const { keyAt, valueAt, large } = leaf;
       const end = large === undefined ? leaf.end : valueAt + large.bytes;
       visit(leaf.page.bytes, keyAt, valueAt, Math.max(valueAt, end - this.checksumBytes));
     }
+    return leaf.rows;
   }
 
   /** Verifies the cursor's row. If its value has pages of its own, returns key and stored value. */
-  #verified(bucket: Bucket, leaf: LeafCursor, view: DataView | undefined): Buffer | undefined {
+  #verified(
+    bucket: Bucket,
+    leaf: LeafCursor,
+    view: DataView | undefined,
+    isKept: boolean,
+  ): Buffer | undefined {
     const { keyAt, valueAt, end, page } = leaf;
-    const large = leaf.large && this.#trees.largeRow(leaf.key(), leaf.large);
+    const large = leaf.large && this.#trees.largeRow(leaf, leaf.large, isKept);
     if (this.checksumBytes === 0) return large;
     const seed = seedOf(bucket, valueAt - keyAt);
     const isSound =

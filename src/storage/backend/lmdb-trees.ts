@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { SyncFile } from '../../base/platform/files/sync-file.js';
 import { decodeTableList, type TableList } from './format-record.js';
@@ -20,8 +21,13 @@ import {
   requireValuePage,
 } from './lmdb-page.js';
 
-/** Leaves are read in windows of this many bytes, because neighbours are usually read together. */
-const WINDOW_BYTES = 64 * 1024;
+/** Pages that are read one after another are read in windows of this many pages. */
+const WINDOW_PAGES = 16;
+const WINDOW_BYTES = WINDOW_PAGES * LMDB_PAGE_BYTES;
+/** A page counts as the next one if it is at most this many pages away from the last read. */
+const NEAR_PAGES = 4;
+/** Longest row for which {@link LmdbTrees.largeRow} reuses memory. */
+const MAX_REUSED_BYTES = 256 * 1024;
 /** Maximum number of windows kept in memory. */
 const MAX_WINDOWS = 32;
 /** Maximum number of decoded branch pages kept in memory. */
@@ -40,6 +46,9 @@ export class LmdbTrees {
   /** The cached windows, keyed by their number in the file, oldest first. */
   readonly #windows = new Map<number, Buffer>();
   readonly #branches = new Map<number, LmdbBranchNode[]>();
+  /** The page after the last leaf or value that was read. */
+  #nextPage = Number.NEGATIVE_INFINITY;
+  #reused: Buffer | undefined;
 
   /** Reads the newest commit. No commit may be in progress. */
   constructor(file: SyncFile) {
@@ -79,20 +88,43 @@ export class LmdbTrees {
     return new LeafCursor(this.#treePage(number, 'leaf'), UNBOUNDED);
   }
 
-  /** Returns `key` followed by a value that has pages of its own. */
-  largeRow(key: Buffer, { first, pages, bytes }: OverflowValue): Buffer {
+  /**
+   * Returns the key of a leaf's current row, followed by its value, which has pages of its own.
+   *
+   * @param isKept if false, the next call may overwrite the result
+   */
+  largeRow(leaf: LeafCursor, { first, pages, bytes }: OverflowValue, isKept: boolean): Buffer {
     this.#requireInFile(first, pages);
+    const keyBytes = leaf.valueAt - leaf.keyAt;
     // The key takes the place of the page's header once that is checked.
-    const valueAt = Math.max(key.length, PAGE_HEADER_BYTES);
-    const row = Buffer.allocUnsafeSlow(valueAt + bytes);
-    const stored = this.#read(row.subarray(valueAt - PAGE_HEADER_BYTES), first * LMDB_PAGE_BYTES);
-    const page = { file: this.path, number: first, bytes: stored };
-    if (stored.length < PAGE_HEADER_BYTES + bytes) {
+    const valueAt = Math.max(keyBytes, PAGE_HEADER_BYTES);
+    const row = this.#rowMemory(valueAt + bytes, isKept);
+    const into = valueAt === PAGE_HEADER_BYTES ? row : row.subarray(valueAt - PAGE_HEADER_BYTES);
+    const page = { file: this.path, number: first, bytes: into };
+    if (this.#copy(first, pages, into, PAGE_HEADER_BYTES + bytes) < PAGE_HEADER_BYTES + bytes) {
       throw lmdbError(page, 0, `a value of ${bytes} bytes is cut off`);
     }
     requireValuePage(page, pages, this.#meta.transaction);
-    row.set(key, valueAt - key.length);
-    return row.subarray(valueAt - key.length);
+    const source = leaf.page.bytes;
+    const keyAt = valueAt - keyBytes;
+    for (let at = 0; at < keyBytes; at++) row[keyAt + at] = source[leaf.keyAt + at] as number;
+    return row.subarray(keyAt, valueAt + bytes);
+  }
+
+  #rowMemory(length: number, isKept: boolean): Buffer {
+    if (isKept || length > MAX_REUSED_BYTES) return Buffer.allocUnsafe(length);
+    this.#reused ??= Buffer.allocUnsafeSlow(MAX_REUSED_BYTES);
+    return this.#reused;
+  }
+
+  /** Copies `length` bytes from the start of a page. Returns fewer if the file ends before. */
+  #copy(first: number, pages: number, into: Buffer, length: number): number {
+    const window = this.#windowWith(first, pages);
+    if (window === undefined) {
+      return this.#read(into.subarray(0, length), first * LMDB_PAGE_BYTES).length;
+    }
+    const at = (first % WINDOW_PAGES) * LMDB_PAGE_BYTES;
+    return writeBytes(into, 0, window.subarray(at, at + length));
   }
 
   *#subtree(
@@ -103,7 +135,10 @@ export class LmdbTrees {
   ): Generator<LeafCursor, void> {
     if (level <= 1) {
       // Without a branch above it, the leaf has no neighbours.
-      yield new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
+      const leaf = new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
+      // Reading its values may reuse the leaf's window.
+      if (leaf.hasLarge) leaf.detach();
+      yield leaf;
       return;
     }
     const children = this.#branch(number);
@@ -140,19 +175,27 @@ export class LmdbTrees {
   }
 
   #page(number: number, usesWindow = false): LmdbPage {
-    const offset = number * LMDB_PAGE_BYTES;
-    const at = offset % WINDOW_BYTES;
-    const bytes = usesWindow
-      ? this.#window((offset - at) / WINDOW_BYTES).subarray(at, at + LMDB_PAGE_BYTES)
-      : this.#read(Buffer.allocUnsafeSlow(LMDB_PAGE_BYTES), offset);
+    const at = (number % WINDOW_PAGES) * LMDB_PAGE_BYTES;
+    const window = usesWindow ? this.#windowWith(number, 1) : undefined;
+    const bytes =
+      window?.subarray(at, at + LMDB_PAGE_BYTES) ??
+      this.#read(Buffer.allocUnsafeSlow(LMDB_PAGE_BYTES), number * LMDB_PAGE_BYTES);
     const page = { file: this.path, number, bytes };
     if (bytes.length === LMDB_PAGE_BYTES) return page;
     throw lmdbError(page, 0, `it is truncated: page ${number} is missing`);
   }
 
-  #window(number: number): Buffer {
+  /**
+   * Returns the window that contains some pages. Returns undefined if they are better read alone: in
+   * a file that has reused its pages for long, most of a window would be read in vain.
+   */
+  #windowWith(first: number, pages: number): Buffer | undefined {
+    const isNear = Math.abs(first - this.#nextPage) <= NEAR_PAGES;
+    this.#nextPage = first + pages;
+    if ((first % WINDOW_PAGES) + pages > WINDOW_PAGES) return undefined;
+    const number = Math.floor(first / WINDOW_PAGES);
     const known = this.#windows.get(number);
-    if (known !== undefined) return known;
+    if (known !== undefined || !isNear) return known;
     const window = this.#read(this.#freeBuffer(), number * WINDOW_BYTES);
     this.#windows.set(number, window);
     return window;

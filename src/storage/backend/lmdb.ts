@@ -90,8 +90,8 @@ export class LmdbBackend implements Backend {
     if (leaves && (await fs.stat(path)) !== undefined) {
       options.logger?.info('the database was not closed by a server; checking all pages', { path });
     }
-    const onProgress = options.onCheckProgress;
-    const isNew = !(await checkLmdbFile(fs, path, { leaves, onProgress }));
+    const { onCheckProgress: onProgress, visitsAllRows } = options;
+    const isNew = !(await checkLmdbFile(fs, path, { leaves, values: !visitsAllRows, onProgress }));
     if (options.isReadOnly !== true) await removeCleanStop(fs, path);
     options.metrics?.openReadTransactions?.set(1);
     let backend: LmdbBackend | undefined;

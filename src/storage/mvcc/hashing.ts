@@ -2,17 +2,12 @@ import { keyText } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { keyOf } from '../../protocol/proto/hot/key-value.js';
-import { type BackendSnapshot, BUCKETS, type Bucket } from '../backend/backend.js';
+import { type BackendSnapshot, BUCKETS, type Row, type RowVisitor } from '../backend/backend.js';
 import { VisibleRevision } from './key-history.js';
 import type { KeyIndex } from './key-index.js';
 import { lookUp } from './key-record.js';
 import { type KeyValueHash, KeyValueHasher } from './kv-hasher.js';
-import {
-  encodeMainRevision,
-  encodeRevisionKey,
-  mainRevisionOf,
-  subRevisionOf,
-} from './revision-key.js';
+import { encodeMainRevision, mainRevisionOf, subRevisionOf } from './revision-key.js';
 
 /** Maximum number of rows hashed in one turn of the event loop. */
 const CHUNK_ROWS = 1000;
@@ -56,9 +51,23 @@ export async function hashKeyValues(
   const anyKept = await isAnyVisible(index, revision, clock);
   const hasher = new KeyValueHasher(compactRevision, revision, anyKept ? keep : undefined);
   const end = encodeMainRevision(revision + 1);
-  await visitRows(snapshot, 'key', encodeRevisionKey(0, 0), end, clock, (key, value) => {
-    hasher.add(key, value);
-  });
+  const turn = new Turn();
+  let isPastEnd = false;
+  const visit: RowVisitor = (source, keyAt, valueAt, valueEnd) => {
+    isPastEnd = mainRevisionOf(source, keyAt) > revision;
+    hasher.addPlaced(source, keyAt, valueAt, valueEnd);
+    turn.count(valueEnd - keyAt);
+  };
+  const pages = snapshot.visit?.('key', visit, false);
+  if (pages === undefined) {
+    await visitRows(snapshot.range('key', LOWEST_KEY, end), clock, (key, value) =>
+      hasher.add(key, value),
+    );
+  }
+  for (const _ of pages ?? []) {
+    if (isPastEnd) break;
+    if (turn.ends()) await nextTurn(clock);
+  }
   return hasher.result;
 }
 
@@ -70,7 +79,7 @@ export async function hashBackend(snapshot: BackendSnapshot, clock: Clock): Prom
   let crc = 0;
   for (const bucket of BUCKETS) {
     crc = crc32c(Buffer.from(bucket, 'latin1'), crc);
-    await visitRows(snapshot, bucket, LOWEST_KEY, undefined, clock, (key, value) => {
+    await visitRows(snapshot.range(bucket, LOWEST_KEY), clock, (key, value) => {
       if (isHashedRow(bucket, key)) {
         crc = crc32c(value, crc32c(key, crc));
       }
@@ -95,31 +104,34 @@ async function isAnyVisible(index: KeyIndex, revision: number, clock: Clock): Pr
 }
 
 async function visitRows(
-  snapshot: BackendSnapshot,
-  bucket: Bucket,
-  from: Buffer,
-  end: Buffer | undefined,
+  rows: Iterable<Row>,
   clock: Clock,
   visit: (key: Buffer, value: Buffer) => void,
 ): Promise<void> {
-  let start: Buffer | undefined = from;
-  while (start !== undefined) {
-    let bytes = 0;
-    let rows = 0;
-    let last: Buffer | undefined;
-    for (const [key, value] of snapshot.range(bucket, start, end, CHUNK_ROWS)) {
-      visit(key, value);
-      rows++;
-      bytes += key.length + value.length;
-      last = key;
-      if (bytes >= CHUNK_BYTES) break;
-    }
-    const isCut = rows === CHUNK_ROWS || bytes >= CHUNK_BYTES;
-    // The smallest key greater than `last` is `last` followed by a zero byte.
-    start = isCut && last !== undefined ? Buffer.concat([last, Buffer.alloc(1)]) : undefined;
-    if (start !== undefined) {
-      await nextTurn(clock);
-    }
+  const turn = new Turn();
+  for (const [key, value] of rows) {
+    visit(key, value);
+    turn.count(key.length + value.length);
+    if (turn.ends()) await nextTurn(clock);
+  }
+}
+
+/** Counts the rows of one turn of the event loop. */
+class Turn {
+  #rows = 0;
+  #bytes = 0;
+
+  count(rowBytes: number): void {
+    this.#rows++;
+    this.#bytes += rowBytes;
+  }
+
+  /** Whether the turn is full. If so, the next one begins. */
+  ends(): boolean {
+    if (this.#rows < CHUNK_ROWS && this.#bytes < CHUNK_BYTES) return false;
+    this.#rows = 0;
+    this.#bytes = 0;
+    return true;
   }
 }
 

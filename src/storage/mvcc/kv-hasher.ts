@@ -1,4 +1,5 @@
-import { crc32c } from '../../base/crc32c.js';
+import { dataViewOf, EMPTY_BYTES } from '../../base/bytes.js';
+import { crc32c, crc32cRange } from '../../base/crc32c.js';
 import { isTombstoneKey, mainRevisionOf } from './revision-key.js';
 
 /** The hash of the bucket `key`, as the HashKV RPC returns it. */
@@ -25,6 +26,9 @@ export class KeyValueHasher {
   readonly #revision: number;
   readonly #keep: KeepRow | undefined;
   #crc = SEED;
+  /** The buffer of the last placed row, and a view that makes its CRC faster. */
+  #source = EMPTY_BYTES;
+  #view = dataViewOf(EMPTY_BYTES);
 
   /**
    * @param keep decides which of the rows at or below the compacted revision are hashed. Undefined
@@ -40,14 +44,33 @@ export class KeyValueHasher {
 
   add(key: Buffer, value: Buffer): void {
     const main = mainRevisionOf(key);
-    if (main > this.#revision) return;
-    if (main <= this.#compactRevision) {
-      if (this.#keep !== undefined && !this.#keep(key, value)) return;
-      // Do not hash a tombstone at exactly the compacted revision, because older versions of etcd
-      // delete it and newer versions keep it.
-      if (main === this.#compactRevision && isTombstoneKey(key)) return;
-    }
+    if (main > this.#revision || (main <= this.#compactRevision && !this.#isKept(key, value)))
+      return;
     this.#crc = crc32c(value, crc32c(key, this.#crc));
+  }
+
+  /** Like {@link add}, for a row that is not copied; see `RowVisitor`. */
+  addPlaced(source: Buffer, keyAt: number, valueAt: number, end: number): void {
+    const main = mainRevisionOf(source, keyAt);
+    if (main > this.#revision) return;
+    const isOld = main <= this.#compactRevision;
+    if (isOld && !this.#isKept(source.subarray(keyAt, valueAt), source.subarray(valueAt, end)))
+      return;
+    if (end - keyAt === source.length) {
+      this.#crc = crc32c(source, this.#crc);
+      return;
+    }
+    if (source !== this.#source) this.#view = dataViewOf(source);
+    this.#source = source;
+    this.#crc = crc32cRange(source, keyAt, end, this.#crc, this.#view);
+  }
+
+  /** Whether a row at or below the compacted revision is hashed. */
+  #isKept(key: Buffer, value: Buffer): boolean {
+    if (this.#keep !== undefined && !this.#keep(key, value)) return false;
+    // Do not hash a tombstone at exactly the compacted revision, because older versions of etcd
+    // delete it and newer versions keep it.
+    return mainRevisionOf(key) !== this.#compactRevision || !isTombstoneKey(key);
   }
 
   get result(): KeyValueHash {

@@ -141,6 +141,17 @@ describe('a damaged row', () => {
     expect(() => all(backend)).toThrow(/is not the first page of a value/);
   });
 
+  it('is found by the first visit if the check of the file leaves out the values', async () => {
+    const { backend, change, directory } = await filled();
+    await backend.close();
+    change('value-100-', (file, at) => flip(file, at - (at % PAGE) + 20));
+    const reason = /is not the first page of a value/;
+    await expect(openIn(directory, { checkWholeFile: true })).rejects.toThrow(reason);
+    const opened = await openIn(directory, { checkWholeFile: true, visitsAllRows: true });
+    const view = await opened.backend.snapshot();
+    expect(() => [...(view.visit?.('key', () => {}, false) ?? [])]).toThrow(reason);
+  });
+
   it('is not taken for a missing row if the damage is in its key', async () => {
     const { backend, change, directory } = await filled();
     change('authEnabled', flip);
@@ -297,5 +308,36 @@ describe('a file whose list of free pages is lost', () => {
     const { backend, change } = await leaking();
     change('value-150-', flip);
     await expect(backend.defragment()).rejects.toThrow(BackendDamageError);
+  });
+});
+
+describe('values with pages of their own', () => {
+  it('are read whole, in runs and after their pages were reused', async () => {
+    const { backend } = await openIn(await tempDir());
+    const random = seededRandom(5);
+    const lengths = [100, 2500, 4000, 9000, 30_000, 70_000, 300_000];
+    const rows = new Map<number, Buffer>();
+    for (let main = 2; main < 900; main++) {
+      // The first leaves refer to more windows than the reader keeps.
+      const length =
+        main < 200 ? 28_000 : lengths[Math.floor(random.float() ** 2 * lengths.length)];
+      const value = keyValue(main, length);
+      rows.set(main, value);
+      backend.put('key', rowKey(main), value);
+      if (main > 400 && rows.delete(main - 201 + (main % 3))) {
+        backend.delete('key', rowKey(main - 201 + (main % 3)));
+      }
+      if (main % 100 === 0) await backend.commit();
+    }
+    const expected = [...rows].map(([main, value]) => crc32c(value, crc32c(rowKey(main))));
+    const view = await backend.snapshot();
+    const kept = [...view.range('key', rowKey(0))];
+    const visited: number[] = [];
+    const visit = (source: Buffer, keyAt: number, _valueAt: number, end: number) => {
+      visited.push(crc32c(source.subarray(keyAt, end)));
+    };
+    for (const _ of view.visit?.('key', visit, false) ?? []);
+    expect(visited).toEqual(expected);
+    expect(kept.map(([key, value]) => crc32c(value, crc32c(key)))).toEqual(expected);
   });
 });
