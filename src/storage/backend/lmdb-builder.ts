@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { Writeback } from '../../base/platform/files/writeback.js';
 import { BackendOpenError, type RowBatch, type RowSource } from './backend.js';
 import { removeCleanStop } from './clean-stop.js';
 import { LmdbEnvironment } from './lmdb-environment.js';
@@ -56,17 +57,24 @@ export async function removeLmdbDatabase(fs: Fs, path: string): Promise<void> {
  */
 export async function buildLmdbFile(fs: Fs, path: string, source: RowSource): Promise<void> {
   await removeLmdbFile(fs, path);
-  // An unfinished file is useless after a crash, so one sync at the end is enough.
+  // An unfinished file is useless after a crash, so its commits need no syncs of their own.
   const environment = await LmdbEnvironment.open(path, { noSync: true });
   try {
-    await appendAll(environment, source);
+    const file = await fs.open(path, { read: true, write: true });
+    const writeback = new Writeback(file);
+    try {
+      await appendAll(environment, writeback, source);
+      await writeback.finish();
+    } finally {
+      await writeback.settled();
+      await file.close();
+    }
   } catch (error) {
     await requireSpace(fs, path);
     throw error;
   } finally {
     await environment.close();
   }
-  await syncFile(fs, path);
 }
 
 /**
@@ -105,21 +113,35 @@ async function requireSpace(fs: Fs, path: string): Promise<void> {
   }
 }
 
-async function appendAll(environment: LmdbEnvironment, source: RowSource): Promise<void> {
+/** Reads the rows of the next transaction while LMDB's thread commits the previous one. */
+async function appendAll(
+  environment: LmdbEnvironment,
+  writeback: Writeback,
+  source: RowSource,
+): Promise<void> {
   const order = new RowOrderCheck();
   let waiting: RowBatch[] = [];
   let rows = 0;
   let bytes = 0;
-  for await (const batch of source) {
-    order.check(batch);
-    waiting.push(batch);
-    rows += batch.rows.length;
-    for (const [key, value] of batch.rows) bytes += key.length + value.length;
-    if (rows < TRANSACTION_ROWS && bytes < TRANSACTION_BYTES) continue;
-    await environment.append(waiting);
-    waiting = [];
-    rows = 0;
-    bytes = 0;
+  let committing = Promise.resolve();
+  try {
+    for await (const batch of source) {
+      order.check(batch);
+      waiting.push(batch);
+      rows += batch.rows.length;
+      for (const [key, value] of batch.rows) bytes += key.length + value.length;
+      if (rows < TRANSACTION_ROWS && bytes < TRANSACTION_BYTES) continue;
+      await committing;
+      committing = environment.append(waiting);
+      // A failure is thrown where the commit is awaited. Until then it must not count as unhandled.
+      committing.catch(() => {});
+      await writeback.wrote(bytes);
+      waiting = [];
+      rows = 0;
+      bytes = 0;
+    }
+  } finally {
+    await committing;
   }
   await environment.append(waiting);
 }

@@ -9,6 +9,9 @@ import { BboltError } from './bbolt-error.js';
 import type { BboltBucket, BboltFile } from './bbolt-file.js';
 import type { StoredElement } from './leaf.js';
 
+/** A batch ends after this many bytes of pages. One batch for each leaf would cost more time. */
+const BATCH_BYTES = 128 * 1024;
+
 /** Progress of reading a file. */
 export interface ReadProgress {
   /** Number of rows read so far. */
@@ -53,15 +56,22 @@ export async function* databaseRows(
       onUnknownBucket(stored.name.toString('latin1'));
       continue;
     }
-    for await (const elements of file.rows(stored, visit)) {
-      if (inspect !== undefined) for (const element of elements) inspect(bucket, element);
-      const batch = elements.map(({ key, value }): Row => [key, value]);
-      const long = elements.find(({ key }) => key.length > MAX_KEY_BYTES);
-      if (long !== undefined) throw tooLong(file, bucket, long);
-      rows += batch.length;
-      yield { bucket, rows: batch };
+    let batch: Row[] = [];
+    let batchEnd = bytes + BATCH_BYTES;
+    for await (const elements of file.walk(stored, { visit })) {
+      for (const element of elements) {
+        inspect?.(bucket, element);
+        if (element.key.length > MAX_KEY_BYTES) throw tooLong(file, bucket, element);
+        batch.push([element.key, element.value]);
+      }
+      rows += elements.length;
       onProgress({ rows, bytes });
+      if (bytes < batchEnd) continue;
+      yield { bucket, rows: batch };
+      batch = [];
+      batchEnd = bytes + BATCH_BYTES;
     }
+    if (batch.length > 0) yield { bucket, rows: batch };
   }
 }
 

@@ -258,10 +258,11 @@ export class CompactionQueue {
     const { state, clock, compactionSleepMillis } = this.#context;
     const millis = compactionSleepMillis ?? DEFAULT_COMPACTION_SLEEP_MILLIS;
     const due = clock.monotonicMillis() + millis;
-    await state.backend.commit();
-    await this.#pause((wake) => {
+    const sleeping = this.#pause((wake) => {
       this.#timer = clock.setTimer(millis, wake);
     });
+    // The commit runs on another thread, so its time is part of the pause.
+    await Promise.all([state.backend.commit(), sleeping]);
     const delays = Math.floor((clock.monotonicMillis() - due) / DELAY_MILLIS);
     return Math.max(1, Math.min(delays, MAX_BATCH_FACTOR));
   }

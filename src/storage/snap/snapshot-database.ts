@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Histogram } from '../../base/metrics.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { Writeback } from '../../base/platform/files/writeback.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { hex16 } from '../wal/segment-name.js';
 import { snapshotDatabaseName } from './snapshot-file.js';
@@ -37,13 +38,15 @@ export async function saveSnapshotDatabase(
   const path = join(directory, snapshotDatabaseName(index));
   const partPath = await freeName(fs, directory, index);
   const file = await fs.open(partPath, { write: true, exclusive: true, mode: 0o600 });
+  const writeback = new Writeback(file);
   try {
     try {
-      await writeAll(file, blocks);
+      await writeAll(file, writeback, blocks);
       const syncStarted = clock.monotonicMillis();
-      await file.sync();
+      await writeback.finish();
       metrics?.syncSeconds.observe((clock.monotonicMillis() - syncStarted) / 1000);
     } finally {
+      await writeback.settled();
       await file.close();
     }
     if ((await fs.stat(path)) !== undefined) await fs.remove(partPath);
@@ -68,7 +71,11 @@ async function freeName(fs: Fs, directory: string, index: number): Promise<strin
   }
 }
 
-async function writeAll(file: FileHandle, blocks: AsyncIterable<Buffer>): Promise<void> {
+async function writeAll(
+  file: FileHandle,
+  writeback: Writeback,
+  blocks: AsyncIterable<Buffer>,
+): Promise<void> {
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
   let offset = 0;
@@ -77,6 +84,7 @@ async function writeAll(file: FileHandle, blocks: AsyncIterable<Buffer>): Promis
     waitingBytes += block.length;
     if (waitingBytes < WRITE_BYTES) continue;
     await file.write(waiting, offset);
+    await writeback.wrote(waitingBytes);
     offset += waitingBytes;
     waiting = [];
     waitingBytes = 0;
