@@ -4,7 +4,7 @@ import type { PairFiles } from '../src/protocol/tls/server/self-signed.js';
 import { createCertificate, enableAuth } from './access.js';
 import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
-import { replayFigures, steadyFigures } from './cluster-traffic-bench.js';
+import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-traffic-bench.js';
 import { CommandBench } from './command-bench.js';
 import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
@@ -136,6 +136,8 @@ export class Bench {
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
     if (only.includes('large')) figures.push(...(await largeFigures(this.#parts)));
+    if (only.includes('stalled-snapshot'))
+      figures.push(...(await stalledSnapshotFigures(this.#parts)));
     if (only.includes('steady')) figures.push(...(await steadyFigures(this.#parts)));
     return figures;
   }

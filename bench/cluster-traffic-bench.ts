@@ -9,6 +9,8 @@ import type { Load } from './workloads.js';
 const REPLAY_NODES = 5000;
 /** The second rate shows how much less a write costs when several share a wake-up. */
 const REPLAY_SPEEDS = [1, 5];
+/** These nodes have about 30 MB of values. They write as much as 1,000 nodes. */
+const STALLED = { nodes: 200, speed: 5 };
 const STEADY_NODES = 1000;
 /** An apiserver compacts every five minutes, up to the revision of five minutes ago. */
 const COMPACTION_SECONDS = 300;
@@ -61,6 +63,25 @@ async function replay(parts: BenchParts, server: ServerProcess, speed: number): 
     { title: '  anonymous memory', unit: 'MiB', value: server.memory().anonymous / MEBIBYTE },
     { title: '  database file', unit: 'MiB', value: server.databaseBytes() / MEBIBYTE },
   ];
+}
+
+/** Measures how much the file grows while a client does not read its snapshot. */
+export function stalledSnapshotFigures(parts: BenchParts): Promise<Figure[]> {
+  return inRounds(parts, 'stalled-snapshot', (kind) =>
+    withCluster(parts, kind, STALLED.nodes, async (server) => {
+      const maintenance = maintenanceOf(server);
+      try {
+        await maintenance.stallSnapshot();
+        const before = await maintenance.size();
+        await parts.load(server, traffic(STALLED.nodes, 5 * parts.options.seconds, STALLED.speed));
+        const value = ((await maintenance.size()) - before) / MEBIBYTE;
+        const title = 'growth of the database during a stalled snapshot';
+        return [{ title, unit: 'MiB', value, target: { most: 1 } }];
+      } finally {
+        maintenance.close();
+      }
+    }),
+  );
 }
 
 /** Follows memory, file size and latency through an hour of updates with compaction. */

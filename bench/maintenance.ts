@@ -1,4 +1,5 @@
-import { Client } from '@grpc/grpc-js';
+import { once } from 'node:events';
+import { Client, type ClientReadableStream } from '@grpc/grpc-js';
 import {
   CompactionRequest,
   MemberAddRequest,
@@ -16,12 +17,16 @@ const IGNORED = { decode: (): void => {} };
 /** The calls of an operator. */
 export interface Maintenance {
   revision(): Promise<number>;
+  /** The size that counts against the quota, in bytes. */
+  size(): Promise<number>;
   /** Resolves when the old revisions are removed from the file. */
   compact(revision: number): Promise<void>;
   defragment(): Promise<void>;
   hashKv(): Promise<void>;
   addLearner(peerUrl: string): Promise<void>;
   putSmall(): Promise<void>;
+  /** Begins a snapshot and reads no more than its start, until the connection is closed. */
+  stallSnapshot(): Promise<void>;
   close(): void;
 }
 
@@ -29,11 +34,11 @@ export function maintenanceOf({ port, access }: ServerProcess): Maintenance {
   const client = new Client(`127.0.0.1:${port}`, clientCredentials(access));
   const call = (method: string, request: Uint8Array = EMPTY): Promise<void> =>
     unaryCall(client, `/etcdserverpb.${method}`, Buffer.from(request), IGNORED, DEADLINE_MILLIS);
+  const status = () => unaryCall(client, '/etcdserverpb.Maintenance/Status', EMPTY, StatusResponse);
+  let stalled: ClientReadableStream<Buffer> | undefined;
   return {
-    async revision() {
-      const method = '/etcdserverpb.Maintenance/Status';
-      return (await unaryCall(client, method, EMPTY, StatusResponse)).header?.revision ?? 0;
-    },
+    revision: async () => (await status()).header?.revision ?? 0,
+    size: async () => (await status()).dbSize,
     compact: (revision) =>
       call('KV/Compact', CompactionRequest.encode({ revision, physical: true }).finish()),
     defragment: () => call('Maintenance/Defragment'),
@@ -45,6 +50,20 @@ export function maintenanceOf({ port, access }: ServerProcess): Maintenance {
       ),
     putSmall: () =>
       call('KV/Put', PutRequest.encode(PutRequest.create({ key: Buffer.from('probe') })).finish()),
-    close: () => client.close(),
+    async stallSnapshot() {
+      const same = (bytes: Buffer): Buffer => bytes;
+      stalled = client.makeServerStreamRequest(
+        '/etcdserverpb.Maintenance/Snapshot',
+        same,
+        same,
+        EMPTY,
+      );
+      await once(stalled, 'readable');
+    },
+    close() {
+      // The cancellation is reported as an error.
+      stalled?.once('error', () => {}).cancel();
+      client.close();
+    },
   };
 }

@@ -45,6 +45,7 @@ export const WORKLOAD_NAMES = [
   'offline',
   'command',
   'large',
+  'stalled-snapshot',
   'steady',
 ] as const;
 export type WorkloadName = (typeof WORKLOAD_NAMES)[number];
