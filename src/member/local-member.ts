@@ -36,7 +36,7 @@ export class LocalMember extends MemberState {
   readonly #parts: MemberParts;
   readonly #loop: RaftLoop;
   readonly #snapshots: MemberSnapshots;
-  readonly #space: SpaceGuard;
+  readonly space: SpaceGuard;
   readonly #storageVersion: StorageVersion;
   readonly #leadership: Leadership;
   readonly #peers: MemberPeers;
@@ -63,7 +63,7 @@ export class LocalMember extends MemberState {
     this.#peers = this.#newPeers(settings);
     this.#proposals = this.#newProposals(settings);
     this.#changes = this.#newChanges(parts.confState);
-    this.#space = this.#newSpaceGuard();
+    this.space = this.#newSpaceGuard();
     this.#snapshots = this.#newSnapshots();
     this.#loop = this.#newLoop(settings);
     this.#transfer = this.#newTransfer();
@@ -209,7 +209,7 @@ export class LocalMember extends MemberState {
    * @throws EtcdError NoSpace
    */
   checkQuota(cost: number): Promise<void> {
-    return this.#space.require(cost);
+    return this.space.require(cost);
   }
 
   /**
@@ -295,7 +295,7 @@ export class LocalMember extends MemberState {
       parts: this.#parts,
       pending: this.#proposals.pending,
       changes: this.#changes,
-      space: this.#space,
+      space: this.space,
       snapshots: this.#snapshots,
       onLeaderConfirmed: (term) => this.#confirmLeader(term),
       onApplied: () => this.#campaignIfAlone(),

@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.js';
+import { HeapGuard } from '../member/alarm/heap-guard.js';
 import type { BackgroundJob } from '../member/background-job.js';
 import type { MemberDirectories } from '../member/bootstrap/directories.js';
 import { AutoCompactor } from '../member/compactor/auto-compactor.js';
@@ -36,7 +37,7 @@ export interface BackgroundJobsOptions {
  */
 export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] {
   const { config, platform, logger, member, directories, leaderStreams } = options;
-  const { fs, clock, onFullCollection } = platform;
+  const { fs, clock, onFullCollection, heapUse } = platform;
   const jobs: BackgroundJob[] = [
     new FilePurger({
       ...config,
@@ -67,6 +68,17 @@ export function backgroundJobs(options: BackgroundJobsOptions): BackgroundJob[] 
   ];
   if (onFullCollection !== undefined) {
     jobs.push(new IndexPacker({ clock, onFullCollection, store: member.store }));
+  }
+  if (onFullCollection !== undefined && heapUse !== undefined) {
+    jobs.push(
+      new HeapGuard({
+        onFullCollection,
+        heapUse,
+        logger,
+        indexSize: () => member.store.indexSize,
+        raiseAlarm: (explain) => member.space.raise(explain),
+      }),
+    );
   }
   if (config.autoCompaction !== undefined) {
     jobs.push(

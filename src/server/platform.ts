@@ -12,6 +12,7 @@ import { bcryptPasswordHasher } from '../base/platform/passwords/bcrypt-password
 import type { PasswordHasher } from '../base/platform/passwords/password-hasher.js';
 import { type OnFullCollection, onFullCollection } from '../base/platform/process/collections.js';
 import { descriptorLimit } from '../base/platform/process/descriptor-limit.js';
+import { type HeapUse, heapUse } from '../base/platform/process/heap-use.js';
 import { openMemoryLock } from '../base/platform/process/memory-lock.js';
 import { workerProgram } from '../base/platform/process/worker-program.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
@@ -69,6 +70,8 @@ export interface ServerPlatform {
   readonly connectPeer?: ConnectPeer | undefined;
   /** If this is absent, the key index is never packed. */
   readonly onFullCollection?: OnFullCollection | undefined;
+  /** If this is absent, only the quota limits the number of keys. */
+  readonly heapUse?: (() => HeapUse) | undefined;
 }
 
 async function readConfigFile(path: string): Promise<Buffer> {
@@ -102,6 +105,7 @@ export const nodePlatform: ServerPlatform = {
   descriptorLimit,
   workerProgram,
   onFullCollection,
+  heapUse,
   async openBackend(request) {
     const { LmdbBackend } = await import('../storage/backend/lmdb.js');
     const onMapped = request.locksMemory ? await openMemoryLock() : undefined;
@@ -110,6 +114,7 @@ export const nodePlatform: ServerPlatform = {
       onMapped,
       // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
+      visitsAllRows: true,
       maintainsFile: true,
       onCheckProgress: checkProgress(request),
       clock: nodeClock,

@@ -40,15 +40,12 @@ export class SpaceGuard {
   /**
    * Raises the alarm unless it is active. An error is only logged: the client whose request
    * exceeded the quota gets NoSpace in any case, and the next such request tries again.
+   * @param explain logs the reason
    */
-  async raise(): Promise<void> {
-    const { quota, alarms, localMemberId, logger, propose } = this.#options;
+  async raise(explain: () => void = () => this.#explainQuota()): Promise<void> {
+    const { alarms, localMemberId, logger, propose } = this.#options;
     if (alarms.has(AlarmType.NOSPACE)) return;
-    logger.warn('message exceeded backend quota; raising alarm', {
-      'quota-size-bytes': quota.bytes,
-      'quota-size': humanizeBytes(quota.bytes),
-      error: etcdError('NoSpace').message,
-    });
+    explain();
     try {
       await propose({
         action: AlarmAction.ACTIVATE,
@@ -58,5 +55,14 @@ export class SpaceGuard {
     } catch (error) {
       logger.warn('failed to raise the alarm', { error: String(error) });
     }
+  }
+
+  #explainQuota(): void {
+    const { quota, logger } = this.#options;
+    logger.warn('message exceeded backend quota; raising alarm', {
+      'quota-size-bytes': quota.bytes,
+      'quota-size': humanizeBytes(quota.bytes),
+      error: etcdError('NoSpace').message,
+    });
   }
 }

@@ -171,6 +171,12 @@ export class MvccStore implements MvccHistory {
     return this.#reader.count('', FROM_KEY, this.#state.currentRevision);
   }
 
+  /** What the key index holds: keys, including deleted ones, and uncompacted revisions. */
+  get indexSize(): { readonly keys: number; readonly revisions: number } {
+    const { index, currentRevision, compactRevision } = this.#state;
+    return { keys: index.size, revisions: currentRevision - compactRevision };
+  }
+
   /**
    * The reader for use outside of a write transaction. Do not keep the reader across a call of
    * {@link adopt}.
