@@ -118,9 +118,11 @@ export class RestoredRows {
     leases: Map<KeyText, bigint>,
     onIgnored: (row: StoredRow) => void,
   ): Steps<void> {
+    let key: KeyText = '';
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
-      const key = this.keyAt(position);
+      // Most rows of such a batch repeat a key. The index need not search for the same string.
+      if (at === 0 || !this.areEqual(order[at - 1] as number, position)) key = this.keyAt(position);
       const row = this.rowAt(position);
       if (!index.restore(key, row)) onIgnored(row);
       const lease = this.#leases.get(position);
