@@ -406,7 +406,7 @@ export class LmdbEnvironment {
   }
 
   #closeRoot(): Promise<void> {
-    this.#rootClosed ??= this.#root.close().then(() => this.#file.close());
+    this.#rootClosed ??= this.#root.close().then(() => this.#file.closeInBackground());
     return this.#rootClosed;
   }
 

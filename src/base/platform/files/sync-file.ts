@@ -1,4 +1,5 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { close, closeSync, openSync, readSync } from 'node:fs';
+import { promisify } from 'node:util';
 
 /**
  * A file that is read synchronously. It is meant for files that are also memory-mapped. For those,
@@ -36,5 +37,13 @@ export class SyncFile {
 
   close(): void {
     closeSync(this.#descriptor);
+  }
+
+  /**
+   * Closes the file on another thread. The last close of a removed file frees its blocks and its
+   * cached pages, which takes about half a second for each gigabyte.
+   */
+  closeInBackground(): Promise<void> {
+    return promisify(close)(this.#descriptor);
   }
 }
