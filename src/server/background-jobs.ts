@@ -1,5 +1,4 @@
 import type { Logger } from '../base/logger.js';
-import { HeapGuard } from '../member/alarm/heap-guard.js';
 import type { BackgroundJob } from '../member/background-job.js';
 import type { MemberDirectories } from '../member/bootstrap/directories.js';
 import { AutoCompactor } from '../member/compactor/auto-compactor.js';
@@ -11,6 +10,7 @@ import {
 import { CorruptionChecker } from '../member/corruption/corruption-checker.js';
 import { CorruptionMonitor } from '../member/corruption/corruption-monitor.js';
 import { FilePurger } from '../member/file-purger.js';
+import { HeapGuard } from '../member/heap-guard.js';
 import { IndexPacker } from '../member/index-packer.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { VersionMonitor } from '../member/version-monitor.js';

@@ -56,7 +56,7 @@ export class LmdbRowPages {
       if (first > 0) {
         isWhole = false;
         leaf.moveTo(first - 1);
-        this.#verified(bucket, leaf, undefined, false);
+        this.#verified(bucket, leaf, undefined, true);
       }
       // Copy the page, because this reader and other readers of the same commit reuse its memory.
       if (first < leaf.rows) leaf.detach();

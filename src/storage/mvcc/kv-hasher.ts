@@ -56,10 +56,6 @@ export class KeyValueHasher {
     const isOld = main <= this.#compactRevision;
     if (isOld && !this.#isKept(source.subarray(keyAt, valueAt), source.subarray(valueAt, end)))
       return;
-    if (end - keyAt === source.length) {
-      this.#crc = crc32c(source, this.#crc);
-      return;
-    }
     if (source !== this.#source) this.#view = dataViewOf(source);
     this.#source = source;
     this.#crc = crc32cRange(source, keyAt, end, this.#crc, this.#view);

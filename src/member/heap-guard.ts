@@ -1,8 +1,8 @@
-import { humanizeBytes } from '../../base/go-format.js';
-import type { Logger } from '../../base/logger.js';
-import type { OnFullCollection } from '../../base/platform/process/collections.js';
-import type { HeapUse } from '../../base/platform/process/heap-use.js';
-import type { BackgroundJob } from '../background-job.js';
+import { humanizeBytes } from '../base/go-format.js';
+import type { Logger } from '../base/logger.js';
+import type { OnFullCollection } from '../base/platform/process/collections.js';
+import type { HeapUse } from '../base/platform/process/heap-use.js';
+import type { BackgroundJob } from './background-job.js';
 
 /** The heap is full at this share of its limit. Requests need the rest. */
 const FULL_SHARE = 3 / 4;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { silentLogger } from '../../../src/base/logger.js';
-import { oldGenerationLimit } from '../../../src/base/platform/process/heap-use.js';
-import { HeapGuard } from '../../../src/member/alarm/heap-guard.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { oldGenerationLimit } from '../../src/base/platform/process/heap-use.js';
+import { HeapGuard } from '../../src/member/heap-guard.js';
 
 const MIB = 2 ** 20;
 
