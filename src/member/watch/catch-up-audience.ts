@@ -1,5 +1,5 @@
-import type { EventParts } from '../../protocol/proto/hot/watch.js';
-import { type EncodableEvent, isWanted } from './event-encoding.js';
+import type { MvccEvent, MvccHistory } from '../../storage/mvcc/types.js';
+import { EventEncoder, EventListBuilder, isWanted } from './event-encoding.js';
 import type { KeyRange } from './interval-tree.js';
 import { RangeIndex } from './range-index.js';
 import type { Watcher } from './watcher.js';
@@ -12,6 +12,8 @@ const RESPONSE_BYTES = 4 * 1024 * 1024;
  * further revision.
  */
 const PASS_BYTES = 16 * 1024 * 1024;
+/** Cost of offering an event to a cohort, in units of `TurnBudget`. */
+const COHORT_UNITS = 1 / 2;
 
 /**
  * A group of watchers that want the same events from the same start revision, together with the
@@ -21,8 +23,7 @@ export interface Cohort {
   readonly options: WatcherOptions;
   readonly minimumRevision: number;
   readonly watchers: Watcher[];
-  readonly events: EventParts[];
-  bytes: number;
+  readonly events: EventListBuilder;
   /** Number of distinct revisions in `events`. */
   revisions: number;
   lastRevision: number;
@@ -39,11 +40,15 @@ export class CatchUpAudience {
   readonly cohorts: Cohort[] = [];
   readonly #ranges = new RangeIndex<CohortsOfRange>((range) => ({ ...range, cohorts: new Map() }));
   readonly #maximumRevisions: number;
+  readonly #plain: EventEncoder;
+  readonly #withPrevious: EventEncoder;
   #open = 0;
   #bytes = 0;
 
   /** @param maximumRevisions maximum number of revisions in one response */
-  constructor(maximumRevisions: number) {
+  constructor(history: MvccHistory, maximumRevisions: number) {
+    this.#plain = new EventEncoder(history, false);
+    this.#withPrevious = new EventEncoder(history, true);
     this.#maximumRevisions = maximumRevisions;
   }
 
@@ -65,8 +70,7 @@ export class CatchUpAudience {
         options,
         minimumRevision,
         watchers: [],
-        events: [],
-        bytes: 0,
+        events: new EventListBuilder(),
         revisions: 0,
         lastRevision: 0,
         fullAt: undefined,
@@ -79,21 +83,21 @@ export class CatchUpAudience {
   }
 
   /**
-   * Adds an event to the responses of the watchers that want it. Returns the number of cohorts
-   * checked.
+   * Adds an event to the responses of the watchers that want it. Returns the cost, in units of
+   * `TurnBudget`.
    */
-  collect(encodable: EncodableEvent): number {
-    let looked = 0;
-    this.#ranges.forKey(encodable.event.key, ({ cohorts }) => {
+  collect(event: MvccEvent): number {
+    let units = 0;
+    this.#ranges.forKey(event.key, ({ cohorts }) => {
       for (const cohort of cohorts.values()) {
-        looked++;
-        if (this.#wants(cohort, encodable)) this.#append(cohort, encodable);
+        units += COHORT_UNITS;
+        if (this.#wants(cohort, event)) units += this.#append(cohort, event);
       }
     });
-    return looked;
+    return units;
   }
 
-  #wants(cohort: Cohort, { event }: EncodableEvent): boolean {
+  #wants(cohort: Cohort, event: MvccEvent): boolean {
     return (
       cohort.fullAt === undefined &&
       event.modRevision >= cohort.minimumRevision &&
@@ -101,22 +105,24 @@ export class CatchUpAudience {
     );
   }
 
-  #append(cohort: Cohort, encodable: EncodableEvent): void {
-    const { modRevision } = encodable.event;
+  #append(cohort: Cohort, event: MvccEvent): number {
+    const { events, options } = cohort;
+    const { modRevision } = event;
+    const { bytes } = events;
     if (modRevision !== cohort.lastRevision) {
       // Check the limits only between revisions, because a catch-up response contains whole
       // revisions.
-      if (cohort.revisions >= this.#maximumRevisions || cohort.bytes >= RESPONSE_BYTES) {
+      if (cohort.revisions >= this.#maximumRevisions || bytes >= RESPONSE_BYTES) {
         cohort.fullAt = modRevision;
         this.#open--;
-        return;
+        return 0;
       }
       cohort.lastRevision = modRevision;
       cohort.revisions++;
     }
-    const parts = encodable.parts(cohort.options.wantsPreviousValues);
-    cohort.events.push(parts);
-    cohort.bytes += parts.length;
-    this.#bytes += parts.length;
+    const encoder = options.wantsPreviousValues ? this.#withPrevious : this.#plain;
+    const units = encoder.append(event, events);
+    this.#bytes += events.bytes - bytes;
+    return units;
   }
 }

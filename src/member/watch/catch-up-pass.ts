@@ -1,6 +1,5 @@
 import type { EventPage, MvccHistory, Revision } from '../../storage/mvcc/types.js';
 import { CatchUpAudience } from './catch-up-audience.js';
-import { EncodableEvent } from './event-encoding.js';
 import { type Steps, type TurnBudget, URGENT } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
 
@@ -57,7 +56,7 @@ export interface PassResult {
  */
 export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
   const { history, budget, maximumRevisions, from } = options;
-  const audience = new CatchUpAudience(maximumRevisions);
+  const audience = new CatchUpAudience(history, maximumRevisions);
   let later = options.candidates;
   let joined = 0;
   let joinedUpTo = 0;
@@ -95,7 +94,7 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
       }
       read.events++;
       read.bytes += event.isDelete ? event.key.length : event.keyValue.length;
-      if (budget.spend(audience.collect(new EncodableEvent(event, history)))) yield;
+      if (budget.spend(audience.collect(event))) yield;
     }
   } while (position.main <= history.currentRevision);
   return { audience, next: position.main };

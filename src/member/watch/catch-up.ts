@@ -3,7 +3,6 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Cohort } from './catch-up-audience.js';
 import { LOOK_UNITS, PAGE, scanPass, unitsOf } from './catch-up-pass.js';
-import { encodeEvents } from './event-encoding.js';
 import { type Steps, TurnBudget, USUAL } from './turn-budget.js';
 import type { WatchClient } from './watch-memory.js';
 import type { Watcher } from './watcher.js';
@@ -257,7 +256,7 @@ export class CatchUp {
    */
   *#deliver(lane: Lane, cohort: Cohort, next: number, isAtEnd: boolean): Steps {
     const { history, onCaughtUp } = this.#options;
-    const events = yield* encodeEvents(cohort.events, lane.budget);
+    const events = yield* cohort.events.finish(lane.budget);
     for (const watcher of cohort.watchers) {
       // Since the pass began, the watcher may have been cancelled, or other watchers may have
       // filled the queue of its stream.

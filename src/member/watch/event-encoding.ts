@@ -1,13 +1,19 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
-import { EventParts, eventListSize, writeEvent } from '../../protocol/proto/hot/watch.js';
+import { EMPTY_BYTES, writeBytes } from '../../base/bytes.js';
+import { EventParts, listedEventSize, writeEvent } from '../../protocol/proto/hot/watch.js';
 import type { MvccEvent, MvccHistory } from '../../storage/mvcc/types.js';
 import type { Steps, TurnBudget } from './turn-budget.js';
 import type { WatcherOptions } from './watcher-options.js';
 
-/** Encoding this many bytes of events costs one unit of {@link TurnBudget}. */
-const BYTES_PER_UNIT = 4096;
-/** Cost of encoding an event, besides its bytes. */
-const EVENT_UNITS = 1 / 4;
+/*
+ * Costs in units of {@link TurnBudget}: of encoding an event besides its bytes, of reading its
+ * previous value, of copying a byte, and of copying a piece besides its bytes.
+ */
+const EVENT_UNITS = 1 / 2;
+const PREVIOUS_VALUE_UNITS = 3;
+const BYTE_UNITS = 1 / 4096;
+const PIECE_UNITS = 1 / 4;
+/** The chunks of an encoder grow up to this size. A larger event gets a chunk of its own. */
+const CHUNK_BYTES = 128 * 1024;
 
 /** The events of a response. Watchers with the same events share the list. */
 export interface EventList {
@@ -19,46 +25,100 @@ export interface EventList {
 
 export const NO_EVENTS: EventList = { encoded: EMPTY_BYTES, length: 0 };
 
-/** The result is a copy, so a queued response does not keep the pages of its rows in memory. */
-export function* encodeEvents(events: readonly EventParts[], budget: TurnBudget): Steps<EventList> {
-  if (events.length === 0) return NO_EVENTS;
-  const encoded = Buffer.allocUnsafe(eventListSize(events));
-  let offset = 0;
-  for (let at = 0; at < events.length; at++) {
-    const event = events[at] as EventParts;
-    offset = writeEvent(encoded, offset, event);
-    if (budget.spend(EVENT_UNITS + event.length / BYTES_PER_UNIT)) yield;
-  }
-  return { encoded, length: events.length };
-}
-
 /** Whether the filters of a watcher let an event through. */
 export function isWanted(event: MvccEvent, options: WatcherOptions): boolean {
   return !(event.isDelete ? options.excludesDeletes : options.excludesPuts);
 }
 
-/** An event. Its previous value is read at most once. */
-export class EncodableEvent {
-  readonly event: MvccEvent;
-  readonly #history: MvccHistory;
-  #plain: EventParts | undefined;
-  #withPrevious: EventParts | undefined;
+/** Encoded events that lie next to each other: `chunk[start, end)`. */
+interface Piece {
+  readonly chunk: Buffer;
+  readonly start: number;
+  end: number;
+  next: Piece | undefined;
+}
 
-  constructor(event: MvccEvent, history: MvccHistory) {
-    this.event = event;
-    this.#history = history;
+/** Collects the encoded events of one response. */
+export class EventListBuilder {
+  /** Number of events so far. */
+  length = 0;
+  bytes = 0;
+  #first: Piece | undefined;
+  #last: Piece | undefined;
+
+  /** Appends the event in `chunk[start, end)`. These bytes must not change. */
+  add(chunk: Buffer, start: number, end: number): void {
+    const last = this.#last;
+    this.length++;
+    this.bytes += end - start;
+    if (last?.chunk === chunk && last.end === start) {
+      last.end = end;
+      return;
+    }
+    this.#last = { chunk, start, end, next: undefined };
+    if (last === undefined) this.#first = this.#last;
+    else last.next = this.#last;
   }
 
-  parts(wantsPrevious: boolean): EventParts {
-    const { event } = this;
-    if (!wantsPrevious || event.isCreate) {
-      this.#plain ??= new EventParts(event, undefined);
-      return this.#plain;
+  /** The result keeps no bytes of other events in memory while it is queued. */
+  *finish(budget: TurnBudget): Steps<EventList> {
+    const { length, bytes } = this;
+    const first = this.#first;
+    if (first === undefined) return NO_EVENTS;
+    if (first.next === undefined && first.chunk.length === bytes) {
+      return { encoded: first.chunk, length };
     }
-    if (this.#withPrevious === undefined) {
-      const previous = this.#history.keyValueAt(event.key, event.modRevision - 1);
-      this.#withPrevious = new EventParts(event, previous);
+    const encoded = Buffer.allocUnsafe(bytes);
+    let offset = 0;
+    for (let piece: Piece | undefined = first; piece !== undefined; piece = piece.next) {
+      const { chunk, start, end } = piece;
+      offset = writeBytes(encoded, offset, chunk.subarray(start, end));
+      if (budget.spend(PIECE_UNITS + (end - start) * BYTE_UNITS)) yield;
     }
-    return this.#withPrevious;
+    return { encoded, length };
+  }
+}
+
+/**
+ * Encodes each event once, as soon as it is found, however many lists it belongs to. No object
+ * remains of an event, so that a large revision does not burden the garbage collector.
+ */
+export class EventEncoder {
+  /** Set if the events get their previous values. */
+  readonly #history: MvccHistory | undefined;
+  /** The last event, which is encoded in `#chunk[#start, #end)`. */
+  #event: MvccEvent | undefined;
+  #chunk: Buffer = EMPTY_BYTES;
+  #start = 0;
+  #end = 0;
+
+  constructor(history: MvccHistory, wantsPreviousValues: boolean) {
+    this.#history = wantsPreviousValues ? history : undefined;
+  }
+
+  /**
+   * Appends an event to a list. All calls for one event must follow each other.
+   * @returns the cost, in units of {@link TurnBudget}
+   */
+  append(event: MvccEvent, list: EventListBuilder): number {
+    const units = event === this.#event ? 0 : this.#encode(event);
+    list.add(this.#chunk, this.#start, this.#end);
+    return units;
+  }
+
+  #encode(event: MvccEvent): number {
+    const history = event.isCreate ? undefined : this.#history;
+    const parts = new EventParts(event, history?.keyValueAt(event.key, event.modRevision - 1));
+    const size = listedEventSize(parts);
+    if (this.#end + size > this.#chunk.length) {
+      // The first chunk has just the size of its event. Most changes have no other.
+      const usual = Math.min(CHUNK_BYTES, 4 * this.#chunk.length);
+      this.#chunk = Buffer.allocUnsafe(Math.max(size, usual));
+      this.#end = 0;
+    }
+    this.#event = event;
+    this.#start = this.#end;
+    this.#end = writeEvent(this.#chunk, this.#start, parts);
+    return EVENT_UNITS + size * BYTE_UNITS + (history === undefined ? 0 : PREVIOUS_VALUE_UNITS);
   }
 }

@@ -2,24 +2,15 @@ import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { MvccChange, MvccHistory } from '../../storage/mvcc/types.js';
 import { CatchUp } from './catch-up.js';
-import { type DeliveryContext, deliverChange } from './change-delivery.js';
 import type { EventList } from './event-encoding.js';
-import { type Steps, TurnBudget, URGENT } from './turn-budget.js';
+import { SyncedWatchers } from './synced-watchers.js';
 import { UNLIMITED_CLIENT, type WatchClient } from './watch-memory.js';
 import { type StreamRegistry, WatchStream } from './watch-stream.js';
 import type { Watcher, WatcherStream } from './watcher.js';
-import { WatcherGroup } from './watcher-group.js';
 import type { WatcherOptions } from './watcher-options.js';
 
 /** Maximum number of revisions in one catch-up response. */
 const CATCH_UP_REVISIONS = 1000;
-/** Work allowed per turn of the event loop, in units of {@link TurnBudget}. */
-const TURN_UNITS = 1024;
-/**
- * Maximum number of events that wait for delivery. If the limit is exceeded, all watchers catch up
- * from the store instead.
- */
-const MAX_WAITING_EVENTS = 1_000_000;
 /** Number of watchers to remove per turn of the event loop after a stream is closed. */
 const REMOVED_PER_TURN = 1000;
 
@@ -48,11 +39,6 @@ export interface WatchHubOptions {
   readonly metrics?: WatchMetrics | undefined;
 }
 
-interface WaitingChange {
-  readonly change: MvccChange;
-  next: WaitingChange | undefined;
-}
-
 /**
  * All watchers of a member. Synced watchers get a change in the same turn of the event loop as the
  * write, unless there are so many events or watchers that delivery takes several turns. Unsynced
@@ -64,15 +50,13 @@ export class WatchHub implements StreamRegistry {
   readonly #history: MvccHistory;
   readonly #clock: Pick<Clock, 'defer' | 'monotonicMillis'>;
   readonly #metrics: WatchMetrics;
-  readonly #synced = new WatcherGroup();
+  /**
+   * The synced watchers with and without previous values. Reading the previous values of a large
+   * change takes much longer than the rest of its delivery, and only those who asked wait for it.
+   */
+  readonly #withPrevious: SyncedWatchers;
+  readonly #plain: SyncedWatchers;
   readonly #catchUp: CatchUp;
-  readonly #delivery: DeliveryContext;
-  /** The change that is being delivered to the synced watchers. Later changes wait in a list. */
-  #current: WaitingChange | undefined;
-  #last: WaitingChange | undefined;
-  #waitingEvents = 0;
-  #steps: Steps | undefined;
-  #isScheduled = false;
 
   constructor(options: WatchHubOptions) {
     const { history, clock, metrics = silentWatchMetrics } = options;
@@ -87,17 +71,19 @@ export class WatchHub implements StreamRegistry {
       events: metrics.events,
       onCaughtUp: (watcher) => {
         watcher.state = 'synced';
-        this.#synced.add(watcher);
+        this.#syncedFor(watcher).add(watcher);
       },
     });
-    this.#delivery = {
-      history,
-      watchers: this.#synced,
-      budget: new TurnBudget(clock, TURN_UNITS),
-      send: (watcher, revision, events) => this.#send(watcher, revision, events),
-    };
-    // All synced watchers wait for a large change.
-    this.#delivery.budget.priority = URGENT;
+    const newSynced = (wantsPreviousValues: boolean): SyncedWatchers =>
+      new SyncedWatchers({
+        history,
+        clock,
+        wantsPreviousValues,
+        send: (watcher, revision, events) => this.#send(watcher, revision, events),
+        onBehind: (watcher) => this.#catchUp.add(watcher),
+      });
+    this.#withPrevious = newSynced(true);
+    this.#plain = newSynced(false);
   }
 
   get currentRevision(): number {
@@ -124,14 +110,14 @@ export class WatchHub implements StreamRegistry {
       sentSinceTick: false,
       queued: 0,
     };
-    if (synced) this.#synced.add(watcher);
+    if (synced) this.#syncedFor(watcher).add(watcher);
     else this.#catchUp.add(watcher);
     this.#metrics.watchers.inc();
     return watcher;
   }
 
   unregister(watcher: Watcher): void {
-    if (watcher.state === 'synced') this.#synced.remove(watcher);
+    if (watcher.state === 'synced') this.#syncedFor(watcher).remove(watcher);
     if (watcher.state === 'unsynced') this.#catchUp.remove(watcher);
     watcher.state = 'gone';
     this.#metrics.watchers.dec();
@@ -157,7 +143,7 @@ export class WatchHub implements StreamRegistry {
   isCaughtUp(watcher: Watcher): boolean {
     return (
       watcher.state === 'synced' &&
-      this.#current === undefined &&
+      this.#syncedFor(watcher).isCurrent &&
       this.#history.currentRevision >= watcher.options.startRevision
     );
   }
@@ -166,30 +152,14 @@ export class WatchHub implements StreamRegistry {
    * Delivers a change to the synced watchers. Call it at the end of the write, in the same turn.
    */
   notify(change: MvccChange): void {
-    if (this.#synced.isEmpty && this.#current === undefined) return;
-    const waiting: WaitingChange = { change, next: undefined };
-    if (this.#current === undefined || this.#last === undefined) {
-      this.#current = waiting;
-      this.#last = waiting;
-      if (!this.#isScheduled) this.#deliver();
-      return;
-    }
-    this.#last.next = waiting;
-    this.#last = waiting;
-    this.#waitingEvents += change.events.length;
-    if (this.#waitingEvents > MAX_WAITING_EVENTS) this.resyncAll();
+    this.#plain.notify(change);
+    this.#withPrevious.notify(change);
   }
 
   /** Makes all watchers catch up from the store, for example after the store was replaced. */
   resyncAll(): void {
-    const undelivered = this.#current?.change.revision ?? 0;
-    this.#forgetChanges();
-    const all: Watcher[] = [];
-    this.#synced.forEachWatcher((watcher) => all.push(watcher));
-    for (const watcher of all) {
-      watcher.minimumRevision = Math.max(watcher.minimumRevision, undelivered);
-      this.#fallBehind(watcher);
-    }
+    this.#plain.resync();
+    this.#withPrevious.resync();
     // A pass may have failed on the old store.
     this.#catchUp.schedule();
   }
@@ -206,49 +176,25 @@ export class WatchHub implements StreamRegistry {
 
   close(): void {
     this.#catchUp.close();
-    this.#forgetChanges();
+    this.#plain.forgetChanges();
+    this.#withPrevious.forgetChanges();
   }
 
-  #forgetChanges(): void {
-    this.#current = undefined;
-    this.#last = undefined;
-    this.#waitingEvents = 0;
-    this.#steps = undefined;
-  }
-
-  /** Delivers changes until none is left or the turn is over. */
-  #deliver(): void {
-    while (this.#current !== undefined) {
-      this.#steps ??= deliverChange(this.#delivery, this.#current.change);
-      if (this.#steps.next().done !== true) {
-        this.#isScheduled = true;
-        this.#clock.defer(() => {
-          this.#isScheduled = false;
-          this.#deliver();
-        });
-        return;
-      }
-      this.#steps = undefined;
-      this.#current = this.#current.next;
-      this.#waitingEvents -= this.#current?.change.events.length ?? 0;
-    }
+  #syncedFor({ options }: Watcher): SyncedWatchers {
+    return options.wantsPreviousValues ? this.#withPrevious : this.#plain;
   }
 
   #send(watcher: Watcher, revision: number, events: EventList): void {
     if (events.length > 0) {
       if (!watcher.stream.admits(watcher, events)) {
         watcher.minimumRevision = revision;
-        this.#fallBehind(watcher);
+        this.#syncedFor(watcher).remove(watcher);
+        this.#catchUp.add(watcher);
         return;
       }
       watcher.stream.pushEvents(watcher, revision, events);
       this.#metrics.events.inc(events.length);
     }
     watcher.minimumRevision = revision + 1;
-  }
-
-  #fallBehind(watcher: Watcher): void {
-    this.#synced.remove(watcher);
-    this.#catchUp.add(watcher);
   }
 }

@@ -73,6 +73,8 @@ export class SortedRows<V> {
   }
 
   get(key: KeyText): V | undefined {
+    // Most reads of revisions are for older ones than a write buffer holds.
+    if (key < (this.#chunks[0]?.keys[0] ?? '')) return undefined;
     const rows = this.chunkAt(this.#chunkIndex(key));
     if (rows === undefined) return undefined;
     const index = lowerBound(rows.keys, key);

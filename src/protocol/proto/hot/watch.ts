@@ -46,11 +46,9 @@ export class EventParts {
   }
 }
 
-/** Returns the number of bytes that events take in a WatchResponse. */
-export function eventListSize(events: readonly EventParts[]): number {
-  let size = 0;
-  for (const { length } of events) size += bytesFieldSize(length);
-  return size;
+/** Returns the number of bytes that an event takes in a WatchResponse. */
+export function listedEventSize({ length }: EventParts): number {
+  return bytesFieldSize(length);
 }
 
 /** Writes an event into the list at the end of a WatchResponse. Returns the offset after it. */

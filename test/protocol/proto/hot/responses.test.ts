@@ -17,7 +17,7 @@ import {
   EventParts,
   encodeEventList,
   encodeWatchResponse,
-  eventListSize,
+  listedEventSize,
   watchResponseSize,
   writeEvent,
 } from '../../../../src/protocol/proto/hot/watch.js';
@@ -154,7 +154,7 @@ describe('the hand-written encoders return the same bytes as the generated ones'
           return new EventParts({ ...change, keyValue }, previous);
         });
         const header = rpc.ResponseHeader.encode(response.header).finish();
-        const list = Buffer.alloc(eventListSize(events));
+        const list = Buffer.alloc(events.reduce((sum, event) => sum + listedEventSize(event), 0));
         events.reduce((offset, event) => writeEvent(list, offset, event), 0);
         const encoded = response.events.map((event) => Event.encode(event).finish());
         expect(hex(encodeEventList(encoded))).toBe(hex(list));
