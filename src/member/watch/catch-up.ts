@@ -47,9 +47,10 @@ interface Lane {
  * Sends older events from the store to watchers that are behind. One pass reads a short stretch of
  * the history for many watchers, and delivers it before the next stretch is read.
  *
- * Three lanes work side by side in every turn of the event loop, so a watcher that is nearly current
+ * The lanes work side by side in every turn of the event loop, so a watcher that is nearly current
  * never waits for one that is far behind. Each watcher starts in the near lane. If one read does not
- * bring it up to date, it moves to the far lane, or for one pass to the lane of large revisions.
+ * bring it up to date, it moves to the far lane, or for one pass to a lane of large revisions.
+ * There are two of those, because previous values take much longer to read.
  */
 export class CatchUp {
   readonly #options: CatchUpOptions;
@@ -57,6 +58,7 @@ export class CatchUp {
   readonly #events: Counter;
   readonly #near: Lane;
   readonly #large: Lane;
+  readonly #largeWithPrevious: Lane;
   readonly #far: Lane;
   readonly #lanes: readonly Lane[];
   /** For each client, the last pass of the far lane that started at one of its watchers. */
@@ -77,8 +79,9 @@ export class CatchUp {
     });
     this.#near = newLane();
     this.#large = newLane();
+    this.#largeWithPrevious = newLane();
     this.#far = newLane();
-    this.#lanes = [this.#near, this.#large, this.#far];
+    this.#lanes = [this.#near, this.#large, this.#largeWithPrevious, this.#far];
   }
 
   add(watcher: Watcher): void {
@@ -188,11 +191,12 @@ export class CatchUp {
     for (const watcher of ready) {
       if (watcher.minimumRevision > from) continue;
       const isFar = history.currentRevision - watcher.minimumRevision > NEAR_REVISIONS;
+      const large = watcher.options.wantsPreviousValues ? this.#largeWithPrevious : this.#large;
+      const lane = isFar ? this.#far : large;
       near.watchers.delete(watcher);
-      (isFar ? this.#far : this.#large).watchers.add(watcher);
+      lane.watchers.add(watcher);
+      this.#wake(lane);
     }
-    this.#wake(this.#large);
-    this.#wake(this.#far);
   }
 
   /**
@@ -273,7 +277,7 @@ export class CatchUp {
       if (next > history.currentRevision) {
         this.#count();
         onCaughtUp(watcher);
-      } else if (isAtEnd || lane === this.#large) {
+      } else if (isAtEnd || (lane !== this.#near && lane !== this.#far)) {
         this.add(watcher);
       } else {
         lane.watchers.add(watcher);

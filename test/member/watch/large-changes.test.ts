@@ -55,6 +55,19 @@ it('a watcher does not wait for the previous values that another one wants', asy
   expect(costly.take()?.events.length).toBe(KEYS.length);
 });
 
+it('a watcher that resumes does not wait for the previous values that another one wants', async () => {
+  const { store, write, open, turn } = await openFilled();
+  const reads = vi.spyOn(store, 'keyValueAt');
+  write((all) => all.deleteRange('k', 'l'));
+  const costly = open('k', { end: 'l', startRevision: 3, wantsPreviousValues: true });
+  const plain = open('k', { end: 'l', startRevision: 3 });
+  while (plain.queued === 0) turn();
+  expect(plain.take()?.events.length).toBe(KEYS.length);
+  expect(reads.mock.calls.length).toBeLessThan(KEYS.length);
+  while (turn());
+  expect(costly.take()?.events.length).toBe(KEYS.length);
+});
+
 it.each(['synced', 'behind'])(
   'overlapping watchers that are %s get their own events, from one read of each previous value',
   async (state) => {
