@@ -1,4 +1,6 @@
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
 import CheckDatascale from '../../src/commands/check/datascale.js';
@@ -46,12 +48,34 @@ it('an interrupted check perf gives a verdict for the time that it ran, and dele
   expect(await countKeys('/etcdctl-check-perf/')).toBe(0);
 });
 
-it('check datascale deletes its keys when it is interrupted', async () => {
-  const argv = [`--endpoints=${server.endpoint}`, 'check', 'datascale', '--load=m'];
+/** Starts a relay to the server. Requests on all its connections but the first arrive late. */
+async function slowRelay() {
+  let connections = 0;
+  let open = 0;
+  const relay = createServer((near) => {
+    const delay = connections++ === 0 ? 0 : 300;
+    const far = connect(Number(server.endpoint.split(':').at(-1)), '127.0.0.1');
+    open++;
+    near.on('data', (chunk) => setTimeout(() => far.write(chunk), delay));
+    near.on('close', () => setTimeout(() => far.end(), delay));
+    far.on('data', (chunk) => near.write(chunk));
+    far.on('close', () => open--);
+    for (const socket of [near, far]) socket.on('error', () => socket.destroy());
+  });
+  await once(relay.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void relay.close());
+  const endpoint = `127.0.0.1:${(relay.address() as AddressInfo).port}`;
+  return { endpoint, isIdle: () => open === 0 };
+}
+
+it('check datascale deletes its keys when it is interrupted, even those in flight', async () => {
+  const relay = await slowRelay();
+  const argv = [`--endpoints=${relay.endpoint}`, 'check', 'datascale', '--load=m'];
   const { child, done } = startBinary('etcdctl', argv);
-  await until('it writes', async () => (await countKeys('/etcdctl-check-datascale/')) > 100);
+  await until('it writes', async () => (await countKeys('/etcdctl-check-datascale/')) > 1000);
   child.kill('SIGINT');
   expect((await done).exitCode).toBe('SIGINT');
+  await until('all requests have arrived', relay.isIdle);
   expect(await countKeys('/etcdctl-check-datascale/')).toBe(0);
 });
 

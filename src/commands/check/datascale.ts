@@ -43,6 +43,11 @@ const LOADS: Readonly<Record<LoadModel, DataLoad>> = {
 const KEY_BYTES = 512;
 const VALUE_BYTES = 512;
 const MEBIBYTE = 1024 * 1024;
+/**
+ * After a signal, the puts in flight have this many ms to end. A put that is cancelled may still be
+ * applied, even after the deletion of the keys.
+ */
+const LAST_PUTS_MILLIS = 5000;
 const MEMORY_METRIC = 'process_resident_memory_bytes';
 
 /**
@@ -109,6 +114,10 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
       progress.update(latencies.count, keys, `${latencies.count} of ${keys} keys`);
       return !signal.aborted && started++ < keys;
     };
+    const giveUp = new AbortController();
+    signal.addEventListener('abort', () =>
+      nodeClock.setTimer(LAST_PUTS_MILLIS, () => giveUp.abort(signal.reason)),
+    );
     const options = {
       clients,
       prefix,
@@ -116,7 +125,7 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
       valueBytes: VALUE_BYTES,
       clock: nodeClock,
       random: nodeRandom,
-      callOptions: { signal },
+      callOptions: { signal: giveUp.signal },
     };
     await runWriteLoad(options, next, latencies);
     progress.end();
