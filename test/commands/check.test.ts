@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
@@ -52,11 +53,14 @@ it('an interrupted check perf gives a verdict for the time that it ran, and dele
 async function slowRelay() {
   let connections = 0;
   let open = 0;
+  let isStalled = false;
   const relay = createServer((near) => {
     const delay = connections++ === 0 ? 0 : 300;
     const far = connect(Number(server.endpoint.split(':').at(-1)), '127.0.0.1');
     open++;
-    near.on('data', (chunk) => setTimeout(() => far.write(chunk), delay));
+    near.on('data', (chunk) => {
+      if (!isStalled || delay === 0) setTimeout(() => far.write(chunk), delay);
+    });
     near.on('close', () => setTimeout(() => far.end(), delay));
     far.on('data', (chunk) => near.write(chunk));
     far.on('close', () => open--);
@@ -65,7 +69,10 @@ async function slowRelay() {
   await once(relay.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void relay.close());
   const endpoint = `127.0.0.1:${(relay.address() as AddressInfo).port}`;
-  return { endpoint, isIdle: () => open === 0 };
+  const stall = () => {
+    isStalled = true;
+  };
+  return { endpoint, stall, isIdle: () => open === 0 };
 }
 
 it('check datascale deletes its keys when it is interrupted, even those in flight', async () => {
@@ -77,6 +84,20 @@ it('check datascale deletes its keys when it is interrupted, even those in fligh
   expect((await done).exitCode).toBe('SIGINT');
   await until('all requests have arrived', relay.isIdle);
   expect(await countKeys('/etcdctl-check-datascale/')).toBe(0);
+});
+
+it('an interrupted check datascale says that keys may remain if puts are not answered', async () => {
+  const relay = await slowRelay();
+  const argv = [`--endpoints=${relay.endpoint}`, 'check', 'datascale', '--prefix=/stalled/'];
+  const { child, done } = startBinary('etcdctl', [...argv, '--load=m']);
+  await until('it writes', async () => (await countKeys('/stalled/')) > 100);
+  relay.stall();
+  // Each client that is stalled sends its next put once the last one is answered.
+  await sleep(1000);
+  child.kill('SIGINT');
+  const { stdout, exitCode } = await done;
+  expect(stdout.toString()).toContain('Some puts were not answered. Their keys may remain.');
+  expect(exitCode).toBe('SIGINT');
 });
 
 it('check datascale cancels its timers if keys with its prefix already exist', async () => {

@@ -2,6 +2,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { errorMessage } from '../../base/errors.js';
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
+import type { Timer } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { ClientCommand } from '../../cli/bases/client-command.js';
@@ -115,9 +116,11 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
       return !signal.aborted && started++ < keys;
     };
     const giveUp = new AbortController();
-    signal.addEventListener('abort', () =>
-      nodeClock.setTimer(LAST_PUTS_MILLIS, () => giveUp.abort(signal.reason)),
-    );
+    let timer: Timer | undefined;
+    const onAbort = (): void => {
+      timer = nodeClock.setTimer(LAST_PUTS_MILLIS, () => giveUp.abort(signal.reason));
+    };
+    signal.addEventListener('abort', onAbort);
     const options = {
       clients,
       prefix,
@@ -128,7 +131,12 @@ export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
       callOptions: { signal: giveUp.signal },
     };
     await runWriteLoad(options, next, latencies);
+    signal.removeEventListener('abort', onAbort);
+    timer?.cancel();
     progress.end();
+    if (giveUp.signal.aborted) {
+      this.terminal.out('FAIL: Some puts were not answered. Their keys may remain.\n');
+    }
   }
 
   /**
