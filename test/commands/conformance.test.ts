@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { nodeRandom } from '../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
@@ -85,6 +86,39 @@ describe('conformance', () => {
     interrupt.abort('SIGINT');
     await expect(run).rejects.toBe('SIGINT');
     expect((await client.kv.range({ key: ALL, rangeEnd: ALL })).kvs).toEqual([]);
+  });
+
+  it.each([
+    ['a put', kv.put, 'keys'],
+    ['a transaction', kv.txn, 'transactions'],
+    ['a new role', SERVICES.auth.roleAdd, 'users'],
+  ] as const)('undoes %s that is under way when it is interrupted', async (_, { path }, area) => {
+    const interrupt = new AbortController();
+    const held: Promise<void>[] = [];
+    const hold = () => {
+      interrupt.abort('SIGINT');
+      held.push(sleep(300));
+      return held.at(-1) as Promise<void>;
+    };
+    const proxy = await startFaultProxy(etcd.endpoint, { path, hold });
+    onTestFinished(proxy.stop);
+    const run = checkServer(proxy.endpoint, { signal: interrupt.signal, areas: [area] });
+    await expect(run).rejects.toBe('SIGINT');
+    await Promise.all(held);
+    await sleep(100);
+    expect((await client.kv.range({ key: ALL, rangeEnd: ALL })).kvs).toEqual([]);
+    expect((await client.auth.roleList()).roles).toEqual([]);
+  });
+
+  it('says what may remain if it is interrupted and its last calls get no answer', async () => {
+    const interrupt = new AbortController();
+    const hold = () => new Promise(() => interrupt.abort('SIGINT'));
+    const proxy = await startFaultProxy(etcd.endpoint, { path: kv.put.path, hold });
+    onTestFinished(proxy.stop);
+    const options = { signal: interrupt.signal, areas: ['keys'], limitMillis: 1000 } as const;
+    await expect(checkServer(proxy.endpoint, options)).rejects.toThrow(
+      /^interrupted; keys may remain below \/test\/[0-9a-f]{8}\/$/,
+    );
   });
 
   it('lists what is missing, and writes it as JUnit XML', async () => {

@@ -31,7 +31,7 @@ export interface CheckOptions {
   readonly allowed: ReadonlySet<SideEffect>;
   /** The parts of the API to check. */
   readonly areas: readonly AreaName[];
-  /** Ends the run early. The run's keys are still deleted. */
+  /** Ends the run once the calls in flight have ended. The run's keys are still deleted. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -57,7 +57,7 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
   let isClean = false;
   const underWay = new Set<Trial>();
   signal?.addEventListener('abort', () => {
-    for (const trial of underWay) trial.abort();
+    for (const trial of underWay) trial.interrupt();
   });
   const run = async (check: PlannedCheck): Promise<void> => {
     if (signal?.aborted) return;
@@ -78,7 +78,11 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
   } finally {
     isClean = await deleteKeys(subject, prefix, options.limitMillis);
   }
-  signal?.throwIfAborted();
+  if (signal?.aborted) {
+    const isUnanswered = [...results.values()].some(({ state }) => state === 'no answer');
+    if (isClean && !isUnanswered) throw signal.reason;
+    throw new NotUndone(`interrupted; keys may remain below ${prefix}`);
+  }
   return {
     endpoint,
     version,

@@ -44,6 +44,9 @@ export class Trial {
   readonly prefix: string;
   readonly #abort = new AbortController();
   readonly #leases: bigint[] = [];
+  /** The puts and transactions in flight. */
+  readonly #writes = new Set<Promise<unknown>>();
+  #isInterrupted = false;
   #limitMillis = 0;
   /** When the time limit runs out, and when it does at the latest, by the monotonic clock. */
   #end = 0;
@@ -60,6 +63,7 @@ export class Trial {
 
   /** Options for a call that starts now. It gets the whole time limit. */
   get options(): CallOptions & { readonly signal: AbortSignal } {
+    if (this.#isInterrupted) return { signal: AbortSignal.abort() };
     this.extend(0);
     return { signal: this.#abort.signal };
   }
@@ -140,15 +144,20 @@ export class Trial {
     });
   }
 
-  /** Cancels all calls and streams. */
-  abort(): void {
-    this.#timer?.cancel();
-    this.#abort.abort();
+  /**
+   * Refuses further calls. Those in flight keep their time limit: the server could still apply a
+   * cancelled call, even after the keys of the run are deleted.
+   */
+  interrupt(): void {
+    this.#isInterrupted = true;
   }
 
-  /** Ends the trial and revokes its leases. */
+  /** Waits for the writes in flight, cancels all other calls, and revokes the trial's leases. */
   async end(limitMillis: number): Promise<void> {
-    this.abort();
+    this.interrupt();
+    await Promise.allSettled(this.#writes);
+    this.#timer?.cancel();
+    this.#abort.abort();
     const options = { deadlineMillis: this.client.deadlineIn(limitMillis) };
     // Ignore failures: the lease is either already gone or will expire.
     await Promise.allSettled(this.#leases.map((id) => this.client.lease.revoke(id, options)));
@@ -182,7 +191,7 @@ export class Trial {
   }
 
   put(name: string, fields: Partial<PutRequest> = {}): Promise<PutResponse> {
-    return this.client.kv.put({ key: this.key(name), ...fields }, this.options);
+    return this.#tracked(this.client.kv.put({ key: this.key(name), ...fields }, this.options));
   }
 
   delete(fields: Partial<DeleteRangeRequest>): Promise<DeleteRangeResponse> {
@@ -190,7 +199,12 @@ export class Trial {
   }
 
   txn(request: Partial<TxnRequest>): Promise<TxnResponse> {
-    return this.client.kv.txn(request, this.options);
+    return this.#tracked(this.client.kv.txn(request, this.options));
+  }
+
+  #tracked<Response>(write: Promise<Response>): Promise<Response> {
+    this.#writes.add(write);
+    return write.finally(() => this.#writes.delete(write));
   }
 
   /** Grants a lease with a TTL of one minute. Returns its id. */

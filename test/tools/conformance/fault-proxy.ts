@@ -15,6 +15,8 @@ export interface Fault {
   readonly request?: (message: Buffer) => Buffer;
   /** Returns undefined to drop a response. */
   readonly response?: (message: Buffer) => Buffer | undefined;
+  /** Delays a request until the promise resolves. It is forwarded even if it was cancelled. */
+  readonly hold?: () => Promise<unknown>;
   /** The error with which the proxy answers in place of the server. */
   readonly refusal?: Pick<RpcError, 'code' | 'message'>;
 }
@@ -97,9 +99,15 @@ function pass(
     return;
   }
   const forwarded = client.makeBidiStreamRequest(path, bytes, bytes, call.metadata);
-  call.on('data', (message: Buffer) => forwarded.write(fault?.request?.(message) ?? message));
-  call.on('end', () => forwarded.end());
-  call.on('cancelled', () => forwarded.cancel());
+  const forward = (message: Buffer) => forwarded.write(fault?.request?.(message) ?? message);
+  const hold = fault?.hold;
+  if (hold === undefined) {
+    call.on('data', forward);
+    call.on('end', () => forwarded.end());
+    call.on('cancelled', () => forwarded.cancel());
+  } else {
+    call.on('data', (message: Buffer) => hold().then(() => forwarded.end(message)));
+  }
   forwarded.on('data', (message: Buffer) => {
     const changed = fault?.response === undefined ? message : fault.response(message);
     if (changed !== undefined) call.write(changed);
