@@ -50,7 +50,7 @@ export class Credentials {
   /** The user and password to log in with; undefined if the client does not log in. */
   get login(): { readonly name: string; readonly password: string } | undefined {
     const { user, password } = this.#options;
-    if (this.#isFixed || !user || !password) return undefined;
+    if (this.#isFixed() || !user || !password) return undefined;
     return { name: user, password };
   }
 
@@ -66,7 +66,7 @@ export class Credentials {
    * @param token the token that the call was sent with
    */
   mayPassAgain(error: unknown, token: string | undefined): error is EtcdError {
-    if (this.#isFixed) return false;
+    if (this.#isFixed()) return false;
     return (
       isEtcdError(error, 'InvalidAuthToken') ||
       isEtcdError(error, 'AuthOldRevision') ||
@@ -106,7 +106,7 @@ export class Credentials {
     return this.#refreshing;
   }
 
-  get #isFixed(): boolean {
+  #isFixed(): boolean {
     const { token } = this.#options;
     return token !== undefined && token !== '';
   }

@@ -149,7 +149,7 @@ class WatchStream {
   #onOpened(call: StreamCall<WatchRequest>): void {
     this.#opening = false;
     this.#call = call;
-    if (this.#closed || this.#isIdle) {
+    if (this.#closed || this.#isIdle()) {
       this.#release();
       return;
     }
@@ -262,7 +262,7 @@ class WatchStream {
   /** Creates the watches again on a new stream, after a pause. */
   #resume(): void {
     this.#leaveStream();
-    if (this.#closed || this.#isIdle) return;
+    if (this.#closed || this.#isIdle()) return;
     for (const watcher of this.#active.values()) watcher.interrupt();
     this.#pending = [...this.#active.values(), ...this.#pending];
     this.#active.clear();
@@ -296,12 +296,12 @@ class WatchStream {
     }
   }
 
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     return this.#active.size === 0 && this.#pending.length === 0;
   }
 
   #releaseIfIdle(): void {
-    if (this.#isIdle) {
+    if (this.#isIdle()) {
       this.#release();
     }
   }

@@ -180,7 +180,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
           await monitor.sample();
           const state = monitor.state();
           const { clusterRecord, clusterReport } = await import('../cli/top/reports.js');
-          await this.write(this.#isJson ? clusterRecord(state) : clusterReport(state));
+          await this.write(this.#isJson() ? clusterRecord(state) : clusterReport(state));
           const gap = monitor.gap();
           if (gap !== undefined) {
             throw new CommandFailure(ExitCode.Error, `the report is incomplete: ${gap}`);
@@ -192,14 +192,14 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     });
   }
 
-  get #isJson(): boolean {
+  #isJson(): boolean {
     return this.requireFormat('simple', 'json') === 'json';
   }
 
   /** Returns undefined if a full-screen view is not possible. The state is then printed once. */
   async #newApp(flags: Values): Promise<App | undefined> {
     const { outIsTerminal, environment } = this.terminal;
-    if (outIsTerminal !== true || this.#isJson) return undefined;
+    if (outIsTerminal !== true || this.#isJson()) return undefined;
     const { stdin } = this.terminal;
     if (!(stdin instanceof ReadStream)) return undefined;
     if (environment.TERM === 'dumb') {
@@ -238,7 +238,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     const { listingReport } = await import('../cli/top/reports.js');
     const prefix = latin1(flags.prefix);
     const listing = new KeyListing({ source, prefix, separator: latin1(flags.separator) });
-    const format = this.#isJson ? 'json' : 'simple';
+    const format = this.#isJson() ? 'json' : 'simple';
     for await (const text of listingReport(listing, format)) await this.write(text);
   }
 

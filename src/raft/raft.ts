@@ -72,15 +72,15 @@ export class Raft {
     if (core.electionElapsed >= electionTick) {
       core.electionElapsed = 0;
       if (checkQuorum) stepLeader(core, newMessage(MessageType.CheckQuorum, core.id));
-      if (this.#isLeader) core.abortLeaderTransfer();
+      if (this.#isLeader()) core.abortLeaderTransfer();
     }
-    if (this.#isLeader && core.heartbeatElapsed >= heartbeatTick) {
+    if (this.#isLeader() && core.heartbeatElapsed >= heartbeatTick) {
       core.heartbeatElapsed = 0;
       stepLeader(core, newMessage(MessageType.Beat, core.id));
     }
   }
 
-  get #isLeader(): boolean {
+  #isLeader(): boolean {
     return this.core.role === Role.Leader;
   }
 
@@ -188,7 +188,7 @@ export class Raft {
     const applied = Math.max(index, core.log.applied);
     core.log.appliedTo(applied, size);
     const { config } = core.tracker;
-    if (!config.autoLeave || applied < core.pendingConfIndex || !this.#isLeader) return;
+    if (!config.autoLeave || applied < core.pendingConfIndex || !this.#isLeader()) return;
     this.#leaveJointConfiguration();
   }
 

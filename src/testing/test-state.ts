@@ -127,19 +127,19 @@ export class TestState implements StateControl {
     if (revision > compactRevision) {
       await propose(member, 'compaction', { revision, physical: false });
     }
-    for (const server of this.#running) {
+    for (const server of this.#running()) {
       await server.member.linearizableRead();
       server.watches.cancelAsCompacted();
     }
   }
 
-  get #running(): EtcdServer[] {
+  #running(): EtcdServer[] {
     return this.#servers.flatMap(({ running }) => running ?? []);
   }
 
   /** Returns the leader once it has applied all changes that clients know of. */
   async #leader(): Promise<LocalMember> {
-    const members = this.#running.map(({ member }) => member);
+    const members = this.#running().map(({ member }) => member);
     if (members[0] === undefined) throw new Error('the server is not running');
     // An isolated member either has no leader, or still believes that it is the leader.
     await Promise.race(members.map((member) => member.whenLeader()));
@@ -164,7 +164,7 @@ export class TestState implements StateControl {
       await propose(member, 'compaction', { revision, physical: false });
     }
     if (!wasFull) return;
-    for (const { member: each } of this.#running) {
+    for (const { member: each } of this.#running()) {
       await each.store.whenCompactionsEnd();
       await each.defragment();
     }

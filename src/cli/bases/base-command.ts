@@ -152,7 +152,7 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    * in commands that print a result. Such commands call {@link requireFormat} or get a printer.
    */
   protected get format(): OutputFormat {
-    return OUTPUT_FORMATS.find((format) => format === this.#formatName) ?? 'simple';
+    return OUTPUT_FORMATS.find((format) => format === this.#formatName()) ?? 'simple';
   }
 
   /**
@@ -160,10 +160,10 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    * @throws CommandFailure if the format is unknown or not supported
    */
   protected requireFormat(...supported: OutputFormat[]): OutputFormat {
-    return supportedFormat(this.#formatName, supported.length > 0 ? supported : OUTPUT_FORMATS);
+    return supportedFormat(this.#formatName(), supported.length > 0 ? supported : OUTPUT_FORMATS);
   }
 
-  get #formatName(): unknown {
+  #formatName(): unknown {
     return this.parsedArguments.flags['write-out'];
   }
 

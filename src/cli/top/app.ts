@@ -84,7 +84,7 @@ export class App implements Navigation {
   }
 
   /** The area available to the page: the screen without its last line, which is the footer. */
-  get #pageSize(): Size {
+  #pageSize(): Size {
     const { columns, rows } = this.#screen.size;
     return { columns, rows: rows - 1 };
   }
@@ -92,7 +92,7 @@ export class App implements Navigation {
   #draw(): void {
     const page = this.#pages.at(-1);
     if (page === undefined) return;
-    const size = this.#pageSize;
+    const size = this.#pageSize();
     const lines = page.lines(size).slice(0, size.rows);
     const space = Array.from({ length: size.rows - lines.length }, () => '');
     const back = this.#pages.length > 1 ? ['Backspace back'] : [];
@@ -103,7 +103,7 @@ export class App implements Navigation {
   #press(key: string): void {
     if (key === 'ctrl-c') this.#quit();
     else if (key === 'ctrl-z') this.#screen.suspend();
-    else if (this.#pages.at(-1)?.press(key, this.#pageSize) !== true) {
+    else if (this.#pages.at(-1)?.press(key, this.#pageSize()) !== true) {
       if (key === 'q') this.#quit();
       if (key === 'backspace' || key === 'left' || key === 'escape') this.back();
     }

@@ -60,12 +60,12 @@ export class ListingPage implements Page {
       this.#activity &&
       new Map(this.#activity.rates().map(({ name, changesPerSecond }) => [name, changesPerSecond]));
     const entries: Line[] = [];
-    for (let at = top; at < Math.min(top + this.#rows, this.#length); at++) {
+    for (let at = top; at < Math.min(top + this.#rows, this.#length()); at++) {
       const entry = this.#entry(at);
       const text = entry === undefined ? '...' : entryText(entry, listing.directory, rates);
       entries.push(at === position ? [{ text: `>${text}`, style: 'selected' }] : ` ${text}`);
     }
-    const title = spread(this.#name, this.#context.source.name, size.columns);
+    const title = spread(this.#name(), this.#context.source.name, size.columns);
     return [
       [{ text: title, style: 'title' }],
       this.#state(),
@@ -81,7 +81,7 @@ export class ListingPage implements Page {
     }
     this.#hurry?.abort();
     if (key === 'end' || key === 'G') this.#goToEnd();
-    else if (this.#cursor.press(key, this.#length, this.#rows)) return true;
+    else if (this.#cursor.press(key, this.#length(), this.#rows)) return true;
     else if (key === '/') this.#typed = keyBytes(this.#listing.directory).toString();
     else if (key === 'c') this.#openChanges();
     else if (key === 'return' || key === 'right' || key === 'l') this.#openSelected();
@@ -107,22 +107,22 @@ export class ListingPage implements Page {
     this.pause();
   }
 
-  get #name(): string {
+  #name(): string {
     const { prefix } = this.#listing;
     return prefix === '' ? 'all keys' : shownKey(keyBytes(prefix));
   }
 
   /** Whether the first read of the source is still running, so that only some entries are known. */
-  get #isEarly(): boolean {
+  #isEarly(): boolean {
     return this.#listing.length === 0 && !this.#listing.isComplete;
   }
 
-  get #length(): number {
-    return this.#isEarly ? this.#early.length : this.#listing.length;
+  #length(): number {
+    return this.#isEarly() ? this.#early.length : this.#listing.length;
   }
 
   #entry(position: number): ListingEntry | undefined {
-    return this.#isEarly ? this.#early[position] : this.#listing.at(position);
+    return this.#isEarly() ? this.#early[position] : this.#listing.at(position);
   }
 
   /** Loads the visible entries and the entries that follow, unless they are already in memory. */
@@ -134,7 +134,7 @@ export class ListingPage implements Page {
     const isMissing = !listing.isComplete && listing.length < end;
     const isDropped = listing.at(top) === undefined && top < listing.length;
     if (isMissing || isDropped) this.#work.start(() => listing.load(top, end));
-    if (!this.#isEarly) return;
+    if (!this.#isEarly()) return;
     this.#earlyWork.start(async () => {
       const hadNone = this.#early.length === 0;
       this.#early = await listing.soFar();
@@ -146,7 +146,7 @@ export class ListingPage implements Page {
     if (this.#typed !== undefined) return `go to: ${this.#typed}_`;
     const failure = this.#work.failure ?? this.#activity?.failure;
     if (failure !== undefined) return [{ text: failure, style: 'bad' }];
-    if (this.#isEarly) return [{ text: this.#context.progress() ?? 'reading...', style: 'dim' }];
+    if (this.#isEarly()) return [{ text: this.#context.progress() ?? 'reading...', style: 'dim' }];
     const { length, isComplete } = this.#listing;
     const place = `${countText(this.#cursor.position + 1)} of ${countText(length)}`;
     return [{ text: length === 0 ? 'no keys' : isComplete ? place : `${place}+`, style: 'dim' }];
@@ -180,7 +180,7 @@ export class ListingPage implements Page {
 
   #openChanges(): void {
     const range = prefixRange(keyBytes(this.#listing.prefix));
-    this.#context.navigation.open(changesPage(this.#context, range, this.#name));
+    this.#context.navigation.open(changesPage(this.#context, range, this.#name()));
   }
 
   /** Handles a key press while the user is typing a prefix. */

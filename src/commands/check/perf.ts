@@ -87,7 +87,7 @@ export default class CheckPerf extends ClientCommand<typeof FLAGS> {
     const elapsed = (): number => (nodeClock.monotonicMillis() - started) / 1000;
     const pace = new Pace(nodeClock, { ...load, seconds: SECONDS }, abortedBySignals());
     // A server that stops answering must not hold up the verdict.
-    const deadlineMillis = started + SECONDS * 1000 + this.#timeoutMillis;
+    const deadlineMillis = started + SECONDS * 1000 + this.#timeoutMillis();
     const progress = new ProgressLine(this.terminal, nodeClock, 'checking');
     const timer = nodeClock.setPeriodic(100, () => {
       const seconds = Math.min(SECONDS, Math.floor(elapsed()));
@@ -109,7 +109,7 @@ export default class CheckPerf extends ClientCommand<typeof FLAGS> {
     return latencies.count / elapsed();
   }
 
-  get #timeoutMillis(): number {
+  #timeoutMillis(): number {
     // The flag is declared as a duration, so its value is a number.
     return Number(this.parsedArguments.flags['command-timeout']);
   }

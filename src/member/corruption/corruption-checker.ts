@@ -54,10 +54,10 @@ export class CorruptionChecker {
    */
   async initialCheck(): Promise<void> {
     const { store } = this.#member;
-    const local = { 'local-member-id': this.#localId };
+    const local = { 'local-member-id': this.#localId() };
     this.#logger.info('starting initial corruption check', {
       ...local,
-      timeout: this.#timeoutText,
+      timeout: this.#timeoutText(),
     });
     const isComparable = this.#areHashesComparable();
     const own = await store.hashKeyValues(0);
@@ -73,7 +73,7 @@ export class CorruptionChecker {
         mismatches++;
       }
     }
-    if (mismatches > 0) throw new Error(`${this.#localId} found data inconsistency with peers`);
+    if (mismatches > 0) throw new Error(`${this.#localId()} found data inconsistency with peers`);
     this.#logger.info('initial corruption checking passed; no corruption', local);
   }
 
@@ -107,8 +107,8 @@ export class CorruptionChecker {
   /** Compares the hashes that were computed during compactions, newest first. */
   async compactHashCheck(): Promise<void> {
     this.#logger.info('starting compact hash check', {
-      'local-member-id': this.#localId,
-      timeout: this.#timeoutText,
+      'local-member-id': this.#localId(),
+      timeout: this.#timeoutText(),
     });
     const hashes = this.#member.store.compactionHashes
       .filter(({ revision }) => revision > this.#checkedRevision)
@@ -133,7 +133,7 @@ export class CorruptionChecker {
       if (reason === undefined) continue;
       this.#logger.warn("Skipped peer's hash", {
         'number-of-peers': peers.length,
-        'leader-id': this.#localId,
+        'leader-id': this.#localId(),
         'peer-id': formatId(peer.id),
         reason,
       });
@@ -141,7 +141,7 @@ export class CorruptionChecker {
     const verdict = compactionVerdict(localMemberId, own, peers);
     if (verdict.kind === 'equal') return this.#noteEqual(own, verdict.isComplete, peers.length);
     const fields = {
-      'leader-id': this.#localId,
+      'leader-id': this.#localId(),
       'leader-revision': own.revision,
       'leader-compact-revision': own.compactRevision,
       'leader-hash': own.hash,
@@ -208,7 +208,7 @@ export class CorruptionChecker {
           return { id, hash, error: undefined };
         } catch (error) {
           this.#logger.warn('failed hash kv request', {
-            'local-member-id': this.#localId,
+            'local-member-id': this.#localId(),
             'requested-revision': revision,
             'remote-peer-id': formatId(id),
             error: errorMessage(error),
@@ -230,11 +230,11 @@ export class CorruptionChecker {
     }
   }
 
-  get #localId(): string {
+  #localId(): string {
     return formatId(this.#member.cluster.localMemberId);
   }
 
-  get #timeoutText(): string {
+  #timeoutText(): string {
     return `${this.#member.requestTimeoutMillis / 1000}s`;
   }
 }

@@ -132,7 +132,7 @@ export class StateFetch implements PeerReceiver {
       this.#resolve(snapshot);
     } else if (type !== MessageType.App) {
       this.#guard(() => this.#voter.receive(message));
-    } else if (this.#needsRaft) {
+    } else if (this.#needsRaft()) {
       this.#feed.receiveAppend(message);
     }
     return true;
@@ -173,7 +173,7 @@ export class StateFetch implements PeerReceiver {
     this.#reject(this.#parts.removedError());
   }
 
-  get #needsRaft(): boolean {
+  #needsRaft(): boolean {
     return this.#unanswered >= this.#parts.peers.length;
   }
 
@@ -192,7 +192,7 @@ export class StateFetch implements PeerReceiver {
     }
     this.#isOffered = false;
     this.#transport.send([stateMessage('request', identity.memberId, this.#asked)]);
-    if (this.#needsRaft) this.#feed.round();
+    if (this.#needsRaft()) this.#feed.round();
   }
 
   /** The leader is first, because a sender keeps the log that this member needs afterwards. */

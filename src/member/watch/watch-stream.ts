@@ -248,7 +248,7 @@ export class WatchStream implements WatcherStream {
    * reads too slowly.
    */
   requestProgress(): void {
-    if (this.#watchers.size === 0 || this.#isBehind) return;
+    if (this.#watchers.size === 0 || this.#isBehind()) return;
     for (const watcher of this.#watchers.values()) {
       if (!this.#hub.isCaughtUp(watcher)) return;
     }
@@ -265,7 +265,7 @@ export class WatchStream implements WatcherStream {
       if (!watcher.options.wantsProgress) continue;
       const idle = !watcher.sentSinceTick;
       watcher.sentSinceTick = false;
-      if (idle && !this.#isBehind && this.#hub.isCaughtUp(watcher)) {
+      if (idle && !this.#isBehind() && this.#hub.isCaughtUp(watcher)) {
         this.#push(controlMessage(watcher.id, this.#hub.currentRevision));
       }
     }
@@ -345,7 +345,7 @@ export class WatchStream implements WatcherStream {
   }
 
   /** Whether the client reads too slowly. Progress responses would then only fill the queue. */
-  get #isBehind(): boolean {
+  #isBehind(): boolean {
     return this.queued >= WATCH_STREAM_CAPACITY;
   }
 

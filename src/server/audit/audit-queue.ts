@@ -104,10 +104,10 @@ export class AuditQueue {
 
   /** Whether a request may start at once. If not, it must call {@link admit}. */
   get hasRoom(): boolean {
-    return this.#isBelowLimit && this.#waiters.size === 0;
+    return this.#isBelowLimit() && this.#waiters.size === 0;
   }
 
-  get #isBelowLimit(): boolean {
+  #isBelowLimit(): boolean {
     return this.#unwrittenBytes + (this.#open?.length ?? 0) < this.#limit;
   }
 
@@ -256,7 +256,7 @@ export class AuditQueue {
 
   #letIn(): void {
     for (const waiter of this.#waiters) {
-      if (!this.#isBelowLimit) return;
+      if (!this.#isBelowLimit()) return;
       this.#waiters.delete(waiter);
       waiter.timer.cancel();
       waiter.run();

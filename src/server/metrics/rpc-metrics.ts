@@ -180,7 +180,7 @@ class MethodMetrics implements MethodObserver {
     if (PRECREATED.test(this.#labels[1])) this.#create();
   }
 
-  get #isTimed(): boolean {
+  #isTimed(): boolean {
     return this.#seconds !== undefined || this.#snapshotSeconds !== undefined;
   }
 
@@ -198,7 +198,7 @@ class MethodMetrics implements MethodObserver {
     if (this.#started === undefined) this.#create();
     this.#started?.inc();
     this.#clientCounter(context.metadata).inc();
-    return this.#isTimed ? this.#clock.monotonicMillis() : 0;
+    return this.#isTimed() ? this.#clock.monotonicMillis() : 0;
   }
 
   received(bytes: number): void {
@@ -216,7 +216,7 @@ class MethodMetrics implements MethodObserver {
     if (this.#api !== undefined && RECEIVE_FAILURES.has(code)) {
       this.#metrics.streamFailures.with('receive', this.#api).inc();
     }
-    if (!this.#isTimed) return;
+    if (!this.#isTimed()) return;
     const seconds = (this.#clock.monotonicMillis() - started) / 1000;
     this.#seconds?.observe(seconds);
     if (code === GrpcCode.OK) this.#snapshotSeconds?.observe(seconds);

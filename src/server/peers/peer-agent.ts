@@ -160,7 +160,7 @@ export class PeerAgents {
   async #connectSecure(target: Target): Promise<net.Socket> {
     const { config, serverName } = this.#options.tls;
     const pair = await this.#pair?.load();
-    const trusted = this.#isAutomatic ? undefined : await this.#loadAuthorities();
+    const trusted = this.#isAutomatic() ? undefined : await this.#loadAuthorities();
     const host = serverName ?? target.host ?? 'localhost';
     const raw = await this.#connect(target);
     const socket = tls.connect({
@@ -207,7 +207,7 @@ export class PeerAgents {
   }
 
   /** Automatically generated certificates have no common CA, so peers are not verified. */
-  get #isAutomatic(): boolean {
+  #isAutomatic(): boolean {
     const { isAutomatic, certFile, keyFile } = this.#options.tls.config;
     return isAutomatic && certFile === '' && keyFile === '';
   }

@@ -148,7 +148,7 @@ class KeepAliveStream {
   }
 
   /** Created on first use: many streams renew only once, which costs less than aborting a signal. */
-  get #signal(): AbortSignal {
+  #signal(): AbortSignal {
     this.#abort ??= new AbortController();
     if (this.#isClosed) this.#abort.abort();
     return this.#abort.signal;
@@ -176,7 +176,7 @@ class KeepAliveStream {
         if (this.#isClosed) return;
         const bytes = LeaseKeepAliveResponse.encode(response).finish();
         // If the client does not read, wait here; further requests fill the bounded queue.
-        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#signal);
+        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#signal());
       }
       if (this.#halfClosed) this.#stream.end();
     } finally {
@@ -202,7 +202,7 @@ class KeepAliveStream {
       this.#member.authorizer.requireLeaseWrite(caller, ID);
     }
     try {
-      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#signal) };
+      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#signal()) };
     } catch (error) {
       // etcd answers with TTL 0 for an unknown lease, not with an error.
       if (isEtcdError(error, 'LeaseNotFound')) return { header, ID, TTL: 0 };

@@ -71,12 +71,12 @@ export class BatchTimer {
 
   #wait(writesBefore: number): void {
     this.#timer = this.#clock.setTimer(this.#intervalMillis, () => {
-      if (this.#writes > writesBefore && this.#mayGrow) this.#wait(this.#writes);
+      if (this.#writes > writesBefore && this.#mayGrow()) this.#wait(this.#writes);
       else this.#onDue();
     });
   }
 
-  get #mayGrow(): boolean {
+  #mayGrow(): boolean {
     const ageMillis = this.#clock.monotonicMillis() - this.#beganMillis;
     return (
       this.#batches > LASTING_BATCHES &&

@@ -87,7 +87,7 @@ export class KeyBatch {
 
   #reachesLimits(factor: number): boolean {
     const count = this.#count;
-    const bytes = this.#end;
+    const bytes = this.#end();
     if (count < factor * LOW_FULL_KEYS && bytes < factor * LOW_FULL_BYTES) return false;
     if (count >= factor * FULL_KEYS || bytes >= factor * FULL_BYTES) return true;
     if (bytes > factor * MAX_AVERAGE_BYTES * count) return true;
@@ -96,7 +96,7 @@ export class KeyBatch {
 
   /** Adds the key `source[start, end)`. */
   add(source: Uint8Array, start: number, end: number): void {
-    const at = this.#end;
+    const at = this.#end();
     const next = at + end - start;
     if (next > this.#bytes.length || this.#count === this.#ends.length) this.#grow(next);
     const bytes = this.#bytes;
@@ -153,7 +153,7 @@ export class KeyBatch {
     return this.#order;
   }
 
-  get #end(): number {
+  #end(): number {
     return this.#startOf(this.#count);
   }
 

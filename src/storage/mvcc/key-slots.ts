@@ -55,7 +55,7 @@ export class KeySlots {
    * it replaces the entry with the lowest position.
    */
   set(hash: number, position: number): void {
-    if (2 * this.#used > this.#count && this.#mayGrow) this.#grow();
+    if (2 * this.#used > this.#count && this.#mayGrow()) this.#grow();
     const start = this.#startOf(hash);
     let chosen = this.find(hash);
     if (chosen === -1) {
@@ -76,7 +76,7 @@ export class KeySlots {
       this.#positions[2 * slot + 1] = replacement;
   }
 
-  get #mayGrow(): boolean {
+  #mayGrow(): boolean {
     return 2 * this.#count <= Math.min(MAX_SLOTS, this.maxBytes / SLOT_BYTES);
   }
 

@@ -228,9 +228,9 @@ export class RowCache {
   #beginSlab(): void {
     // Free the slabs that the previous call evicted. They were kept until now for `view`.
     this.#freeEvicted();
-    this.#isFull = !this.#hasRoom;
+    this.#isFull = !this.#hasRoom();
     // Evicting two slabs for one new one lets a cache with many outdated rows shrink.
-    for (let evicted = 0; evicted < 2 && !this.#hasRoom; evicted++) {
+    for (let evicted = 0; evicted < 2 && !this.#hasRoom(); evicted++) {
       this.#liveBytes -= this.#slabAt(this.#oldest).liveBytes;
       this.#oldest += SLAB_BYTES;
     }
@@ -240,7 +240,7 @@ export class RowCache {
   }
 
   /** Whether the cache may grow by one slab. */
-  get #hasRoom(): boolean {
+  #hasRoom(): boolean {
     const useful = Math.max(ROW_CACHE_BYTES, 2 * this.#liveBytes);
     return this.bytes === 0 || this.bytes + SLAB_BYTES <= Math.min(this.#capacity, useful);
   }

@@ -139,7 +139,7 @@ export class RowScan {
     const cache = this.#cache;
     const isCurrent = this.#isCurrent;
     for (let entry = from; entry < to; entry++) {
-      if (this.#isFull) return entry;
+      if (this.#isFull()) return entry;
       let position = leaf.notes?.[entry] ?? 0;
       // A leaf's note for a key is the position of its cached row. The note becomes 0 as soon as a
       // write transaction changes the key.
@@ -183,7 +183,7 @@ export class RowScan {
   }
 
   /** Whether one of the limits of this step is reached. */
-  get #isFull(): boolean {
+  #isFull(): boolean {
     return (
       this.rows >= this.#lastRow ||
       this.bytes >= this.#lastByte ||

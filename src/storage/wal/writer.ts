@@ -250,7 +250,7 @@ export class WalWriter {
       try {
         await operation();
       } catch (error) {
-        this.#failure ??= writeFailed(error, this.#current.name);
+        this.#failure ??= writeFailed(error, this.#current().name);
         throw this.#failure;
       }
     });
@@ -263,7 +263,7 @@ export class WalWriter {
       await this.#write();
     } catch (error) {
       // Later calls must report this error, not `closed`.
-      this.#failure ??= writeFailed(error, this.#current.name);
+      this.#failure ??= writeFailed(error, this.#current().name);
       throw error;
     } finally {
       this.#failure ??= new WalError('closed', 'wal: closed', { file: this.#directory });
@@ -302,7 +302,7 @@ export class WalWriter {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  get #current(): SegmentName {
+  #current(): SegmentName {
     const current = this.#held.at(-1);
     if (current === undefined) throw new Error('the writer has no segment');
     return current;
@@ -341,7 +341,7 @@ export class WalWriter {
     await old.truncate(this.#offset);
     if (this.#isSafe) await old.datasync();
     const { file, path } = await this.#next.take();
-    const segment = segmentName(this.#current.sequence + 1, this.#lastIndex + 1);
+    const segment = segmentName(this.#current().sequence + 1, this.#lastIndex + 1);
     this.#file = file;
     this.#offset = 0;
     await old.close();

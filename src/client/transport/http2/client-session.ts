@@ -93,7 +93,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
 
   /** Opens a stream. If the server's limit of concurrent streams is reached, the stream waits. */
   request(headers: Headers): ClientStream {
-    if (this.#isIdle) this.#socket.ref();
+    if (this.#isIdle()) this.#socket.ref();
     const fields = Object.entries(headers).map(([name, value]) => this.#encode(name, value));
     const stream = new ClientStream(Buffer.concat(fields), this.#initialWindow, this);
     this.wantsToSend(stream);
@@ -109,7 +109,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
   /** Accepts no more requests, and closes the connection when the open requests have ended. */
   close(): void {
     this.isClosing = true;
-    if (this.#isIdle) this.destroy();
+    if (this.#isIdle()) this.destroy();
   }
 
   /** Closes the connection at once. */
@@ -159,14 +159,14 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     this.#sending.delete(stream);
     this.#streams.delete(stream.id);
     // On a destroyed socket, each `unref` would add a listener, and Node would print a warning.
-    if (this.#isIdle && !this.#socket.destroyed) this.#socket.unref();
+    if (this.#isIdle() && !this.#socket.destroyed) this.#socket.unref();
     // A new stream may be waiting for the slot that this stream has freed.
     if (this.#sending.size > 0) this.#planFlush();
     if (this.isClosing) this.close();
   }
 
   /** Whether there are no requests. An idle connection does not keep the process alive. */
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     return this.#streams.size === 0 && this.#sending.size === 0;
   }
 
@@ -343,7 +343,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     this.#send(FrameType.Settings, FLAG_ACK, 0, []);
     if (this.#hasSettings) return;
     this.#hasSettings = true;
-    if (this.#isIdle) this.#socket.unref();
+    if (this.#isIdle()) this.#socket.unref();
     this.emit('remoteSettings');
   }
 

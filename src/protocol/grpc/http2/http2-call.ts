@@ -363,7 +363,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   /** Delivers the complete messages in this frame. Returns the position after the last message. */
   #receiveWhole(bytes: Buffer, start: number, end: number): number {
     if (this.#assembler !== undefined) return start;
-    const rules = this.#rules;
+    const rules = this.#rules();
     let position = start;
     while (end - position >= MESSAGE_PREFIX_BYTES && this.isListening) {
       const next = position + MESSAGE_PREFIX_BYTES + checkPrefix(bytes, position, rules);
@@ -377,7 +377,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
   }
 
   #receiveParts(bytes: Buffer, start: number, end: number): void {
-    this.#assembler ??= new MessageAssembler(this.#rules);
+    this.#assembler ??= new MessageAssembler(this.#rules());
     const assembler = this.#assembler;
     const { connection } = this;
     for (let position = start; position < end && this.isListening; ) {
@@ -394,7 +394,7 @@ export abstract class Http2Call extends Http2Stream implements IdentifiedCall {
     if (!assembler.isInside) this.#assembler = undefined;
   }
 
-  get #rules(): MessageRules {
+  #rules(): MessageRules {
     const { rules } = this.environment;
     const { encoding } = this.head;
     return encoding === '' ? rules : { maxBytes: rules.maxBytes, encoding };

@@ -49,10 +49,10 @@ export class RequestOpener {
   open(streamId: number, endStream: boolean, head: RequestHead): void {
     if (!head.isRequest || (endStream && head.contentLength > 0)) {
       this.#control.reset(streamId, Http2Code.ProtocolError);
-    } else if (!this.#hasRoom) {
+    } else if (!this.#hasRoom()) {
       this.#connection.account.refusals++;
       this.#control.reset(streamId, Http2Code.RefusedStream);
-    } else if (!this.#isFullOfResponses) {
+    } else if (!this.#isFullOfResponses()) {
       this.#start(streamId, endStream, head);
     } else if (this.#waiting.isFull) {
       this.#connection.account.refusals++;
@@ -71,25 +71,25 @@ export class RequestOpener {
   }
 
   /** Memory used by open streams and incomplete requests, in bytes. */
-  get #requestBytes(): number {
+  #requestBytes(): number {
     return this.#connection.heldBytes + this.#streams.size * STREAM_BYTES;
   }
 
-  get #hasRoom(): boolean {
+  #hasRoom(): boolean {
     const { maxConcurrentStreams, maxHeldBytes } = this.#core;
-    return this.#streams.size < maxConcurrentStreams && this.#requestBytes < maxHeldBytes;
+    return this.#streams.size < maxConcurrentStreams && this.#requestBytes() < maxHeldBytes;
   }
 
   /** Whether the client must read some of its responses before further requests start. */
-  get #isFullOfResponses(): boolean {
-    return this.#requestBytes + this.#writer.heldBytes >= this.#core.maxHeldBytes;
+  #isFullOfResponses(): boolean {
+    return this.#requestBytes() + this.#writer.heldBytes >= this.#core.maxHeldBytes;
   }
 
   /** Starts queued requests for which there is room again. */
   beginWaiting(): void {
     for (;;) {
       const request = this.#waiting.first;
-      if (request === undefined || this.#isFullOfResponses) return;
+      if (request === undefined || this.#isFullOfResponses()) return;
       this.#begin(request);
     }
   }

@@ -94,7 +94,7 @@ export class JsonTokens {
    * @throws JsonError if an escape is half of a surrogate pair
    */
   get text(): string {
-    if (!this.#hasEscapes) return this.#bytes.toString('utf8', this.start + 1, this.#end - 1);
+    if (!this.#hasEscapes()) return this.#bytes.toString('utf8', this.start + 1, this.#end - 1);
     const text = JSON.parse(this.raw) as string;
     if (LONE_SURROGATE.test(text)) throw this.#loneSurrogate();
     return text;
@@ -122,7 +122,7 @@ export class JsonTokens {
     return new JsonError(`proto: ${this.#place(start)}: ${text}`);
   }
 
-  get #hasEscapes(): boolean {
+  #hasEscapes(): boolean {
     return this.#backslash < this.#end;
   }
 

@@ -39,11 +39,11 @@ export class MessageSource {
     const first = this.#piece.subarray(offset, offset + length);
     this.#offset += first.length;
     this.position += first.length;
-    if (first.length === length || this.#isAtEnd) return first;
+    if (first.length === length || this.#isAtEnd()) return first;
     return Buffer.concat([first, this.take(length - first.length)]);
   }
 
-  get #isAtEnd(): boolean {
+  #isAtEnd(): boolean {
     return this.#offset === this.#piece.length && this.#next === this.#pieces.length;
   }
 

@@ -105,16 +105,16 @@ export class JsonValueSplitter {
       }
       if (this.#state === 'string') {
         this.#skipText();
-        if (this.#isDone) return this.#take();
+        if (this.#isDone()) return this.#take();
         continue;
       }
       if (NUMBER_ENDS.has(this.#state) && !this.#continuesNumber(byte)) {
         this.#endValue();
-        if (this.#isDone) return this.#take();
+        if (this.#isDone()) return this.#take();
       }
       this.#step(byte);
       this.#position++;
-      if (this.#isDone) return this.#take();
+      if (this.#isDone()) return this.#take();
     }
     if (this.#start !== undefined) {
       this.#hold(bytes.subarray(this.#start));
@@ -139,7 +139,7 @@ export class JsonValueSplitter {
   }
 
   /** Whether a complete value ends at `#position`. */
-  get #isDone(): boolean {
+  #isDone(): boolean {
     return this.#state === 'next member' && this.#open.length === 0;
   }
 

@@ -64,26 +64,26 @@ export class LiveKeyCount {
 
   #set(key: Buffer, start: number, end: number, state: number): void {
     const hash = hashOf(key, start, end);
-    if (this.#share.bits > 0 && !isInShare(hash, this.#share)) return;
+    if (this.#share().bits > 0 && !isInShare(hash, this.#share())) return;
     this.#table.set(key, start, end, hash, state);
     const { bytes, keys } = this.#limits;
     // Split until the table fits. Stop at a single key, or when all 32 hash bits are used up.
     while (
       (this.#table.bytes > bytes || this.#table.used > keys) &&
       this.#table.used > 1 &&
-      this.#share.bits < 32
+      this.#share().bits < 32
     ) {
       this.#split();
     }
   }
 
-  get #share(): Share {
+  #share(): Share {
     return this.#shares.at(-1) ?? { bits: 0, value: 0 };
   }
 
   /** Leaves half of the keys for a later pass. */
   #split(): void {
-    const { bits, value } = this.#share;
+    const { bits, value } = this.#share();
     const kept = { bits: bits + 1, value };
     this.#shares.pop();
     this.#shares.push({ bits: bits + 1, value: (value | (1 << bits)) >>> 0 }, kept);

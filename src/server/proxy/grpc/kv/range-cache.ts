@@ -74,7 +74,7 @@ export class RangeCache {
    * @throws EtcdError Compacted
    */
   find(request: RangeRequest, token: string): Buffer | undefined {
-    if (request.revision > 0 && request.revision < this.#compactedRevision) {
+    if (request.revision > 0 && request.revision < this.#compactedRevision()) {
       throw etcdError('Compacted');
     }
     const id = idOf(request, token);
@@ -146,7 +146,7 @@ export class RangeCache {
     this.#compaction = { revision, expiresMillis: this.#expiry() };
   }
 
-  get #compactedRevision(): number {
+  #compactedRevision(): number {
     return this.#hasExpired(this.#compaction) ? 0 : this.#compaction.revision;
   }
 
