@@ -44,7 +44,7 @@ export interface BenchPrograms {
   readonly loadProgram: string;
   /** Our server, as a script for Node.js. */
   readonly ourProgram: string;
-  /** The server of `bare-server.ts`, as a script for Node.js. */
+  /** The server of `bare/`, as a script for Node.js. */
   readonly bareProgram: string;
   /** The directory with our etcdctl, etcdutl and etcdkit. */
   readonly ourTools: string;
@@ -91,7 +91,6 @@ export class Bench {
         this.#create(kind, label, { flags, nodeFlags }),
       createWithTls: (kind, label) => this.#create(kind, label, this.#certificate()),
       createJoining: (kind, joins, flags) => this.#create(kind, 'joining', { flags, joins }),
-      createBare: (flags) => this.#create('ours', 'bare', { flags, isBare: true }),
       end: (server) => this.#end(server),
       tool: (kind, name) => this.#tool(kind, name),
       load: (server, load) => this.#load(server, load),
@@ -180,7 +179,7 @@ export class Bench {
       await this.#attempt(`${kind}, start for ${label}`, async () => {
         const server = await this.#create(kind, label, needs === 'tls' ? this.#certificate() : {});
         await server.start();
-        await verifySemantics(server.access);
+        if (!this.#options.floor) await verifySemantics(server.access);
         await this.#load(server, fillLoad(this.#options.keys));
         if (needs === 'lease') await this.#load(server, grantLoad(this.#options.keys));
         if (needs === 'large') await this.#load(server, largePuts(0));
@@ -306,12 +305,13 @@ export class Bench {
   async #create(
     kind: ServerKind,
     label: string,
-    { flags = [], nodeFlags = [], tls, joins, isBare }: ServerSettings = {},
+    { flags = [], nodeFlags = [], tls, joins }: ServerSettings = {},
   ): Promise<ServerProcess> {
     const directory = join(this.#directory, `${kind}-${label}`);
     mkdirSync(directory);
     const bare = { command: process.execPath, args: [this.#programs.bareProgram] };
-    const { command, args } = isBare === true ? bare : this.#program(kind, label);
+    const isBare = kind === 'ours' && this.#options.floor;
+    const { command, args } = isBare ? bare : this.#program(kind, label);
     const program = { command, args: [...(kind === 'ours' ? nodeFlags : []), ...args] };
     const plan = { program, flags, directory, tls };
     const server = await (joins?.createJoining(plan) ?? ServerProcess.create(plan));
@@ -364,7 +364,6 @@ interface ServerSettings {
   readonly nodeFlags?: readonly string[];
   readonly tls?: PairFiles;
   readonly joins?: ServerProcess;
-  readonly isBare?: boolean;
 }
 
 interface ManyKeys {

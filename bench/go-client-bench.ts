@@ -11,7 +11,6 @@ interface Row {
   readonly title: string;
   readonly calls: number;
   readonly args: readonly string[];
-  readonly isWrite: boolean;
   readonly rateTarget?: Target;
   readonly cpuTarget?: Target;
 }
@@ -25,37 +24,30 @@ const ROWS: readonly Row[] = [
     title: 'put, 1 client, cold',
     calls: 5000,
     args: PUT,
-    isWrite: true,
     rateTarget: { least: 1.3 },
   },
   {
     title: 'put, 100 connections',
     calls: 50_000,
     args: [...HUNDRED, ...PUT],
-    isWrite: true,
     cpuTarget: { most: 0.25 },
   },
   {
     title: 'get, 100 connections',
     calls: 50_000,
     args: [...HUNDRED, 'range', String(benchKey(0))],
-    isWrite: false,
     cpuTarget: { most: 0.15 },
   },
   {
     title: 'lease keep-alive, 1 client',
     calls: 10_000,
     args: ['lease-keepalive'],
-    isWrite: false,
     cpuTarget: { most: 0.5 },
   },
 ];
 
-/**
- * Runs etcd's `tools/benchmark`, which uses etcd's Go client. The figures of the floor have a bare
- * Node.js server in place of ours.
- */
-export async function goClientFigures(parts: BenchParts, program: string): Promise<Figure[]> {
+/** Runs etcd's `tools/benchmark`, which uses etcd's Go client. */
+export function goClientFigures(parts: BenchParts, program: string): Promise<Figure[]> {
   const run = async (server: ServerProcess, row: Row): Promise<Reading[]> => {
     const before = server.cpuSeconds();
     const args = [`--endpoints=127.0.0.1:${server.port}`, ...row.args, `--total=${row.calls}`];
@@ -68,31 +60,16 @@ export async function goClientFigures(parts: BenchParts, program: string): Promi
       { title: '  server CPU each', unit: 'µs', value: micros, target: row.cpuTarget },
     ];
   };
-  const runAll = async (server: ServerProcess, rows: readonly Row[]): Promise<Reading[]> => {
+  return inRounds(parts, 'go-client', async (kind) => {
+    const server = await parts.create(kind, 'go-client');
     const readings: Reading[] = [];
     try {
       await server.start();
       await parts.load(server, fillLoad(1));
-      for (const row of rows) readings.push(...(await run(server, row)));
+      for (const row of ROWS) readings.push(...(await run(server, row)));
     } finally {
       await parts.end(server);
     }
     return readings;
-  };
-  return inRounds(parts, 'go-client', async (kind) => {
-    const own = await runAll(await parts.create(kind, 'go-client'), ROWS);
-    const writes = ROWS.filter(({ isWrite }) => isWrite);
-    const reads = ROWS.filter(({ isWrite }) => !isWrite);
-    const floor =
-      kind === 'etcd'
-        ? own
-        : [
-            ...(await runAll(await parts.createBare(['--sync']), writes)),
-            ...(await runAll(await parts.createBare([]), reads)),
-          ];
-    const renamed = floor.map(({ title, unit, value }) => {
-      return { title: title.replace('Go client', 'floor'), unit, value };
-    });
-    return [...own, ...renamed];
   });
 }

@@ -27,7 +27,12 @@ export interface BenchOptions {
   readonly profileDirectory: string | undefined;
   /** Whether a missed target makes the exit code 1. */
   readonly check: boolean;
+  /** Whether the server in `bare/` takes the place of ours. */
+  readonly floor: boolean;
 }
+
+/** The workloads that the bare server can answer. */
+const FLOOR_WORKLOADS: readonly string[] = ['apiserver', 'go-client', 'first-range'];
 
 export const USAGE = `npm run bench -- [options]
 
@@ -49,6 +54,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --gigabytes N    size of the values for large (default 2)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
+  --floor          measure a bare Node.js server in place of ours; needs --only with some of
+                   ${FLOOR_WORKLOADS.join(',')}
   --check          exit with 1 if a target is missed
   --help
 `;
@@ -75,12 +82,17 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
+      floor: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.help) return undefined;
+  const only = workloadsOf(values.only, values.benchmark !== undefined);
+  if (values.floor && !only.every((name) => FLOOR_WORKLOADS.includes(name))) {
+    throw new Error(`--floor needs --only with some of ${FLOOR_WORKLOADS.join(',')}`);
+  }
   return {
-    only: workloadsOf(values.only, values.benchmark !== undefined),
+    only,
     servers: serversOf(values.server, values.profile !== undefined),
     seconds: positive('seconds', values.seconds ?? (values.quick ? '2' : '4')),
     runs: positive('runs', values.runs ?? (values.quick ? '1' : '3')),
@@ -93,6 +105,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,
+    floor: values.floor,
   };
 }
 

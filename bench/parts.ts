@@ -26,8 +26,6 @@ export interface BenchParts {
     first: ServerProcess,
     flags: readonly string[],
   ) => Promise<ServerProcess>;
-  /** Creates the server of `bare-server.ts`. */
-  readonly createBare: (flags: readonly string[]) => Promise<ServerProcess>;
   readonly end: (server: ServerProcess) => Promise<void>;
   readonly tool: (kind: ServerKind, name: ToolName) => ServerProgram;
   readonly load: (server: ServerProcess, load: Load) => Promise<LoadResult>;

@@ -12,7 +12,7 @@ const isProfiled = process.argv.some((argument) => argument.startsWith('--profil
 await build({
   entryPoints: {
     main: `${root}bench/main.ts`,
-    bare: `${root}bench/bare-server.ts`,
+    bare: `${root}bench/bare/server.ts`,
     child: `${root}bench/load/child.ts`,
     ...(isProfiled ? { server: `${root}bench/profiled-server.ts` } : {}),
   },
