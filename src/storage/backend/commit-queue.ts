@@ -1,8 +1,8 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
-import type { Slab } from '../../base/slab.js';
-import { BackendDamageError, type BackendSnapshot, type Bucket } from './backend.js';
+import { BackendDamageError, type BackendSnapshot, type Bucket, ofBucket } from './backend.js';
 import type { BatchTimer } from './batch-timer.js';
 import type { DeferredRows } from './sorted-rows.js';
+import type { ArenaSlab } from './value-arena.js';
 import { WriteBuffer } from './write-buffer.js';
 
 /**
@@ -54,7 +54,7 @@ export class CommitQueue {
   readonly #timer: BatchTimer;
   #preCommitHook: () => void = () => {};
   /** Memory of committed batches, which new batches reuse. */
-  readonly #spare: Slab[] = [];
+  readonly #spare: ArenaSlab[] = [];
   #pending = new WriteBuffer(this.#spare);
   /** Callers waiting for the pending batch. */
   #commits: Waiter<void>[] = [];
@@ -101,7 +101,7 @@ export class CommitQueue {
     // The pending batch is the newest one.
     for (let index = this.#sealed.length; index >= 0; index--) {
       const rows = this.#sealed[index]?.rows ?? this.#pending;
-      const table = rows.tables[bucket];
+      const table = ofBucket(rows.tables, bucket);
       if (table.size === 0) continue;
       text ??= keyText(key);
       const value = table.get(text);

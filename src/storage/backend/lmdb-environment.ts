@@ -1,13 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
-import {
-  asBuffer,
-  EMPTY_BYTES,
-  type KeyText,
-  keyBytes,
-  keyText,
-  writeKeyText,
-} from '../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes, keyText, writeKeyText } from '../../base/bytes.js';
 import type { Logger } from '../../base/logger.js';
 import type { Gauge } from '../../base/metrics.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
@@ -26,7 +19,7 @@ import { requireRoomToGrow } from './lmdb-map.js';
 import { type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
 import { LmdbTrees } from './lmdb-trees.js';
-import { copyBytes, type LmdbTables, LmdbView } from './lmdb-view.js';
+import { copyBytes, type LmdbTables, type LmdbValue, LmdbView } from './lmdb-view.js';
 import { commitFailure, leaveToBatch } from './lmdb-writes.js';
 import { Digest, type Digests } from './row-checksum.js';
 import { wrongDigest } from './row-damage.js';
@@ -65,7 +58,7 @@ const keyEncoder = {
  * Stores values unchanged. Twice as fast as lmdb-js's binary encoding, because copies come from the
  * buffer pool.
  */
-const valueEncoder = { encode: (value: Uint8Array) => asBuffer(value), decode: copyBytes };
+const valueEncoder = { encode: (value: LmdbValue) => value, decode: copyBytes };
 
 const TABLE_OPTIONS: DatabaseOptions & Pick<RootDatabaseOptions, 'encoder' | 'keyEncoder'> = {
   encoder: valueEncoder,

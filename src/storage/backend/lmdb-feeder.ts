@@ -1,8 +1,8 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
-import { BUCKETS, type Bucket, type RowBatch } from './backend.js';
+import { BUCKETS, type Bucket, ofBucket, type RowBatch } from './backend.js';
 import { LastLeaf } from './last-leaf.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
-import type { LmdbTables, LmdbView } from './lmdb-view.js';
+import type { LmdbTables, LmdbValue, LmdbView } from './lmdb-view.js';
 import { APPEND, feedRow, leaveToBatch } from './lmdb-writes.js';
 import {
   CHECKSUM_BYTES,
@@ -125,11 +125,16 @@ export class LmdbFeeder {
   }
 
   /** Returns the bytes to store for a value, and counts them. */
-  #stored(batch: WriteBuffer, bucket: Bucket, key: KeyText, value: BufferedValue): Buffer | null {
+  #stored(
+    batch: WriteBuffer,
+    bucket: Bucket,
+    key: KeyText,
+    value: BufferedValue,
+  ): LmdbValue | null {
     if (this.digests === undefined || value === null) return batch.view(value);
     const stored = batch.withChecksum(value, keyChecksum(bucket, key));
-    const checksum = checksumAt(stored, stored.length - CHECKSUM_BYTES);
-    this.digests[bucket].add(checksum);
+    const { checksum } = stored;
+    ofBucket(this.digests, bucket).add(checksum);
     this.#partWith(bucket, key)?.add(checksum);
     return stored;
   }

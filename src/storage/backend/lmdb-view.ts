@@ -7,20 +7,24 @@ import {
   type BackendSnapshot,
   type Bucket,
   isStorableKey,
+  ofBucket,
   type Row,
   type RowVisitor,
 } from './backend.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
 import { CHECKSUM_BYTES, checksumAt, keyChecksum } from './row-checksum.js';
 import { wrongChecksum } from './row-damage.js';
+import type { StoredValue } from './stored-value.js';
+
+export type LmdbValue = Buffer | StoredValue;
 
 /** A named LMDB database, with method options that lmdb-js supports but its types lack. */
-export type LmdbTable = Database<Buffer, KeyText | Uint8Array> & {
+export type LmdbTable = Database<LmdbValue, KeyText | Uint8Array> & {
   getBinaryFast(
     key: KeyText | Uint8Array,
     options?: { transaction?: Transaction },
   ): Buffer | undefined;
-  put(key: KeyText | Uint8Array, value: Buffer, options: { append: boolean }): Promise<boolean>;
+  put(key: KeyText | Uint8Array, value: LmdbValue, options: { append: boolean }): Promise<boolean>;
 };
 export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 
@@ -56,22 +60,22 @@ export class LmdbView implements BackendSnapshot {
     if (stored === undefined) return this.#confirmAbsence(bucket, key);
     if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
     const length = Math.max(0, stored.length - CHECKSUM_BYTES);
-    const view = sharedView(stored);
+    const { memory, offset, bytes, words } = viewsOf(stored);
     const value = Buffer.allocUnsafe(length);
-    writeBytes(value, 0, new BufferView(memoryOfShared, offsetOfShared, length));
+    writeBytes(value, 0, new BufferView(memory, offset, length));
     const seed = keyChecksum(bucket, key);
     const checksum =
       length < LONG_VALUE_BYTES
-        ? crc32cRange(stored, 0, length, seed, view)
+        ? crc32cRange(bytes, 0, length, seed, words)
         : crc32cRange(value, 0, length, seed);
-    if ((checksum | 0) === checksumAt(stored, length)) return value;
+    if ((checksum | 0) === checksumAt(bytes, length)) return value;
     throw this.#damaged(wrongChecksum(bucket, key, value));
   }
 
   /** Returns the checksum that is stored with a row; undefined if there is no such row. */
   checksumOf(bucket: Bucket, key: KeyText): number | undefined {
     const stored = this.#stored(bucket, key);
-    return stored && checksumAt(stored, stored.length - CHECKSUM_BYTES);
+    return stored && checksumAt(viewsOf(stored).bytes, stored.length - CHECKSUM_BYTES);
   }
 
   *range(
@@ -119,7 +123,7 @@ export class LmdbView implements BackendSnapshot {
   #stored(bucket: Bucket, key: Uint8Array | KeyText): Buffer | undefined {
     this.#requireOpen();
     try {
-      return this.#parts.tables[bucket].getBinaryFast(key, this.#reading);
+      return ofBucket(this.#parts.tables, bucket).getBinaryFast(key, this.#reading);
     } catch (error) {
       throw this.#damaged(`a row of the bucket ${bucket} cannot be read: ${errorMessage(error)}`);
     }
@@ -146,21 +150,31 @@ export class LmdbView implements BackendSnapshot {
   }
 }
 
-let shared: Uint8Array = EMPTY_BYTES;
-let viewOfShared = dataViewOf(EMPTY_BYTES);
-/** Reading these properties of `shared` for every row would be slow. */
-let memoryOfShared = EMPTY_BYTES.buffer;
-let offsetOfShared = 0;
+/**
+ * Ordinary views of the buffer that lmdb-js reuses for all short values. That buffer has properties
+ * of its own, so every function that saw it would become slower for all other buffers.
+ */
+class SharedViews {
+  readonly shared: Uint8Array;
+  readonly memory: ArrayBufferLike;
+  readonly offset: number;
+  readonly bytes: Buffer;
+  readonly words: DataView;
 
-/** Returns a view of the buffer that lmdb-js reuses for all short values. */
-function sharedView(bytes: Uint8Array): DataView {
-  if (bytes !== shared) {
-    shared = bytes;
-    memoryOfShared = bytes.buffer;
-    offsetOfShared = bytes.byteOffset;
-    viewOfShared = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  constructor(shared: Uint8Array) {
+    this.shared = shared;
+    this.memory = shared.buffer;
+    this.offset = shared.byteOffset;
+    this.bytes = new BufferView(this.memory, this.offset, shared.byteLength);
+    this.words = dataViewOf(this.bytes);
   }
-  return viewOfShared;
+}
+
+let lastViews = new SharedViews(EMPTY_BYTES);
+
+function viewsOf(stored: Uint8Array): SharedViews {
+  if (stored !== lastViews.shared) lastViews = new SharedViews(stored);
+  return lastViews;
 }
 
 /**

@@ -3,7 +3,7 @@ import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { BackendDamageError, damageIn } from './backend.js';
 import { diskRefusal } from './disk-refusal.js';
-import type { LmdbTable } from './lmdb-view.js';
+import type { LmdbTable, LmdbValue } from './lmdb-view.js';
 
 /**
  * Makes LMDB put a row that does not fit into the last page on a new page alone. Without it, LMDB
@@ -13,7 +13,7 @@ import type { LmdbTable } from './lmdb-view.js';
 export const APPEND = { append: true };
 
 /** @param value null removes the row */
-export function feedRow(table: LmdbTable, key: KeyText, value: Buffer | null): void {
+export function feedRow(table: LmdbTable, key: KeyText, value: LmdbValue | null): void {
   leaveToBatch(value ? table.put(key, value) : table.remove(key));
 }
 

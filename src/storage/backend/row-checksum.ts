@@ -1,6 +1,6 @@
 import { type KeyText, writeBytes } from '../../base/bytes.js';
 import { crc32c, crc32cOfText, crc32cRange } from '../../base/crc32c.js';
-import { type Bucket, mapBuckets } from './backend.js';
+import { type Bucket, mapBuckets, ofBucket } from './backend.js';
 
 /*
  * In format 2, every stored value is followed by its row's checksum: the CRC-32C of the bucket's
@@ -19,7 +19,7 @@ const withRoom = new WeakSet<Buffer>();
 
 /** Returns the CRC of everything that precedes a key of this length. */
 export function seedOf(bucket: Bucket, keyLength: number): number {
-  const seeds = SEEDS[bucket];
+  const seeds = ofBucket(SEEDS, bucket);
   let seed = seeds[keyLength];
   if (seed === undefined) {
     seed = crc32c(Buffer.of(keyLength & 0xff, keyLength >> 8), crc32c(Buffer.from(bucket))) | 0;

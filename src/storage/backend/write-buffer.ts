@@ -1,9 +1,9 @@
 import type { KeyText } from '../../base/bytes.js';
-import type { Slab } from '../../base/slab.js';
-import { type Bucket, mapBuckets } from './backend.js';
+import { type Bucket, mapBuckets, ofBucket } from './backend.js';
 import { withChecksum } from './row-checksum.js';
 import { type DeferredRows, SortedRows } from './sorted-rows.js';
-import { MAX_ARENA_VALUE_BYTES, ValueArena } from './value-arena.js';
+import { StoredValue } from './stored-value.js';
+import { type ArenaSlab, MAX_ARENA_VALUE_BYTES, ValueArena } from './value-arena.js';
 
 /** A buffered value, its position in the {@link ValueArena}, or null if the row is deleted. */
 export type BufferedValue = Buffer | number | null;
@@ -18,14 +18,14 @@ export class WriteBuffer {
   readonly #arena: ValueArena;
 
   /** @param spare see {@link ValueArena} */
-  constructor(spare: Slab[]) {
+  constructor(spare: ArenaSlab[]) {
     this.#arena = new ValueArena(spare);
   }
 
   /** @param value null deletes the row */
   set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
     const isSmall = value !== null && value.length <= MAX_ARENA_VALUE_BYTES;
-    this.tables[bucket].set(key, isSmall ? this.#arena.add(value) : value);
+    ofBucket(this.tables, bucket).set(key, isSmall ? this.#arena.add(value) : value);
     this.operations++;
     this.bytes += key.length + (value?.length ?? 0);
   }
@@ -45,9 +45,14 @@ export class WriteBuffer {
     return typeof value === 'number' ? this.#arena.view(value) : value;
   }
 
-  /** Like {@link view}, but the value is followed by the checksum that continues the CRC `seed`. */
-  withChecksum(value: Buffer | number, seed: number): Buffer {
-    return typeof value === 'number' ? this.#arena.view(value, seed) : withChecksum(value, seed);
+  /**
+   * Returns the value, followed by the checksum that continues the CRC `seed`. The next call may
+   * reuse the object.
+   */
+  withChecksum(value: Buffer | number, seed: number): StoredValue {
+    return typeof value === 'number'
+      ? this.#arena.withChecksum(value, seed)
+      : new StoredValue(withChecksum(value, seed));
   }
 
   /** Frees the memory of the values. Call it after the commit. */
