@@ -21,6 +21,8 @@ type FollowedCluster = Pick<Cluster, 'version' | 'downgradeTarget'>;
 export class StorageVersion {
   readonly #backend: Backend;
   #version = '';
+  /** The cluster version of the last call of {@link follow}, which comes after every batch. */
+  #followed: string | undefined;
 
   constructor(backend: Backend) {
     this.#backend = backend;
@@ -30,6 +32,7 @@ export class StorageVersion {
   /** Loads the version from the backend. */
   restore(): void {
     this.#version = this.#backend.get('meta', STORAGE_VERSION_KEY)?.toString() ?? '';
+    this.#followed = undefined;
   }
 
   /** `major.minor.0`, or empty if no version is stored. */
@@ -45,6 +48,8 @@ export class StorageVersion {
    *   can start from the files on disk
    */
   follow({ version, downgradeTarget }: FollowedCluster, logger: Logger): boolean {
+    if (version === this.#followed) return false;
+    this.#followed = version;
     if (!this.#change(version)) return false;
     logger.info('Cluster version downgrade detected, forcing snapshot', {
       'new-cluster-version': version,

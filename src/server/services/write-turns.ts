@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { Deferred, type Receiver } from '../../base/deferred.js';
 import { FairQueue } from '../../base/fair-queue.js';
+import { inMicrotask } from '../../base/microtask.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { accountOf, type ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import type { CallContext } from '../../protocol/grpc/transport.js';
@@ -158,7 +159,7 @@ export class WriteTurns {
     this.#runningBytes += bytes;
     // The answer goes out at once, so that it keeps its place among those of writes that did not
     // wait. The next writes start later, when no entry is being applied.
-    const end = (): void => void Promise.resolve().then(() => this.#end(bytes, now));
+    const end = (): void => inMicrotask(() => this.#end(bytes, now));
     const receiver: Receiver<unknown> = {
       resolve: (value) => {
         result.resolve(value);

@@ -1,6 +1,5 @@
+import { inMicrotask } from '../../microtask.js';
 import type { Clock } from './clock.js';
-
-const SETTLED = Promise.resolve();
 
 /**
  * A monotonic clock that is read only once for all events of one batch: the time is cached until
@@ -24,8 +23,7 @@ export class BatchClock {
     if (this.#holds) return this.#now;
     this.#now = this.#clock.monotonicMillis();
     this.#holds = true;
-    // A promise callback is three times as fast as `queueMicrotask`.
-    void SETTLED.then(this.#forget);
+    inMicrotask(this.#forget);
     return this.#now;
   }
 }

@@ -5,6 +5,8 @@ import type { RequestHead } from './request-head.js';
 const SLOTS = 64;
 /** Maximum size of a cached block, bytes. */
 export const MAX_BLOCK_BYTES = 512;
+/** A shorter chunk has so few blocks that a DataView would cost more than it saves. */
+const WORDS_FROM_BYTES = 1024;
 
 interface Slot {
   readonly block: DataView;
@@ -51,17 +53,19 @@ let chunkView: DataView;
 /** Compares four bytes at a time, which is faster than a call of `Buffer.compare`. */
 function isBlock(slot: Slot | undefined, bytes: Buffer, start: number, end: number): slot is Slot {
   if (slot?.length !== end - start) return false;
-  if (bytes !== chunk) {
-    chunk = bytes;
-    chunkView = dataViewOf(bytes);
-  }
   const { block, length } = slot;
-  const view = chunkView;
   let at = 0;
-  for (; at + 4 <= length; at += 4) {
-    if (block.getInt32(at, true) !== view.getInt32(start + at, true)) return false;
+  if (bytes.length >= WORDS_FROM_BYTES) {
+    if (bytes !== chunk) {
+      chunk = bytes;
+      chunkView = dataViewOf(bytes);
+    }
+    const view = chunkView;
+    for (; at + 4 <= length; at += 4) {
+      if (block.getInt32(at, true) !== view.getInt32(start + at, true)) return false;
+    }
   }
-  for (; at < length; at++) if (block.getUint8(at) !== view.getUint8(start + at)) return false;
+  for (; at < length; at++) if (block.getUint8(at) !== bytes[start + at]) return false;
   return true;
 }
 

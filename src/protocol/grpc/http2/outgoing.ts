@@ -1,5 +1,6 @@
 import { Socket } from 'node:net';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { inMicrotask } from '../../../base/microtask.js';
 import { SOCKET_FULL_BYTES } from './limits.js';
 
 /**
@@ -89,7 +90,7 @@ export class Outgoing {
     this.#end = at + bytes;
     if (!this.#isScheduled) {
       this.#isScheduled = true;
-      queueMicrotask(this.#onTurnEnd);
+      inMicrotask(this.#onTurnEnd);
     }
     return at;
   }
