@@ -54,8 +54,8 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --gigabytes N    size of the values for large (default 2)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
-  --floor          measure a bare Node.js server in place of ours; needs --only with some of
-                   ${FLOOR_WORKLOADS.join(',')}
+  --floor          measure a bare Node.js server in place of ours, and report it as "ours";
+                   needs --only with some of ${FLOOR_WORKLOADS.join(',')}
   --check          exit with 1 if a target is missed
   --help
 `;
@@ -91,6 +91,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
   if (values.floor && !only.every((name) => FLOOR_WORKLOADS.includes(name))) {
     throw new Error(`--floor needs --only with some of ${FLOOR_WORKLOADS.join(',')}`);
   }
+  if (values.floor && values.profile !== undefined) throw new Error('--floor has no --profile');
   return {
     only,
     servers: serversOf(values.server, values.profile !== undefined),

@@ -121,6 +121,17 @@ describe('conformance', () => {
     );
   });
 
+  it('names users and roles too if the unanswered call may have added one', async () => {
+    const interrupt = new AbortController();
+    const hold = () => new Promise(() => interrupt.abort('SIGINT'));
+    const proxy = await startFaultProxy(etcd.endpoint, { path: SERVICES.auth.roleAdd.path, hold });
+    onTestFinished(proxy.stop);
+    const options = { signal: interrupt.signal, areas: ['users'], limitMillis: 1000 } as const;
+    await expect(checkServer(proxy.endpoint, options)).rejects.toThrow(
+      /; check the users and roles, and whether authentication is on$/,
+    );
+  });
+
   it('lists what is missing, and writes it as JUnit XML', async () => {
     const file = join(await tempDir(), 'results.xml');
     const argv = ['--area=keys', `--junit=${file}`];

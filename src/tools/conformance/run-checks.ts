@@ -79,9 +79,12 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
     isClean = await deleteKeys(subject, prefix, options.limitMillis);
   }
   if (signal?.aborted) {
-    const isUnanswered = [...results.values()].some(({ state }) => state === 'no answer');
-    if (isClean && !isUnanswered) throw signal.reason;
-    throw new NotUndone(`interrupted; keys may remain below ${prefix}`);
+    const unanswered = planned.filter((check) => results.get(check)?.state === 'no answer');
+    if (isClean && unanswered.length === 0) throw signal.reason;
+    const advice = unanswered.some(({ changes }) => changes === 'auth')
+      ? '; check the users and roles, and whether authentication is on'
+      : '';
+    throw new NotUndone(`interrupted; keys may remain below ${prefix}${advice}`);
   }
   return {
     endpoint,
