@@ -1,4 +1,4 @@
-import { copyOf } from '../../base/bytes.js';
+import { BufferView, writeBytes } from '../../base/bytes.js';
 import {
   boundsOf,
   decodeOverflow,
@@ -36,7 +36,8 @@ export class LeafCursor {
   large: OverflowValue | undefined;
   /** Whether any row's value has pages of its own. */
   readonly hasLarge: boolean = false;
-  #isDetached = false;
+  /** The page's own memory, once it is detached. */
+  #copy: { readonly memory: ArrayBufferLike; readonly words: DataView } | undefined;
 
   /**
    * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
@@ -99,10 +100,23 @@ export class LeafCursor {
 
   /** Continues on a copy of the page. */
   detach(): void {
-    if (this.#isDetached) return;
-    this.#isDetached = true;
+    if (this.#copy !== undefined) return;
     const { file, number, bytes } = this.page;
-    this.page = { file, number, bytes: copyOf(bytes, 0, bytes.length) };
+    const memory = new ArrayBuffer(LMDB_PAGE_BYTES);
+    this.page = { file, number, bytes: new BufferView(memory, 0, LMDB_PAGE_BYTES) };
+    writeBytes(this.page.bytes, 0, bytes);
+    this.#copy = { memory, words: new DataView(memory) };
+  }
+
+  /** The words of a detached page. */
+  get words(): DataView | undefined {
+    return this.#copy?.words;
+  }
+
+  /** Returns a view of a detached page. */
+  slice(start: number, end: number): Buffer {
+    if (this.#copy === undefined) throw new Error('the leaf is not detached');
+    return new BufferView(this.#copy.memory, start, end - start);
   }
 
   /** Returns the number of the rows whose keys are below `key`. Moves the cursor. */
@@ -117,6 +131,21 @@ export class LeafCursor {
     return low;
   }
 
+  /** Moves the cursor to a row, and returns whether that row exists and has the key. */
+  hasKeyAt(row: number, key: Uint8Array): boolean {
+    if (row >= this.rows) return false;
+    this.moveTo(row);
+    return this.compareKey(key) === 0;
+  }
+
+  /** Whether first key <= `key` <= last key. Moves the cursor. */
+  spans(key: Uint8Array): boolean {
+    this.moveTo(this.rows - 1);
+    if (this.compareKey(key) < 0) return false;
+    this.moveTo(0);
+    return this.compareKey(key) <= 0;
+  }
+
   /** Compares the key with `other[start, end)`. */
   compareKey(other: Uint8Array, start = 0, end = other.length): number {
     return compareBytes(this.page.bytes, this.keyAt, this.valueAt, other, start, end);
@@ -124,7 +153,7 @@ export class LeafCursor {
 }
 
 /** Compares two keys. For short keys a native call would be slower. */
-function compareBytes(
+export function compareBytes(
   one: Uint8Array,
   oneStart: number,
   oneEnd: number,

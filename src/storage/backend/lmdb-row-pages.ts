@@ -1,4 +1,4 @@
-import { BufferView, dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
+import { dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
 import type { Bucket, Row, RowVisitor } from './backend.js';
 import type { LeafCursor } from './lmdb-leaf.js';
 import { type LmdbFileError, type LmdbTree, lmdbError, unusedBytesOf } from './lmdb-page.js';
@@ -60,11 +60,9 @@ export class LmdbRowPages {
       }
       // Copy the page, because this reader and other readers of the same commit reuse its memory.
       if (first < leaf.rows) leaf.detach();
-      const view = dataViewOf(leaf.page.bytes);
-      const { buffer, byteOffset } = view;
       for (let row = first; row < leaf.rows; row++) {
         leaf.moveTo(row);
-        const large = this.#verified(bucket, leaf, view, true);
+        const large = this.#verified(bucket, leaf, leaf.words, true);
         if (end !== undefined && leaf.compareKey(end) >= 0) return;
         const source = large ?? leaf.page.bytes;
         const keyAt = large === undefined ? leaf.keyAt : 0;
@@ -72,10 +70,7 @@ export class LmdbRowPages {
         const valueEnd = (large?.length ?? leaf.end) - checksumBytes;
         seen.add(checksumAt(source, valueEnd));
         yield large === undefined
-          ? [
-              new BufferView(buffer, byteOffset + keyAt, valueAt - keyAt),
-              new BufferView(buffer, byteOffset + valueAt, valueEnd - valueAt),
-            ]
+          ? [leaf.slice(keyAt, valueAt), leaf.slice(valueAt, valueEnd)]
           : [large.subarray(keyAt, valueAt), large.subarray(valueAt, valueEnd)];
       }
       if (leaf.isLast) lastKey = keyText(leaf.key());
@@ -103,6 +98,17 @@ export class LmdbRowPages {
       }
     }
     if (!lengthsOnly) this.requireAll(bucket, seen);
+  }
+
+  /** Returns a copy of the leaf that would contain `key`; undefined if the bucket is empty. */
+  leafOf(bucket: Bucket, key: Uint8Array): LeafCursor | undefined {
+    return this.#trees.leafOf(this.#tree(bucket), key);
+  }
+
+  /** Returns the value at the cursor of a leaf from {@link leafOf}. The leaf must hold the value. */
+  valueAt(bucket: Bucket, leaf: LeafCursor): Buffer {
+    this.#verified(bucket, leaf, leaf.words, true);
+    return leaf.slice(leaf.valueAt, leaf.end - this.checksumBytes);
   }
 
   /** Checks that `seen` is the digest of all rows of a bucket. */

@@ -2,7 +2,7 @@ import { writeBytes } from '../../base/bytes.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { SyncFile } from '../../base/platform/files/sync-file.js';
 import { decodeTableList, type TableList } from './format-record.js';
-import { type KeyBounds, LeafCursor } from './lmdb-leaf.js';
+import { compareBytes, type KeyBounds, LeafCursor } from './lmdb-leaf.js';
 import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
@@ -76,6 +76,19 @@ export class LmdbTrees {
    */
   *leaves({ root, depth }: LmdbTree, start?: Uint8Array): Generator<LeafCursor, void> {
     if (root !== undefined) yield* this.#subtree(root, depth, UNBOUNDED, start);
+  }
+
+  /** Returns a copy of the leaf that would contain `key`; undefined if the tree is empty. */
+  leafOf({ root, depth }: LmdbTree, key: Uint8Array): LeafCursor | undefined {
+    if (root === undefined) return undefined;
+    let number = root;
+    for (let level = depth; level > 1; level--) {
+      const children = this.#branch(number);
+      number = (children[childWith(children, key)] as LmdbBranchNode).child;
+    }
+    const leaf = new LeafCursor(this.#treePage(number, 'leaf', true), UNBOUNDED);
+    leaf.detach();
+    return leaf;
   }
 
   /** Returns the last leaf of a tree; undefined if the tree is empty. */
@@ -233,12 +246,18 @@ function firstChild(
 ): number {
   if (start === undefined || (from !== undefined && from.compare(start) > 0)) return 0;
   if (below !== undefined && below.compare(start) <= 0) return children.length - 1;
+  return Math.max(0, childWith(children, start) - 1);
+}
+
+/** Returns the child that would contain `key`. */
+function childWith(children: readonly LmdbBranchNode[], key: Uint8Array): number {
   // The first key of a branch page is empty and stands for everything below the second key.
   let low = 1;
   for (let high = children.length; low < high; ) {
     const middle = (low + high) >> 1;
-    if ((children[middle] as LmdbBranchNode).key.compare(start) <= 0) low = middle + 1;
+    const bound = (children[middle] as LmdbBranchNode).key;
+    if (compareBytes(bound, 0, bound.length, key, 0, key.length) <= 0) low = middle + 1;
     else high = middle;
   }
-  return Math.max(0, low - 2);
+  return low - 1;
 }

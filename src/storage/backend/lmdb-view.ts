@@ -11,6 +11,7 @@ import {
   type Row,
   type RowVisitor,
 } from './backend.js';
+import { LmdbReadAhead } from './lmdb-read-ahead.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
 import { CHECKSUM_BYTES, checksumAt, keyChecksum } from './row-checksum.js';
 import { wrongChecksum } from './row-damage.js';
@@ -43,19 +44,23 @@ export interface LmdbViewParts {
   readonly onClose: (() => void) | undefined;
 }
 
-/** Reads one commit of an LMDB file: single rows through LMDB, and ranges from the pages. */
+/** Reads one commit of an LMDB file: scattered rows through LMDB, all others from the pages. */
 export class LmdbView implements BackendSnapshot {
   readonly #parts: LmdbViewParts;
   readonly #reading: { readonly transaction: Transaction };
+  readonly #ahead: LmdbReadAhead;
   #closed = false;
 
   constructor(parts: LmdbViewParts) {
     this.#parts = parts;
     this.#reading = { transaction: parts.transaction };
+    this.#ahead = new LmdbReadAhead(parts.pages);
   }
 
   get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
     if (!isStorableKey(key)) return undefined;
+    const near = bucket === 'key' ? this.#readAhead(key) : undefined;
+    if (near !== undefined) return near;
     const stored = this.#stored(bucket, key);
     if (stored === undefined) return this.#confirmAbsence(bucket, key);
     if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
@@ -117,6 +122,15 @@ export class LmdbView implements BackendSnapshot {
     this.#closed = true;
     this.#parts.transaction.done();
     this.#parts.onClose?.();
+  }
+
+  #readAhead(key: Uint8Array): Buffer | undefined {
+    this.#requireOpen();
+    try {
+      return this.#ahead.get(key);
+    } catch (error) {
+      throw this.#noted(error);
+    }
   }
 
   /** Returns the stored value in a buffer that the next read overwrites. */
