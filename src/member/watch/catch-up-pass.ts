@@ -1,4 +1,4 @@
-import type { EventPage, MvccHistory, Revision } from '../../storage/mvcc/types.js';
+import type { EventPage, EventSource, MvccHistory, Revision } from '../../storage/mvcc/types.js';
 import { CatchUpAudience } from './catch-up-audience.js';
 import { type Steps, type TurnBudget, URGENT } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
@@ -38,6 +38,8 @@ export interface PassOptions {
   readonly from: number;
   /** Watchers that need nothing before `from`. If there are too many, the first ones are served. */
   readonly candidates: readonly Watcher[];
+  /** Supplies at least the events that the candidates want. Default: the whole history. */
+  readonly source?: EventSource | undefined;
   /** The page that starts at `from`, if it was read already. */
   readonly firstPage?: EventPage | undefined;
 }
@@ -55,7 +57,7 @@ export interface PassResult {
  * the stretch was compacted meanwhile.
  */
 export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
-  const { history, budget, maximumRevisions, from } = options;
+  const { history, budget, maximumRevisions, from, source = history } = options;
   const audience = new CatchUpAudience(history, maximumRevisions);
   let later = options.candidates;
   let joined = 0;
@@ -66,7 +68,8 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
   const read = { events: 0, bytes: 0 };
   do {
     if (position.main < history.compactRevision) return undefined;
-    const page = firstPage ?? history.eventsFrom(position, PAGE);
+    const page = firstPage ?? source.eventsFrom(position, PAGE);
+    if (page === undefined) return undefined;
     const units = firstPage === undefined ? unitsOf(page) : 0;
     firstPage = undefined;
     position = page.next;
@@ -96,6 +99,6 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
       read.bytes += event.isDelete ? event.key.length : event.keyValue.length;
       if (budget.spend(audience.collect(event))) yield;
     }
-  } while (position.main <= history.currentRevision);
+  } while (position.main <= source.currentRevision);
   return { audience, next: position.main };
 }

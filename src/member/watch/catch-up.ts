@@ -1,8 +1,10 @@
+import type { KeyText } from '../../base/bytes.js';
 import { type Counter, type Gauge, silentCounter, silentGauge } from '../../base/metrics.js';
 import type { Clock } from '../../base/platform/time/clock.js';
-import type { EventPage, MvccHistory } from '../../storage/mvcc/types.js';
+import type { MvccHistory } from '../../storage/mvcc/types.js';
 import type { Cohort } from './catch-up-audience.js';
-import { LOOK_UNITS, PAGE, scanPass, unitsOf } from './catch-up-pass.js';
+import { LOOK_UNITS, PAGE, type PassOptions, scanPass, unitsOf } from './catch-up-pass.js';
+import type { WatchedKeys } from './range-index.js';
 import { type Steps, TurnBudget, USUAL } from './turn-budget.js';
 import type { WatchClient } from './watch-memory.js';
 import type { Watcher } from './watcher.js';
@@ -11,6 +13,12 @@ import type { Watcher } from './watcher.js';
 const NEAR_PAGE = { events: 1000, bytes: 2 * 1024 * 1024 };
 /** A watcher is also nearly current if it lacks at most this many revisions, however large. */
 const NEAR_REVISIONS = 100;
+/** A watcher is narrow if its range has at most this many keys and missed changes together. */
+const NARROW_ITEMS = 16_384;
+/** Narrow watchers are served range by range. More than this many are better served by one pass. */
+const NARROW_WATCHERS = 16;
+/** Cost of one step of the search for a narrow watcher's changes, in units of work. */
+const SEARCH_STEP_UNITS = 256;
 /**
  * Watchers that are far behind fill the queue of their stream only up to this many bytes, because
  * the events of the stream's other watchers have to wait behind them.
@@ -49,7 +57,8 @@ interface Lane {
  *
  * The lanes work side by side in every turn of the event loop, so a watcher that is nearly current
  * never waits for one that is far behind. Each watcher starts in the near lane. If one read does not
- * bring it up to date, it moves to the far lane, or for one pass to a lane of large revisions.
+ * bring it up to date, it moves to the narrow lane, which finds its changes in the key index. If
+ * there are too many, it moves to the far lane, or for one pass to a lane of large revisions.
  * There are two of those, because previous values take much longer to read.
  */
 export class CatchUp {
@@ -57,12 +66,15 @@ export class CatchUp {
   readonly #slowWatchers: Gauge;
   readonly #events: Counter;
   readonly #near: Lane;
+  readonly #narrow: Lane;
   readonly #large: Lane;
   readonly #largeWithPrevious: Lane;
   readonly #far: Lane;
   readonly #lanes: readonly Lane[];
   /** For each client, the last pass of the far lane that started at one of its watchers. */
   readonly #lastLed = new WeakMap<WatchClient, number>();
+  /** The watchers that have turned out not to be narrow. */
+  readonly #wide = new WeakSet<Watcher>();
   #isScheduled = false;
   #isClosed = false;
 
@@ -78,10 +90,11 @@ export class CatchUp {
       work: undefined,
     });
     this.#near = newLane();
+    this.#narrow = newLane();
     this.#large = newLane();
     this.#largeWithPrevious = newLane();
     this.#far = newLane();
-    this.#lanes = [this.#near, this.#large, this.#largeWithPrevious, this.#far];
+    this.#lanes = [this.#near, this.#narrow, this.#large, this.#largeWithPrevious, this.#far];
   }
 
   add(watcher: Watcher): void {
@@ -155,6 +168,7 @@ export class CatchUp {
       lane.passes++;
       lane.budget.priority = USUAL;
       if (lane === this.#near) yield* this.#nearPass(ready);
+      else if (lane === this.#narrow) yield* this.#narrowPass(ready);
       else if (lane === this.#far) yield* this.#farPass(ready);
       else yield* this.#pass(lane, ready[0]?.minimumRevision ?? 0, ready);
       if (lane.budget.spend(1 + LOOK_UNITS * lane.watchers.size)) yield;
@@ -185,17 +199,48 @@ export class CatchUp {
     const page = history.eventsFrom({ main: from, sub: 0 }, isDistant ? PAGE : NEAR_PAGE);
     near.budget.spend(unitsOf(page));
     if (page.next.main > history.currentRevision) {
-      yield* this.#pass(near, from, ready, page);
+      yield* this.#pass(near, from, ready, { firstPage: page });
       return;
     }
+    let room = NARROW_WATCHERS - this.#readyIn(this.#narrow).length;
+    near.budget.spend(LOOK_UNITS * this.#narrow.watchers.size);
     for (const watcher of ready) {
       if (watcher.minimumRevision > from) continue;
-      const isFar = history.currentRevision - watcher.minimumRevision > NEAR_REVISIONS;
-      const large = watcher.options.wantsPreviousValues ? this.#largeWithPrevious : this.#large;
-      const lane = isFar ? this.#far : large;
-      near.watchers.delete(watcher);
-      lane.watchers.add(watcher);
-      this.#wake(lane);
+      const isNarrow = !this.#wide.has(watcher) && room-- > 0;
+      this.#move(watcher, near, isNarrow ? this.#narrow : this.#wideLaneOf(watcher));
+    }
+  }
+
+  #wideLaneOf({ minimumRevision, options }: Watcher): Lane {
+    if (this.#options.history.currentRevision - minimumRevision > NEAR_REVISIONS) return this.#far;
+    return options.wantsPreviousValues ? this.#largeWithPrevious : this.#large;
+  }
+
+  /** Does nothing if the watcher was cancelled meanwhile. */
+  #move(watcher: Watcher, from: Lane, to: Lane): void {
+    if (!from.watchers.delete(watcher)) return;
+    to.watchers.add(watcher);
+    this.#wake(to);
+  }
+
+  /** Serves the watcher that has waited longest, and with it the others of the same range. */
+  *#narrowPass(ready: readonly Watcher[]): Steps {
+    const narrow = this.#narrow;
+    const { options, minimumRevision: from } = ready[0] as Watcher;
+    const [start, end] = [options.key, endOf(options)];
+    const same = ready.filter((each) => each.options.key === start && endOf(each.options) === end);
+    const search = this.#options.history.findChanges({ start, end, from, limit: NARROW_ITEMS });
+    let step = search.next();
+    for (; step.done !== true; step = search.next()) {
+      if (narrow.budget.spend(SEARCH_STEP_UNITS)) yield;
+    }
+    const source = step.value;
+    if (source !== undefined) yield* this.#pass(narrow, from, same, { source });
+    for (const watcher of same) {
+      const isWide = source === undefined && watcher.minimumRevision <= from;
+      if (isWide) this.#wide.add(watcher);
+      // A watcher that stays goes to the end of the lane.
+      this.#move(watcher, narrow, isWide ? this.#wideLaneOf(watcher) : narrow);
     }
   }
 
@@ -234,7 +279,12 @@ export class CatchUp {
     return leader;
   }
 
-  *#pass(lane: Lane, from: number, ready: readonly Watcher[], firstPage?: EventPage): Steps {
+  *#pass(
+    lane: Lane,
+    from: number,
+    ready: readonly Watcher[],
+    reading: Pick<PassOptions, 'source' | 'firstPage'> = {},
+  ): Steps {
     const { history, maximumRevisions } = this.#options;
     const candidates = ready.filter(({ minimumRevision }) => minimumRevision >= from);
     const { budget } = lane;
@@ -244,7 +294,7 @@ export class CatchUp {
       maximumRevisions,
       from,
       candidates,
-      firstPage,
+      ...reading,
     });
     if (result === undefined) return;
     const isAtEnd = result.next > history.currentRevision;
@@ -285,6 +335,11 @@ export class CatchUp {
       if (lane.budget.spend(1)) yield;
     }
   }
+}
+
+/** Returns the first key after the watched ones; undefined if there is none. */
+function endOf({ key, range }: WatchedKeys): KeyText | undefined {
+  return range === 'key' ? `${key}\0` : range.end;
 }
 
 /** Returns the next revision of the watcher that is least behind. */

@@ -1,3 +1,6 @@
+/** Receives a change of a key. Returns whether it wants more. */
+export type ChangeVisitor = (main: number, sub: number, isTombstone: boolean) => boolean;
+
 /** The revisions of a key from its creation to its deletion. */
 export class Generation {
   /** Main revision of the first put, or 0 while the generation is empty. */
@@ -72,6 +75,16 @@ export class Generation {
     return false;
   }
 
+  /** Visits the changes from revision `from` on. Returns false if `visit` did. */
+  visitFrom(from: number, isClosed: boolean, visit: ChangeVisitor): boolean {
+    const { revisions } = this;
+    for (let i = lowestFrom(revisions, from); i < revisions.length; i += 2) {
+      const isTombstone = isClosed && i === revisions.length - 2;
+      if (!visit(revisions[i] as number, revisions[i + 1] as number, isTombstone)) return false;
+    }
+    return true;
+  }
+
   /**
    * Removes all revisions older than the revision visible at `atRevision`. Returns false if no
    * revision is visible there.
@@ -142,6 +155,16 @@ export class KeyHistory extends Generation {
       if (generation.find(atRevision, found)) return true;
     }
     return false;
+  }
+
+  /** Visits the changes from revision `from` on, the newest generation first. */
+  visitChanges(from: number, visit: ChangeVisitor): void {
+    if (!this.visitFrom(from, false, visit)) return;
+    const closed = this.#closed ?? [];
+    for (let i = closed.length - 1; i >= 0; i--) {
+      const generation = closed[i] as Generation;
+      if (generation.lastMain < from || !generation.visitFrom(from, true, visit)) return;
+    }
   }
 
   /** Adds a tombstone and closes the open generation. Returns false if the key does not exist. */

@@ -135,23 +135,16 @@ export class KeyIndex {
     limit: number,
     onDelete: (key: KeyText, last: Readonly<VisibleRevision>) => void,
   ): KeyText | undefined {
-    let next: KeyText | undefined;
     let visited = 0;
     let nextSub = sub;
     const found = new VisibleRevision();
-    this.#tree.scan(start, end, (key, record) => {
-      if (visited === limit) {
-        next = key;
-        return false;
-      }
-      visited++;
+    return this.visitRange(start, end, (key, record) => {
       if (lookUp(record, main, found)) {
         onDelete(key, found);
         this.#tombstoneAtCursor(record, main, nextSub++);
       }
-      return true;
+      return ++visited < limit;
     });
-    return next;
   }
 
   /**
@@ -224,6 +217,12 @@ export class KeyIndex {
     return record !== undefined && lookUp(record, atRevision, this.#found)
       ? this.#found
       : undefined;
+  }
+
+  /** Like {@link get}, but faster if the key follows that of the last lookup. */
+  getNext(key: KeyText, atRevision: number): Readonly<VisibleRevision> | undefined {
+    this.#tree.expect(key);
+    return this.get(key, atRevision);
   }
 
   /**
@@ -336,26 +335,35 @@ export class KeyIndex {
   }
 
   /**
-   * Visits at most `limit` keys from `start` on. Returns where to continue, or undefined after the
-   * last key.
+   * Visits the keys with start <= key < end until `visit` returns false. Returns where to continue,
+   * or undefined after the last key.
    */
+  visitRange(
+    start: KeyText,
+    end: KeyText | undefined,
+    visit: (key: KeyText, record: KeyRecord) => boolean,
+  ): KeyText | undefined {
+    let next: KeyText | undefined;
+    let wantsMore = true;
+    this.#tree.scan(start, end, (key, record) => {
+      if (wantsMore) wantsMore = visit(key, record);
+      else next = key;
+      return next === undefined;
+    });
+    return next;
+  }
+
+  /** Like {@link visitRange}, for `limit` keys from `start` on. The limit is at least 1. */
   visitChunk(
     start: KeyText,
     limit: number,
     visit: (key: KeyText, record: KeyRecord) => void,
   ): KeyText | undefined {
-    let next: KeyText | undefined;
     let visited = 0;
-    this.#tree.scan(start, undefined, (key, record) => {
-      if (visited === limit) {
-        next = key;
-        return false;
-      }
-      visited++;
+    return this.visitRange(start, undefined, (key, record) => {
       visit(key, record);
-      return true;
+      return ++visited < limit;
     });
-    return next;
   }
 
   /**

@@ -1,4 +1,5 @@
 import {
+  type ChangeVisitor,
   DeletedRevision,
   KeyHistory,
   SingleRevision,
@@ -65,6 +66,19 @@ export function lookUp(record: KeyRecord, atRevision: number, found: VisibleRevi
 export function isNewestVisible(record: KeyRecord, atRevision: number): boolean {
   if (record instanceof KeyHistory) return record.isLive && record.lastMain <= atRevision;
   return isSingle(record) && mainOf(record) <= atRevision;
+}
+
+/** Visits the changes of a key from revision `from` on, in no particular order. */
+export function visitChanges(record: KeyRecord, from: number, visit: ChangeVisitor): void {
+  if (record instanceof KeyHistory) {
+    record.visitChanges(from, visit);
+  } else if (typeof record === 'number') {
+    if (record >= from) visit(record, 0, false);
+  } else if (record.main >= from) {
+    const isDeleted = record instanceof DeletedRevision;
+    if (visit(record.main, record.sub, isDeleted) && isDeleted)
+      visitChanges(record.last, from, visit);
+  }
 }
 
 export function mainOf(record: SingleRecord): number {

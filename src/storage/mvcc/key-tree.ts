@@ -83,6 +83,14 @@ export class KeyTree<V> {
     return keys[position] === key ? values[position] : undefined;
   }
 
+  /** Speeds up the next {@link seek} if it is for the entry after the cursor. */
+  expect(key: KeyText): void {
+    if (this.#sought === undefined || this.#cursorLeaf.keys[this.#cursorPosition + 1] !== key)
+      return;
+    this.#cursorPosition++;
+    this.#sought = key;
+  }
+
   /** Speeds up the next calls of {@link seek}, if they are for `keys`; see {@link KeyPrefetch}. */
   prefetch(keys: readonly KeyText[], touch: (value: V) => number): void {
     this.#prefetch.load(this.#root, keys, touch);

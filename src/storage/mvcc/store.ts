@@ -14,11 +14,14 @@ import { FROM_KEY } from './key-range.js';
 import { CompactionHashes, type KeyValueHash } from './kv-hasher.js';
 import { type MvccMetrics, silentMvccMetrics } from './metrics.js';
 import { PinnedReader } from './pinned-reader.js';
+import { findChanges } from './range-changes.js';
 import { MvccReader } from './reader.js';
 import { type RestoredState, restoreState, StateRestorer } from './restore.js';
 import type { MvccState } from './state.js';
 import type {
+  ChangeSearch,
   EventPage,
+  EventSource,
   LeaseAttachments,
   MvccChange,
   MvccHistory,
@@ -240,9 +243,14 @@ export class MvccStore implements MvccHistory {
     return readEventPage(this.#state, from, limits);
   }
 
+  findChanges(search: ChangeSearch): Steps<EventSource | undefined> {
+    return findChanges({ state: () => this.#state, rows: this.#reader }, search);
+  }
+
   keyValueAt(key: KeyText, revision: number): Buffer | undefined {
     if (revision < this.#state.compactRevision) return undefined;
-    const found = this.#reader.lookUp(key, revision);
+    // The events of a deleted range come in the order of their keys.
+    const found = this.#state.index.getNext(key, revision);
     return found === undefined ? undefined : this.#reader.fetch(found);
   }
 

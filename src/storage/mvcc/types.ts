@@ -1,4 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
+import type { Steps } from '../../base/steps.js';
 
 /** All changes of one transaction have the same `main` revision. `sub` numbers them from 0. */
 export interface Revision {
@@ -49,9 +50,26 @@ export interface EventPage {
   readonly next: Revision;
 }
 
-/** Gives watchers access to past revisions. */
-export interface MvccHistory {
+/** Past events, of all keys or of some. */
+export interface EventSource {
+  /** The last revision whose events the source knows. */
   readonly currentRevision: number;
+  /** Returns events, starting at revision `from`; undefined if the source has become outdated. */
+  eventsFrom(from: Revision, limits: PageLimits): EventPage | undefined;
+}
+
+/** Asks for the changes of the keys with start <= key < end, from revision `from` on. */
+export interface ChangeSearch {
+  readonly start: KeyText;
+  /** Undefined means no upper bound. */
+  readonly end: KeyText | undefined;
+  readonly from: number;
+  /** Maximum number of keys and changes together. */
+  readonly limit: number;
+}
+
+/** Gives watchers access to past revisions. */
+export interface MvccHistory extends EventSource {
   /** The compacted revision, or -1 if the store was never compacted. */
   readonly compactRevision: number;
   /**
@@ -59,6 +77,11 @@ export interface MvccHistory {
    * revision; below it, a running compaction may have deleted only some of the events.
    */
   eventsFrom(from: Revision, limits: PageLimits): EventPage;
+  /**
+   * Finds the events of a range in the key index, so the changes of other keys cost nothing. Returns
+   * undefined if the range exceeds the limit, or unless `from` is above the compacted revision.
+   */
+  findChanges(search: ChangeSearch): Steps<EventSource | undefined>;
   /**
    * Returns the encoded KeyValue of a key at `revision`, or undefined if the key did not exist or
    * the revision is compacted.

@@ -47,6 +47,12 @@ class RegularHistory implements MvccHistory {
     return { events, bytes, next: { main: this.currentRevision + 1, sub: 0 } };
   }
 
+  /** Every watcher is too wide for the index. */
+  *findChanges() {
+    yield;
+    return undefined;
+  }
+
   keyValueAt(): undefined {
     return undefined;
   }

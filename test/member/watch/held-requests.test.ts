@@ -48,6 +48,7 @@ function open(callers: (Caller | Promise<Caller>)[]) {
       currentRevision: 1,
       compactRevision: -1,
       eventsFrom: () => ({ events: [], bytes: 0, next: { main: 2, sub: 0 } }),
+      findChanges: () => expect.unreachable(),
       keyValueAt: () => undefined,
     },
     clock: nodeClock,

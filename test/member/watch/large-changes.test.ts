@@ -68,6 +68,41 @@ it('a watcher that resumes does not wait for the previous values that another on
   expect(costly.take()?.events.length).toBe(KEYS.length);
 });
 
+it('a watcher of few keys catches up without reading the changes of the others', async () => {
+  const { store, write, open, turn } = await openFilled();
+  write((all) => all.deleteRange('k', 'l'));
+  write((one) => one.put(Buffer.from('k19998'), Buffer.from('new'), 0n));
+  const pages = vi.spyOn(store, 'eventsFrom');
+  const stream = open('k19998', { end: 'l', startRevision: 1, wantsPreviousValues: true });
+  while (turn());
+  write((one) => one.put(Buffer.from('k19999'), Buffer.from('later'), 0n));
+  expect(drain(stream)).toEqual([
+    '#0 r=4 PUT k19998=vk19998@2 PUT k19999=vk19999@2 DELETE k19998@3 was vk19998 ' +
+      'DELETE k19999@3 was vk19999 PUT k19998=new@4',
+    '#0 r=5 PUT k19999=later@5',
+  ]);
+  expect(pages).toHaveBeenCalledTimes(1);
+});
+
+it.each([2, 3])(
+  'a watcher of few keys minds a compaction at revision %i during its catch-up',
+  async (revision) => {
+    const { store, write, open, turn } = await openFilled();
+    write((all) => all.deleteRange('k', 'l'));
+    const searches = vi.spyOn(store, 'findChanges');
+    const stream = open('k15000', { end: 'l', startRevision: 2 });
+    while (searches.mock.calls.length === 0) turn();
+    await store.compact(revision);
+    const received: number[] = [];
+    for (let isBusy = true; isBusy; ) {
+      isBusy = turn();
+      const message = stream.take();
+      if (message !== undefined) received.push(message.events.length - message.compactRevision);
+    }
+    expect(received).toEqual(revision === 2 ? [5000, 5000] : [-3]);
+  },
+);
+
 it.each(['synced', 'behind'])(
   'overlapping watchers that are %s get their own events, from one read of each previous value',
   async (state) => {
@@ -106,6 +141,7 @@ it.each(['synced', 'behind'])(
       [[withValues[7000]]],
       [deletions],
     ]);
-    expect(reads).toHaveBeenCalledTimes(15_001);
+    // A watcher of few keys that is behind reads its own events.
+    expect(reads).toHaveBeenCalledTimes(15_001 + (state === 'behind' ? 4001 : 0));
   },
 );

@@ -30,6 +30,7 @@ class CountingHub {
       get compactRevision() {
         return store.compactRevision;
       },
+      findChanges: (search) => store.findChanges(search),
       keyValueAt: (key, revision) => store.keyValueAt(key, revision),
       eventsFrom: (from, limits) => {
         const page = store.eventsFrom(from, limits);

@@ -238,11 +238,13 @@ describe('WatchHub', () => {
         write.end();
       };
       for (let i = 0; i < 40; i++) transaction();
-      fixture.watch(watcherOptions({ key: 'z', range: 'key', startRevision: 1 }));
+      fixture.watch(
+        watcherOptions({ key: 'a', range: 'key', startRevision: 1, excludesPuts: true }),
+      );
       let turns = 0;
       while (fixture.runDeferred()) turns++;
       expect(turns).toBeGreaterThan(2);
-      fixture.put('z');
+      fixture.put('a');
       fixture.check();
     });
   });

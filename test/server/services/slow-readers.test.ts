@@ -127,6 +127,7 @@ describe('a client that reads slowly', () => {
         currentRevision: 1,
         compactRevision: -1,
         eventsFrom: () => ({ events: [], bytes: 0, next: { main: 2, sub: 0 } }),
+        findChanges: () => expect.unreachable(),
         keyValueAt: () => undefined,
       },
       clock: nodeClock,
