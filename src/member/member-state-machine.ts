@@ -1,4 +1,3 @@
-import { type KeyText, keyText } from '../base/bytes.js';
 import type { Steps } from '../base/steps.js';
 import type { Entry, Snapshot } from '../raft/types.js';
 import type { SpaceGuard } from './alarm/space-guard.js';
@@ -65,8 +64,8 @@ export class MemberStateMachine implements StateMachine {
     const puts = pending.upcoming(entry.data, 'put', MAX_PREFETCHED_PUTS);
     this.#prefetched = puts.length;
     if (puts.length < 2) return;
-    const keys: KeyText[] = [];
-    for (const { key } of puts) keys.push(keyText(key));
+    const keys: Buffer[] = [];
+    for (const { key } of puts) keys.push(key);
     parts.store.prefetch(keys);
   }
 

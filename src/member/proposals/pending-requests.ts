@@ -130,8 +130,8 @@ export class PendingRequests {
     request: unknown,
     entry: Buffer,
     known?: KnownRequest | undefined,
+    now: number = this.#clock.monotonicMillis(),
   ): WaitingRequest {
-    const now = this.#clock.monotonicMillis();
     const waiting = new WaitingRequest(this, id, request, entry, now, known);
     this.#requests.push(waiting);
     this.#size++;
@@ -263,6 +263,8 @@ export class RequestIdGenerator {
   readonly #prefix: bigint;
   readonly #wallMillis: () => number;
   #lastMillis = Number.NEGATIVE_INFINITY;
+  /** The monotonic time until which {@link nextAt} does not read the wall clock again. */
+  #freshUntil = Number.NEGATIVE_INFINITY;
   #next = 0n;
 
   /** @param wallMillis returns the wall-clock time */
@@ -278,6 +280,17 @@ export class RequestIdGenerator {
       const earliest = this.#prefix | ((BigInt(millis) & TIME_MASK) << TIME_SHIFT);
       if (earliest > this.#next) this.#next = earliest;
     }
+    return this.#count();
+  }
+
+  /** Like {@link next}, but cheaper for a caller that knows the monotonic time. */
+  nextAt(monotonicMillis: number): bigint {
+    if (monotonicMillis < this.#freshUntil) return this.#count();
+    this.#freshUntil = monotonicMillis + 1;
+    return this.next();
+  }
+
+  #count(): bigint {
     this.#next = BigInt.asUintN(64, this.#next + 1n);
     return this.#next;
   }

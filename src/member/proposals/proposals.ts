@@ -105,10 +105,11 @@ export class Proposals {
   }
 
   propose(request: unknown, payload: Uint8Array, known: KnownRequest): PromiseLike<unknown> {
-    const id = this.#ids.next();
+    const now = this.#options.clock.monotonicMillis();
+    const id = this.#ids.nextAt(now);
     const { username, authRevision } = known.caller;
     const entry = encodeInternalRequest({ id, username, authRevision }, known.kind, payload);
-    return this.#submit(id, request, entry, known);
+    return this.#submit(id, request, entry, known, now);
   }
 
   /** @param encode returns the entry for a request id */
@@ -126,11 +127,12 @@ export class Proposals {
     request: unknown,
     entry: Buffer,
     known: KnownRequest | undefined,
+    now?: number,
   ): PromiseLike<unknown> {
     const { log, onProposed } = this.#options;
     const refusal = this.#refusalOf(entry, known?.kind);
     if (refusal !== undefined) return Promise.reject(refusal);
-    const waiting = this.pending.add(id, request, entry, known);
+    const waiting = this.pending.add(id, request, entry, known, now);
     log.propose(waiting);
     if (onProposed === undefined) return waiting;
     const result = waiting.promise();

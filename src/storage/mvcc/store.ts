@@ -28,6 +28,7 @@ import type {
   PageLimits,
   Revision,
 } from './types.js';
+import { UpcomingKeys } from './upcoming-keys.js';
 import { type WriteContext, WriteTransaction } from './write-transaction.js';
 
 export interface StoreSettings extends CompactionLimits {
@@ -94,8 +95,8 @@ export class MvccStore implements MvccHistory {
   }
 
   /** Speeds up the next puts, if they write `keys` in this order. Does not change the store. */
-  prefetch(keys: readonly KeyText[]): void {
-    this.#state.index.prefetch(keys);
+  prefetch(keys: readonly Buffer[]): void {
+    this.#state.index.prefetch(this.#writes.upcoming.expect(keys));
   }
 
   /** Packs the unused parts of the index, in short steps. Does not change the store's contents. */
@@ -367,6 +368,7 @@ export class MvccStore implements MvccHistory {
       state: this.#state,
       leases: this.#options.leases,
       metrics: this.#metrics,
+      upcoming: new UpcomingKeys(),
       onChange: (change) => this.#onChange(change),
     };
   }
