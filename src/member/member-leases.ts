@@ -10,7 +10,7 @@ import type { Leadership } from './leadership/leadership.js';
 import { LeaseKeeper } from './lease/lease-keeper.js';
 import { type LeaseTime, RemoteLeases } from './lease/remote-leases.js';
 import type { MemberParts } from './member-parts.js';
-import type { TickWatch } from './raft-loop/tick-watch.js';
+import type { Ticker } from './raft-loop/ticker.js';
 
 /** The parts of `LocalMember` that leases need. */
 export interface LeaseHolder {
@@ -42,7 +42,7 @@ export interface MemberLeasesOptions {
   >;
   readonly member: LeaseHolder;
   readonly leadership: Leadership;
-  readonly ticks: Pick<TickWatch, 'wasSteady'>;
+  readonly ticks: Pick<Ticker, 'wasSteady'>;
 }
 
 /**

@@ -199,6 +199,12 @@ export class RawNode {
     this.raft.step(message);
   }
 
+  /** Whether this member is the leader and the only member. Ticks then have no effect. */
+  get leadsAlone(): boolean {
+    const { id, lead, tracker } = this.raft.core;
+    return tracker.progress.size === 1 && lead === id && tracker.progress.has(id);
+  }
+
   /**
    * Whether a proposal would be accepted, as far as this member knows. During an election or a
    * transfer of leadership, proposals are dropped.

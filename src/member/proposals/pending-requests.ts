@@ -226,7 +226,9 @@ export class PendingRequests {
     this.#bytes -= request.entry.length;
     this.#takenBytes += request.entry.length;
     const requests = this.#requests;
-    while (requests[this.#first]?.isAwaited === false) requests[this.#first++] = undefined;
+    while (this.#first < requests.length && requests[this.#first]?.isAwaited === false) {
+      requests[this.#first++] = undefined;
+    }
     const isShort = requests.length <= 2 * this.#size + MAX_TAKEN;
     if (isShort && this.#takenBytes <= MAX_TAKEN_BYTES) return;
     this.#requests = requests.filter(isAwaited);

@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { ConfChange } from '../../raft/confchange/conf-change.js';
 import { RaftError } from '../../raft/errors.js';
@@ -17,7 +17,7 @@ import { ForwardedProposals } from './forwarded-proposals.js';
 import { IndexWaits, type WaitLimit } from './index-waits.js';
 import { MAX_WAITING_READS, type ReadMetrics, ReadRounds } from './read-rounds.js';
 import type { StateMachine } from './state-machine.js';
-import { TickWatch } from './tick-watch.js';
+import { Ticker } from './ticker.js';
 
 /**
  * Maximum number of queued messages from peers. Further messages are dropped, which Raft tolerates.
@@ -87,16 +87,18 @@ export class RaftLoop {
   #leader = NONE;
   #isLeader = false;
   #scheduled = false;
-  /** Detects pauses of the process. */
-  readonly ticks: TickWatch;
-  #ticker: Timer | undefined;
+  readonly ticks: Ticker;
   /** The error with which a stopped loop rejects calls; undefined as long as the loop runs. */
   #stopError: { readonly error: unknown } | undefined;
 
   /** @param applied the initial applied index, which is the index of the latest snapshot */
   constructor(options: RaftLoopOptions, applied: number) {
     this.#options = options;
-    this.ticks = new TickWatch(options.heartbeatMillis, options.clock.monotonicMillis());
+    this.ticks = new Ticker(options.clock, options.heartbeatMillis, () => {
+      this.#guard(() => options.node.tick());
+      if (!options.node.takesProposals) this.#proposals.forgetLate();
+      this.#schedule();
+    });
     this.#appliedWaits = new IndexWaits(options.clock);
     this.#commitWaits = new IndexWaits(options.clock);
     this.#proposals = new ProposalQueue(options);
@@ -142,13 +144,7 @@ export class RaftLoop {
   }
 
   start(): void {
-    const { clock, node, heartbeatMillis } = this.#options;
-    this.#ticker = clock.setPeriodic(heartbeatMillis, () => {
-      this.ticks.tick(clock.monotonicMillis());
-      this.#guard(() => node.tick());
-      if (!node.takesProposals) this.#proposals.forgetLate();
-      this.#schedule();
-    });
+    this.ticks.start();
     this.#schedule();
   }
 
@@ -292,7 +288,7 @@ export class RaftLoop {
   #halt(error: unknown): void {
     if (this.#stopError !== undefined) return;
     this.#stopError = { error };
-    this.#ticker?.cancel();
+    this.ticks.stop();
     this.#sender.stop();
     this.#reads.close(error);
     this.#received = [];
@@ -337,6 +333,7 @@ export class RaftLoop {
     this.#stepHeldSnapshot();
     this.#takeReady();
     this.#appends.write();
+    this.ticks.update(this.#options.node.leadsAlone);
     // Raft returns committed entries in batches. The next batch must not wait for other input.
     if (this.#applies.hasWork) this.#schedule();
   }
