@@ -11,8 +11,11 @@ const IDLE_LOOK_MILLIS = 20;
  */
 const BUSY_LOOK_MILLIS = 2;
 
-/** The loop is quiet if it is busy for less than this share of the time. */
+/** The loop is quiet if it is busy for less than this share of a window. */
 const QUIET_SHARE = 0.05;
+
+/** Shortest window, ms. Right after any turn, the loop has been busy for most of a shorter one. */
+const WINDOW_MILLIS = 100;
 
 /** Turns longer than this are counted, ms. */
 const LONG_TURN_MILLIS = 50;
@@ -58,6 +61,10 @@ export class EventLoopMonitor {
   #seen = 0;
   #idle = 0;
   #longest = 0;
+  /** The length of the current window, and the busy time in it. */
+  #windowMillis = 0;
+  #busyMillis = 0;
+  #wasQuiet = true;
 
   constructor(options: EventLoopMonitorOptions) {
     this.#options = options;
@@ -91,9 +98,20 @@ export class EventLoopMonitor {
       metrics.longestTurnSeconds.set(busy / 1000);
     }
     if (busy > LONG_TURN_MILLIS) metrics.longTurns.inc();
-    if (busy < passed * QUIET_SHARE) this.#timer = this.#options.afterNextTurn(this.#look);
+    if (this.#isQuiet(passed, busy)) this.#timer = this.#options.afterNextTurn(this.#look);
     else this.#wait(busy > passed / 2 ? BUSY_LOOK_MILLIS : IDLE_LOOK_MILLIS);
   };
+
+  #isQuiet(passed: number, busy: number): boolean {
+    this.#windowMillis += passed;
+    this.#busyMillis += busy;
+    const isQuiet = this.#busyMillis < QUIET_SHARE * Math.max(this.#windowMillis, WINDOW_MILLIS);
+    if (this.#windowMillis < WINDOW_MILLIS) return isQuiet && this.#wasQuiet;
+    this.#windowMillis = 0;
+    this.#busyMillis = 0;
+    this.#wasQuiet = isQuiet;
+    return isQuiet;
+  }
 }
 
 /** Starts to measure the event loop of this process. */

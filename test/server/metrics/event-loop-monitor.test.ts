@@ -111,8 +111,14 @@ describe('EventLoopMonitor', () => {
   it('wakes the process only while it has work', () => {
     loop.wait(100);
     expect(loop.wakesUp).toBe(false);
-    loop.turn(3);
+    for (let turns = 0; turns < 3; turns++) {
+      loop.turn(0.5);
+      expect(loop.wakesUp).toBe(false);
+    }
+    loop.turn(6);
     expect(loop.wakesUp).toBe(true);
+    loop.wait(300);
+    expect(loop.wakesUp).toBe(false);
   });
 
   it('stops measuring', () => {
