@@ -92,9 +92,15 @@ export class KeySearch {
     let high = keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
+      const after = middle + 1;
       const found = words[first + middle] as number;
-      if (found === wanted && keys[middle] === key) return orEqual ? middle : middle + 1;
-      if (found === wanted ? (keys[middle] as KeyText) < key : found < wanted) low = middle + 1;
+      let isBelow = found < wanted;
+      if (found === wanted) {
+        const other = keys[middle] as KeyText;
+        if (other === key) return orEqual ? middle : after;
+        isBelow = other < key;
+      }
+      if (isBelow) low = after;
       else high = middle;
     }
     return low;
@@ -131,12 +137,16 @@ function commonPrefixBytes(first: KeyText, last: KeyText): number {
 }
 
 function abbreviate(keys: readonly KeyText[], prefixBytes: number): number[] {
-  const abbreviations = keys.map((key) => {
-    load(key);
-    return wordAt(prefixBytes, WORD_BYTES);
-  });
+  const first = Math.ceil(prefixBytes / WORD_BYTES);
+  // Unlike `map` and `concat`, this always gives the same kind of array.
+  const words = new Array<number>(first + keys.length);
+  for (let position = 0; position < keys.length; position++) {
+    load(keys[position] as KeyText);
+    words[first + position] = wordAt(prefixBytes, WORD_BYTES);
+  }
   // Read the common prefix from the last key, which is still loaded.
-  const prefix: number[] = [];
-  for (let at = 0; at < prefixBytes; at += WORD_BYTES) prefix.push(wordAt(at, prefixBytes - at));
-  return prefix.concat(abbreviations);
+  for (let word = 0; word < first; word++) {
+    words[word] = wordAt(word * WORD_BYTES, prefixBytes - word * WORD_BYTES);
+  }
+  return words;
 }

@@ -29,5 +29,8 @@ export function tuneRuntime(): void {
   // A request passes through many small functions. Doubling V8's default inlining budget saves
   // about 5 % of the CPU time of a write.
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
+  // V8 11 (Node.js 20) optimizes such functions only after thousands of calls. Half of its default
+  // shortens the slow time after a start. Later versions lack this flag.
+  if (process.versions.v8.startsWith('11.')) setFlagsFromString('--interrupt-budget=32000');
   sizeHeapByLoad();
 }

@@ -17,11 +17,9 @@ const HIGH = 1 - LOW;
 
 /** Returns the length of the varint of a safe integer. A negative number takes 10 bytes. */
 export function varintSize(value: number): number {
+  // With a branch for each length, V8 would compile all callers again as the revisions grow.
+  if ((value & 0x7fff_ffff) === value) return ((38 - Math.clz32(value | 1)) / 7) | 0;
   if (value < 0) return 10;
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  if (value < 0x1000_0000) return 4;
   let size = 5;
   for (let rest = Math.floor(value / 0x8_0000_0000); rest > 0; rest = Math.floor(rest / 0x80)) {
     size += 1;
