@@ -1,14 +1,14 @@
 import type { CCalls } from '../c-library.js';
-import { onFullCollection } from './collections.js';
+import { onCollection } from './collections.js';
 
-/** Time after a full garbage collection in which V8 frees the dead buffers, in ms. */
+/** Time after a garbage collection in which V8 frees the dead buffers, in ms. */
 const SETTLE_MILLIS = 1000;
 /** The process is idle if its event loop was busy for less than this share of that time. */
 const IDLE_SHARE = 0.2;
 
 /**
- * Returns the C library's free memory to the system when a full garbage collection is followed by
- * an idle second. Buffers and V8's compiler use that memory, and glibc by itself keeps all of it
+ * Returns the C library's free memory to the system when an idle second follows a full garbage
+ * collection or a busy second. Buffers and V8's compiler use that memory, and glibc by itself keeps all of it
  * that lies below a block in use. A busy process would need the memory again at once.
  */
 export function trimHeapWhenIdle({ library }: CCalls): void {
@@ -20,15 +20,20 @@ export function trimHeapWhenIdle({ library }: CCalls): void {
     return;
   }
   let timer: NodeJS.Timeout | undefined;
-  const wait = (): void => {
+  const wait = (isDue: boolean): void => {
     const before = performance.eventLoopUtilization();
     clearTimeout(timer);
     timer = setTimeout(() => {
-      if (performance.eventLoopUtilization(before).utilization < IDLE_SHARE) trim(0);
-      else wait();
+      timer = undefined;
+      if (performance.eventLoopUtilization(before).utilization >= IDLE_SHARE) wait(true);
+      else if (isDue) trim(0);
     }, SETTLE_MILLIS).unref();
   };
-  onFullCollection(wait);
+  onCollection('full', () => wait(true));
+  // A burst may end without a full collection.
+  onCollection('young', () => {
+    if (timer === undefined) wait(false);
+  });
   // The start leaves free memory behind, too.
-  wait();
+  wait(true);
 }
