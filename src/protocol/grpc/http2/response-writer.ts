@@ -40,6 +40,11 @@ const SMALL_REPLY_BYTES = 4096;
  * does not delay other connections.
  */
 const TURN_BYTES = 1024 * 1024;
+/**
+ * A stream that stays open may write this many times as much of a longer message. All later events
+ * of a watch wait for that message, and the turns of a busy member are rare.
+ */
+const STREAMING_FACTOR = 4;
 
 export interface MessageInPieces {
   readonly pieces: readonly Uint8Array[];
@@ -316,10 +321,10 @@ export class ResponseWriter {
    * Subtracts the bytes of a DATA frame from the windows. Each frame also allows the client another
    * ping, because clients in Go send pings to measure the bandwidth of a long response.
    */
-  #spend(stream: Http2Stream, bytes: number): void {
+  #spend(stream: Http2Stream, bytes: number, turnBytes = bytes): void {
     this.#pings.forgive();
     this.sentBytes += bytes;
-    this.#turnBytes += bytes;
+    this.#turnBytes += turnBytes;
     if (this.#turnBytes >= TURN_BYTES && !this.#isTurnOver) this.#endTurn();
     this.#window -= bytes;
     stream.sendWindow -= bytes;
@@ -355,7 +360,8 @@ export class ResponseWriter {
   #writeSome(stream: Http2Stream, queue: SendQueue): void {
     const bytes = Math.min(queue.bytes, this.#maxFrameBytes, this.#window, stream.sendWindow);
     if (bytes <= 0) return;
-    this.#spend(stream, bytes);
+    const isStreaming = queue.trailers === undefined && queue.bytes > TURN_BYTES;
+    this.#spend(stream, bytes, isStreaming ? Math.ceil(bytes / STREAMING_FACTOR) : bytes);
     if (queue.isCounted) this.#heldBytes -= bytes;
     const at = this.#outgoing.reserve(FRAME_HEADER_BYTES);
     writeFrameHeader(this.#outgoing.slab, at, bytes, FrameType.Data, 0, stream.id);
