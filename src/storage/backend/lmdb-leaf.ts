@@ -1,4 +1,4 @@
-import { BufferView, writeBytes } from '../../base/bytes.js';
+import { BufferView, dataViewOf, writeBytes } from '../../base/bytes.js';
 import {
   boundsOf,
   decodeOverflow,
@@ -36,8 +36,10 @@ export class LeafCursor {
   large: OverflowValue | undefined;
   /** Whether any row's value has pages of its own. */
   readonly hasLarge: boolean = false;
+  /** Whether the rows with values in this page match their checksums; undefined until known. */
+  isSound: boolean | undefined = undefined;
   /** The page's own memory, once it is detached. */
-  #copy: { readonly memory: ArrayBufferLike; readonly words: DataView } | undefined;
+  #copy: ArrayBufferLike | undefined;
 
   /**
    * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
@@ -52,11 +54,12 @@ export class LeafCursor {
     this.rows = lower / 2;
     this.isLast = below === undefined;
     if (this.rows === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
+    const words = dataViewOf(bytes);
     let unused = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES - upper;
     for (let row = 0; row < this.rows; row++) {
       const { keyAt, valueAt } = this;
       this.moveTo(row);
-      if (row > 0 && this.compareKey(bytes, keyAt, valueAt) <= 0) {
+      if (row > 0 && !follows(words, this.keyAt, this.valueAt, keyAt, valueAt)) {
         throw lmdbError(page, this.keyAt, `page ${number} has rows out of order`);
       }
       if (this.large !== undefined) this.hasLarge = true;
@@ -105,18 +108,13 @@ export class LeafCursor {
     const memory = new ArrayBuffer(LMDB_PAGE_BYTES);
     this.page = { file, number, bytes: new BufferView(memory, 0, LMDB_PAGE_BYTES) };
     writeBytes(this.page.bytes, 0, bytes);
-    this.#copy = { memory, words: new DataView(memory) };
-  }
-
-  /** The words of a detached page. */
-  get words(): DataView | undefined {
-    return this.#copy?.words;
+    this.#copy = memory;
   }
 
   /** Returns a view of a detached page. */
   slice(start: number, end: number): Buffer {
     if (this.#copy === undefined) throw new Error('the leaf is not detached');
-    return new BufferView(this.#copy.memory, start, end - start);
+    return new BufferView(this.#copy, start, end - start);
   }
 
   /** Returns the number of the rows whose keys are below `key`. Moves the cursor. */
@@ -146,10 +144,31 @@ export class LeafCursor {
     return this.compareKey(key) <= 0;
   }
 
-  /** Compares the key with `other[start, end)`. */
-  compareKey(other: Uint8Array, start = 0, end = other.length): number {
-    return compareBytes(this.page.bytes, this.keyAt, this.valueAt, other, start, end);
+  compareKey(other: Uint8Array): number {
+    return compareBytes(this.page.bytes, this.keyAt, this.valueAt, other, 0, other.length);
   }
+}
+
+/** Whether one key of a page sorts after another. Neighbours share most of their bytes. */
+function follows(
+  words: DataView,
+  start: number,
+  end: number,
+  otherStart: number,
+  otherEnd: number,
+): boolean {
+  const shared = Math.min(end - start, otherEnd - otherStart);
+  let at = 0;
+  for (; at + 4 <= shared; at += 4) {
+    const one = words.getUint32(start + at);
+    const other = words.getUint32(otherStart + at);
+    if (one !== other) return one > other;
+  }
+  for (; at < shared; at++) {
+    const difference = words.getUint8(start + at) - words.getUint8(otherStart + at);
+    if (difference !== 0) return difference > 0;
+  }
+  return end - start > otherEnd - otherStart;
 }
 
 /** Compares two keys. For short keys a native call would be slower. */

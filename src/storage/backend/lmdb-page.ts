@@ -219,7 +219,7 @@ export function uint16At(bytes: Buffer, at: number): number {
 }
 
 export function uint32At(bytes: Buffer, at: number): number {
-  return uint16At(bytes, at) + uint16At(bytes, at + 2) * 2 ** 16;
+  return (uint16At(bytes, at) | (uint16At(bytes, at + 2) << 16)) >>> 0;
 }
 
 function uint64At(bytes: Buffer, at: number): number {

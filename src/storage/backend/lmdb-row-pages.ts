@@ -1,5 +1,6 @@
-import { dataViewOf, type KeyText, keyText } from '../../base/bytes.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
 import type { Bucket, Row, RowVisitor } from './backend.js';
+import { hasSoundRows } from './leaf-checksums.js';
 import type { LeafCursor } from './lmdb-leaf.js';
 import { type LmdbFileError, type LmdbTree, lmdbError, unusedBytesOf } from './lmdb-page.js';
 import type { LmdbTrees } from './lmdb-trees.js';
@@ -56,13 +57,13 @@ export class LmdbRowPages {
       if (first > 0) {
         isWhole = false;
         leaf.moveTo(first - 1);
-        this.#verified(bucket, leaf, undefined, true);
+        this.#verified(bucket, leaf, true);
       }
       // Copy the page, because this reader and other readers of the same commit reuse its memory.
       if (first < leaf.rows) leaf.detach();
       for (let row = first; row < leaf.rows; row++) {
         leaf.moveTo(row);
-        const large = this.#verified(bucket, leaf, leaf.words, true);
+        const large = this.#verified(bucket, leaf, true);
         if (end !== undefined && leaf.compareKey(end) >= 0) return;
         const source = large ?? leaf.page.bytes;
         const keyAt = large === undefined ? leaf.keyAt : 0;
@@ -107,7 +108,7 @@ export class LmdbRowPages {
 
   /** Returns the value at the cursor of a leaf from {@link leafOf}. The leaf must hold the value. */
   valueAt(bucket: Bucket, leaf: LeafCursor): Buffer {
-    this.#verified(bucket, leaf, leaf.words, true);
+    this.#verified(bucket, leaf, true);
     return leaf.slice(leaf.valueAt, leaf.end - this.checksumBytes);
   }
 
@@ -130,11 +131,10 @@ export class LmdbRowPages {
   #show(bucket: Bucket, leaf: LeafCursor, from: number, visit: RowVisitor, seen: Digest): number {
     const { checksumBytes } = this;
     const { bytes } = leaf.page;
-    const view = dataViewOf(bytes);
     let row = from;
     for (let largeBytes = 0; row < leaf.rows && largeBytes < STEP_BYTES; row++) {
       leaf.moveTo(row);
-      const large = this.#verified(bucket, leaf, view, false);
+      const large = this.#verified(bucket, leaf, false);
       largeBytes += large?.length ?? 0;
       const end = (large?.length ?? leaf.end) - checksumBytes;
       seen.add(checksumAt(large ?? bytes, end));
@@ -155,19 +155,17 @@ export class LmdbRowPages {
   }
 
   /** Verifies the cursor's row. If its value has pages of its own, returns key and stored value. */
-  #verified(
-    bucket: Bucket,
-    leaf: LeafCursor,
-    view: DataView | undefined,
-    isKept: boolean,
-  ): Buffer | undefined {
+  #verified(bucket: Bucket, leaf: LeafCursor, isKept: boolean): Buffer | undefined {
     const { keyAt, valueAt, end, page } = leaf;
     const large = leaf.large && this.#trees.largeRow(leaf, leaf.large, isKept);
     if (this.checksumBytes === 0) return large;
+    // Only in a damaged leaf are the rows verified one by one, to find the damaged one.
+    if (large === undefined) leaf.isSound ??= hasSoundRows(bucket, leaf);
+    if (large === undefined && leaf.isSound === true) return undefined;
     const seed = seedOf(bucket, valueAt - keyAt);
     const isSound =
       large === undefined
-        ? endsWithChecksum(page.bytes, keyAt, end, seed, view)
+        ? endsWithChecksum(page.bytes, keyAt, end, seed)
         : endsWithChecksum(large, 0, large.length, seed);
     if (isSound) return large;
     const value = large?.subarray(valueAt - keyAt) ?? page.bytes.subarray(valueAt, end);

@@ -75,7 +75,9 @@ export class LmdbTrees {
    * in a branch page thus cannot hide rows: it contradicts a leaf that is read.
    */
   *leaves({ root, depth }: LmdbTree, start?: Uint8Array): Generator<LeafCursor, void> {
-    if (root !== undefined) yield* this.#subtree(root, depth, UNBOUNDED, start);
+    if (root === undefined) return;
+    if (depth <= 1) yield this.#leaf(root, UNBOUNDED);
+    else yield* this.#subtree(root, depth, UNBOUNDED, start);
   }
 
   /** Returns a copy of the leaf that would contain `key`; undefined if the tree is empty. */
@@ -146,21 +148,22 @@ export class LmdbTrees {
     bounds: KeyBounds,
     start: Uint8Array | undefined,
   ): Generator<LeafCursor, void> {
-    if (level <= 1) {
-      // Without a branch above it, the leaf has no neighbours.
-      const leaf = new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
-      // Reading its values may reuse the leaf's window.
-      if (leaf.hasLarge) leaf.detach();
-      yield leaf;
-      return;
-    }
     const children = this.#branch(number);
     for (let index = firstChild(children, bounds, start); index < children.length; index++) {
       const { child, key } = children[index] as LmdbBranchNode;
       const from = index === 0 ? bounds.from : key;
       const below = children[index + 1]?.key ?? bounds.below;
-      yield* this.#subtree(child, level - 1, { from, below }, start);
+      if (level === 2) yield this.#leaf(child, { from, below });
+      else yield* this.#subtree(child, level - 1, { from, below }, start);
     }
+  }
+
+  #leaf(number: number, bounds: KeyBounds): LeafCursor {
+    // Without a branch above it, the leaf has no neighbours.
+    const leaf = new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
+    // Reading its values may reuse the leaf's window.
+    if (leaf.hasLarge) leaf.detach();
+    return leaf;
   }
 
   #branch(number: number): LmdbBranchNode[] {

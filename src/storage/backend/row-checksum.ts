@@ -66,10 +66,9 @@ export function endsWithChecksum(
   start: number,
   end: number,
   seed: number,
-  view?: DataView,
 ): boolean {
   const at = end - CHECKSUM_BYTES;
-  return at >= start && (crc32cRange(bytes, start, at, seed, view) | 0) === checksumAt(bytes, at);
+  return at >= start && (crc32cRange(bytes, start, at, seed) | 0) === checksumAt(bytes, at);
 }
 
 /** Whether a stored value ends with the checksum of its row. */
