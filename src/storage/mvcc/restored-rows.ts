@@ -1,7 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import { NumberTable } from '../../base/number-table.js';
 import type { Steps } from '../../base/steps.js';
-import { KeyBatch } from './key-batch.js';
+import { KeyBatch, TOUCHED_KEYS } from './key-batch.js';
 import type { KeyIndex } from './key-index.js';
 import { type KeyRecord, type StoredRow, withStoredRow } from './key-record.js';
 import { type DeferredLeaf, type Entries, NODE_CAPACITY } from './key-tree-nodes.js';
@@ -132,6 +132,15 @@ export class RestoredRows {
     }
   }
 
+  /** Like {@link KeyBatch.touch}, for the next rows. */
+  #touch(order: Uint32Array, from: number): void {
+    const to = Math.min(order.length, from + TOUCHED_KEYS);
+    this.#batch.touch(order, from, to);
+    let sum = 0;
+    for (let at = from; at < to; at++) sum ^= this.#mains.get(order[at] as number, 0);
+    this.#batch.touched = sum;
+  }
+
   *#fill(
     order: Uint32Array,
     index: KeyIndex,
@@ -143,6 +152,7 @@ export class RestoredRows {
     let hasLease = false;
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
+      if (at % TOUCHED_KEYS === 0) this.#touch(order, at);
       const isSameKey = at > 0 && this.areEqual(order[at - 1] as number, position);
       const { main, isTombstone } = this.rowAt(position);
       if (!isSameKey) {

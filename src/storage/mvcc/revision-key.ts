@@ -86,5 +86,11 @@ function writeWord(target: Buffer, offset: number, value: number): void {
 }
 
 function readWords(source: Buffer, offset: number): number {
-  return source.readUInt32BE(offset) * WORD + source.readUInt32BE(offset + 4);
+  if (offset + 8 > source.length) throw new RangeError('the key of a revision is too short');
+  return readWord(source, offset) * WORD + readWord(source, offset + 4);
+}
+
+function readWord(source: Buffer, offset: number): number {
+  const high = ((source[offset] as number) << 24) | ((source[offset + 1] as number) << 16);
+  return (high | ((source[offset + 2] as number) << 8) | (source[offset + 3] as number)) >>> 0;
 }
