@@ -16,6 +16,8 @@ import { drained } from './methods.js';
 /** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
 const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
 const BLOB_HEAD_BYTES = 6;
+/** This many blocks are sent together, so that they take one system call. */
+const BLOCKS_PER_WRITE = 8;
 const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 
 /**
@@ -62,11 +64,18 @@ async function sendImage(
   const version = storageVersion(image);
   const hash = createHash('sha256');
   let remainingBytes = image.bytes;
-  for await (const blob of image.blocks()) {
+  let left = image.bytes;
+  const waiting: Buffer[] = [];
+  for await (const block of image.blocks()) {
     if (signal.aborted) return false;
-    remainingBytes -= blob.length;
-    hash.update(blob);
-    const isFull = !stream.send(beforeBlob(remainingBytes, version, blob.length), blob);
+    hash.update(block);
+    left -= block.length;
+    if (waiting.push(block) < BLOCKS_PER_WRITE && left > 0) continue;
+    let isFull = false;
+    for (const blob of waiting.splice(0)) {
+      remainingBytes -= blob.length;
+      isFull = !stream.send(beforeBlob(remainingBytes, version, blob.length), blob);
+    }
     if (isFull) await drained(stream, signal);
     if (signal.aborted) return false;
   }
