@@ -11,7 +11,10 @@ const IDLE_SHARE = 0.2;
  * collection or a busy second. Buffers and V8's compiler use that memory, and glibc by itself keeps all of it
  * that lies below a block in use. A busy process would need the memory again at once.
  */
-export function trimHeapWhenIdle({ library }: CCalls): void {
+export function trimHeapWhenIdle(
+  { library }: CCalls,
+  observe: typeof onCollection = onCollection,
+): void {
   let trim: (padding: number) => number;
   try {
     trim = library.func('int malloc_trim(size_t padding)');
@@ -29,9 +32,9 @@ export function trimHeapWhenIdle({ library }: CCalls): void {
       else if (isDue) trim(0);
     }, SETTLE_MILLIS).unref();
   };
-  onCollection('full', () => wait(true));
+  observe('full', () => wait(true));
   // A burst may end without a full collection.
-  onCollection('young', () => {
+  observe('young', () => {
     if (timer === undefined) wait(false);
   });
   // The start leaves free memory behind, too.

@@ -2,13 +2,6 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CCalls } from '../../../../src/base/platform/c-library.js';
 import { trimHeapWhenIdle } from '../../../../src/base/platform/process/heap-trimmer.js';
 
-const collect = vi.hoisted(() => ({ young: () => {}, full: () => {} }));
-vi.mock('../../../../src/base/platform/process/collections.js', () => ({
-  onCollection: (kind: 'young' | 'full', listener: () => void) => {
-    collect[kind] = listener;
-  },
-}));
-
 it('trims after the start, a full collection or a burst, once the process is idle', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const use = vi.spyOn(performance, 'eventLoopUtilization');
@@ -23,7 +16,11 @@ it('trims after the start, a full collection or a burst, once the process is idl
     vi.advanceTimersByTime(1000);
     return trim.mock.calls.length;
   };
-  trimHeapWhenIdle({ library: { func: () => trim } } as unknown as CCalls);
+  const collect = { young: () => {}, full: () => {} };
+  trimHeapWhenIdle({ library: { func: () => trim } } as unknown as CCalls, (kind, listener) => {
+    collect[kind] = () => listener(0);
+    return () => {};
+  });
   expect([second(0), second(0)]).toEqual([1, 1]);
   collect.young();
   expect(second(0)).toBe(1);
