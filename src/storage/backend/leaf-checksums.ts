@@ -13,7 +13,8 @@ import { CHECKSUM_BYTES, seedOf } from './row-checksum.js';
 /** As a seed and as a result, this stands for a CRC register of zero. */
 const ZERO_REGISTER = 0xffff_ffff;
 
-const page = Buffer.alloc(LMDB_PAGE_BYTES);
+/** Not a Buffer, whose `fill` is slower. */
+const page = new Uint8Array(LMDB_PAGE_BYTES);
 const words = dataViewOf(page);
 
 /**

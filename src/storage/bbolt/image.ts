@@ -240,7 +240,8 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
     const count = pagesOf(leaf.bytes);
     this.#write(count, (target, at) => {
       const end = leaf.encode(target, at, { id, overflow: count - 1 });
-      target.fill(0, end, at + count * PAGE_BYTES);
+      // Buffer's own method calls into Node.js, which is slower for a few bytes.
+      Uint8Array.prototype.fill.call(target, 0, end, at + count * PAGE_BYTES);
     });
     this.next += count;
     return id;
