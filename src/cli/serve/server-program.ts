@@ -13,13 +13,17 @@ import { exitAs, processServeHost } from './serve-host.js';
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess();
   const calls = await loadCLibrary();
-  tuneRuntime();
+  let isServing = false;
+  const onServing = (): void => {
+    isServing = true;
+  };
+  tuneRuntime(() => isServing);
   const { logFatalSignal, runServe } = await import('../../server/serve.js');
   if (calls !== undefined) {
     reportFatalSignals(calls, (signal) => logFatalSignal(signal, (text) => writeSync(2, text)));
     trimHeapWhenIdle(calls);
   }
-  return exitAs(await runServe(argv, processServeHost(program)));
+  return exitAs(await runServe(argv, { ...processServeHost(program), onServing }));
 }
 
 /**

@@ -13,8 +13,9 @@ const BUFFER_POOL_BYTES = 64 * 1024;
 /**
  * Tunes global Node.js settings for a server. Call it only in a process that runs nothing but the
  * server.
+ * @param isServing whether the server has finished its start
  */
-export function tuneRuntime(): void {
+export function tuneRuntime(isServing: () => boolean): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   useNativeCrc32c(loadNativeCrc32c());
   // Node.js defines these globals with getters, which V8 calls on every access. Replace them with
@@ -29,8 +30,5 @@ export function tuneRuntime(): void {
   // A request passes through many small functions. Doubling V8's default inlining budget saves
   // about 5 % of the CPU time of a write.
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
-  // V8 11 (Node.js 20) optimizes such functions only after thousands of calls. Half of its default
-  // shortens the slow time after a start. Later versions lack this flag.
-  if (process.versions.v8.startsWith('11.')) setFlagsFromString('--interrupt-budget=32000');
-  sizeHeapByLoad();
+  sizeHeapByLoad(isServing);
 }
