@@ -13,17 +13,13 @@ import { exitAs, processServeHost } from './serve-host.js';
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess();
   const calls = await loadCLibrary();
-  let isServing = false;
-  const onServing = (): void => {
-    isServing = true;
-  };
-  tuneRuntime(() => isServing);
+  tuneRuntime();
   const { logFatalSignal, runServe } = await import('../../server/serve.js');
   if (calls !== undefined) {
     reportFatalSignals(calls, (signal) => logFatalSignal(signal, (text) => writeSync(2, text)));
     trimHeapWhenIdle(calls);
   }
-  return exitAs(await runServe(argv, { ...processServeHost(program), onServing }));
+  return exitAs(await runServe(argv, processServeHost(program)));
 }
 
 /**

@@ -48,16 +48,14 @@ export class CollectionRate {
  * - Under any lasting load V8 would grow the young generation to 32 MB. Dead buffers then pile up
  *   between its rare collections, until they cause a full collection about every second.
  * - A small heap gets only 8 MB between two full collections, which is a few large values.
- *
- * @param isServing whether the start is over. Its garbage says nothing about the later load
  */
-export function sizeHeapByLoad(isServing: () => boolean): void {
+export function sizeHeapByLoad(): void {
   const young = new CollectionRate(YOUNG_RATES);
   const sizeYoung = (): void =>
     setFlagsFromString(`--semi-space-growth-factor=${young.isHigh ? 2 : 1}`);
   sizeYoung();
   onCollection('young', (atMillis) => {
-    if (isServing() && young.note(atMillis)) sizeYoung();
+    if (young.note(atMillis)) sizeYoung();
   });
   const full = new CollectionRate(FULL_RATES);
   onCollection('full', (atMillis) => {

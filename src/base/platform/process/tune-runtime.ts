@@ -13,9 +13,8 @@ const BUFFER_POOL_BYTES = 64 * 1024;
 /**
  * Tunes global Node.js settings for a server. Call it only in a process that runs nothing but the
  * server.
- * @param isServing whether the server has finished its start
  */
-export function tuneRuntime(isServing: () => boolean): void {
+export function tuneRuntime(): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   useNativeCrc32c(loadNativeCrc32c());
   // Node.js defines these globals with getters, which V8 calls on every access. Replace them with
@@ -30,5 +29,5 @@ export function tuneRuntime(isServing: () => boolean): void {
   // A request passes through many small functions. Doubling V8's default inlining budget saves
   // about 5 % of the CPU time of a write.
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
-  sizeHeapByLoad(isServing);
+  sizeHeapByLoad();
 }
