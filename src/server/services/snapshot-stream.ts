@@ -64,18 +64,15 @@ async function sendImage(
   const version = storageVersion(image);
   const hash = createHash('sha256');
   let remainingBytes = image.bytes;
-  let left = image.bytes;
-  const waiting: Buffer[] = [];
-  for await (const block of image.blocks()) {
+  const waiting: [head: Buffer, blob: Buffer][] = [];
+  for await (const blob of image.blocks()) {
     if (signal.aborted) return false;
-    hash.update(block);
-    left -= block.length;
-    if (waiting.push(block) < BLOCKS_PER_WRITE && left > 0) continue;
+    remainingBytes -= blob.length;
+    hash.update(blob);
+    waiting.push([beforeBlob(remainingBytes, version, blob.length), blob]);
+    if (waiting.length < BLOCKS_PER_WRITE && remainingBytes > 0) continue;
     let isFull = false;
-    for (const blob of waiting.splice(0)) {
-      remainingBytes -= blob.length;
-      isFull = !stream.send(beforeBlob(remainingBytes, version, blob.length), blob);
-    }
+    for (const message of waiting.splice(0)) isFull = !stream.send(...message);
     if (isFull) await drained(stream, signal);
     if (signal.aborted) return false;
   }
