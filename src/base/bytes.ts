@@ -75,6 +75,23 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
   return copy;
 }
 
+/** Compares two keys. For short keys a native call would be slower. */
+export function compareBytes(
+  one: Uint8Array,
+  oneStart: number,
+  oneEnd: number,
+  other: Uint8Array,
+  otherStart: number,
+  otherEnd: number,
+): number {
+  const shared = Math.min(oneEnd - oneStart, otherEnd - otherStart);
+  for (let at = 0; at < shared; at++) {
+    const difference = (one[oneStart + at] as number) - (other[otherStart + at] as number);
+    if (difference !== 0) return difference;
+  }
+  return oneEnd - oneStart - (otherEnd - otherStart);
+}
+
 /** Returns a Buffer that shares the memory of `bytes`. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes)

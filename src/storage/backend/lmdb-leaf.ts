@@ -1,4 +1,4 @@
-import { BufferView, dataViewOf, writeBytes } from '../../base/bytes.js';
+import { BufferView, compareBytes, dataViewOf, writeBytes } from '../../base/bytes.js';
 import {
   boundsOf,
   decodeOverflow,
@@ -169,23 +169,6 @@ function follows(
     if (difference !== 0) return difference > 0;
   }
   return end - start > otherEnd - otherStart;
-}
-
-/** Compares two keys. For short keys a native call would be slower. */
-export function compareBytes(
-  one: Uint8Array,
-  oneStart: number,
-  oneEnd: number,
-  other: Uint8Array,
-  otherStart: number,
-  otherEnd: number,
-): number {
-  const shared = Math.min(oneEnd - oneStart, otherEnd - otherStart);
-  for (let at = 0; at < shared; at++) {
-    const difference = (one[oneStart + at] as number) - (other[otherStart + at] as number);
-    if (difference !== 0) return difference;
-  }
-  return oneEnd - oneStart - (otherEnd - otherStart);
 }
 
 /** Scratch memory for sorted node offsets. A page cannot have more nodes than this. */

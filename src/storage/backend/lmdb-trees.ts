@@ -1,8 +1,8 @@
-import { writeBytes } from '../../base/bytes.js';
+import { compareBytes, writeBytes } from '../../base/bytes.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { SyncFile } from '../../base/platform/files/sync-file.js';
 import { decodeTableList, type TableList } from './format-record.js';
-import { compareBytes, type KeyBounds, LeafCursor } from './lmdb-leaf.js';
+import { type KeyBounds, LeafCursor } from './lmdb-leaf.js';
 import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
@@ -33,6 +33,11 @@ const MAX_WINDOWS = 32;
 /** Maximum number of decoded branch pages kept in memory. */
 const MAX_BRANCHES = 64;
 const UNBOUNDED: KeyBounds = { from: undefined, below: undefined };
+
+interface BoundedBranch {
+  readonly children: readonly LmdbBranchNode[];
+  readonly bounds: KeyBounds;
+}
 
 /**
  * Reads the trees of one commit of an open LMDB file without LMDB, and checks each page that it
@@ -76,8 +81,16 @@ export class LmdbTrees {
    */
   *leaves({ root, depth }: LmdbTree, start?: Uint8Array): Generator<LeafCursor, void> {
     if (root === undefined) return;
-    if (depth <= 1) yield this.#leaf(root, UNBOUNDED);
-    else yield* this.#subtree(root, depth, UNBOUNDED, start);
+    if (depth <= 1) {
+      yield this.#leaf(root, UNBOUNDED);
+      return;
+    }
+    for (const { children, bounds } of this.#lowestBranches(root, depth, UNBOUNDED, start)) {
+      for (let index = firstChild(children, bounds, start); index < children.length; index++) {
+        const { child } = children[index] as LmdbBranchNode;
+        yield this.#leaf(child, childBounds(children, index, bounds));
+      }
+    }
   }
 
   /** Returns a copy of the leaf that would contain `key`; undefined if the tree is empty. */
@@ -142,19 +155,23 @@ export class LmdbTrees {
     return writeBytes(into, 0, window.subarray(at, at + length));
   }
 
-  *#subtree(
+  /** Iterates over the branches of a subtree whose children are leaves. */
+  *#lowestBranches(
     number: number,
     level: number,
     bounds: KeyBounds,
     start: Uint8Array | undefined,
-  ): Generator<LeafCursor, void> {
-    const children = this.#branch(number);
+  ): Generator<BoundedBranch, void> {
+    // A scan does not come back to a branch. Keeping them would only make V8's heap grow.
+    const isScanned = start === undefined || (bounds.from?.compare(start) ?? 0) > 0;
+    const children = isScanned ? this.#readBranch(number) : this.#branch(number);
+    if (level === 2) {
+      yield { children, bounds };
+      return;
+    }
     for (let index = firstChild(children, bounds, start); index < children.length; index++) {
-      const { child, key } = children[index] as LmdbBranchNode;
-      const from = index === 0 ? bounds.from : key;
-      const below = children[index + 1]?.key ?? bounds.below;
-      if (level === 2) yield this.#leaf(child, { from, below });
-      else yield* this.#subtree(child, level - 1, { from, below }, start);
+      const { child } = children[index] as LmdbBranchNode;
+      yield* this.#lowestBranches(child, level - 1, childBounds(children, index, bounds), start);
     }
   }
 
@@ -169,11 +186,16 @@ export class LmdbTrees {
   #branch(number: number): LmdbBranchNode[] {
     const known = this.#branches.get(number);
     if (known !== undefined) return known;
+    const children = this.#readBranch(number);
+    if (this.#branches.size >= MAX_BRANCHES) this.#branches.clear();
+    this.#branches.set(number, children);
+    return children;
+  }
+
+  #readBranch(number: number): LmdbBranchNode[] {
     const page = this.#treePage(number, 'branch');
     const children = decodeLmdbBranch(page);
     if (children.length === 0) throw lmdbError(page, 0, `branch ${number} has no children`);
-    if (this.#branches.size >= MAX_BRANCHES) this.#branches.clear();
-    this.#branches.set(number, children);
     return children;
   }
 
@@ -239,6 +261,18 @@ export class LmdbTrees {
     // Return the whole buffer: the last window of the file is a view of only part of it.
     return Buffer.from(oldest[1].buffer);
   }
+}
+
+/** Returns the bounds of a child of a branch that has the given bounds. */
+function childBounds(
+  children: readonly LmdbBranchNode[],
+  index: number,
+  { from, below }: KeyBounds,
+): KeyBounds {
+  return {
+    from: index === 0 ? from : (children[index] as LmdbBranchNode).key,
+    below: index + 1 < children.length ? (children[index + 1] as LmdbBranchNode).key : below,
+  };
 }
 
 /** Returns the child before the one that would contain `start`. */

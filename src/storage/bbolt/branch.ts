@@ -1,3 +1,4 @@
+import { writeBytes } from '../../base/bytes.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
 import {
   decodePageHeader,
@@ -6,6 +7,7 @@ import {
   PAGE_HEADER_BYTES,
   PageKind,
   readU64,
+  writeU32,
   writeU64,
 } from './page.js';
 
@@ -36,11 +38,10 @@ export function encodeBranch(
   let element = at + PAGE_HEADER_BYTES;
   let data = element + children.length * ELEMENT_BYTES;
   for (const child of children) {
-    target.writeUInt32LE(data - element, element);
-    target.writeUInt32LE(child.key.length, element + 4);
+    writeU32(target, element, data - element);
+    writeU32(target, element + 4, child.key.length);
     writeU64(target, element + 8, child.page);
-    target.set(child.key, data);
-    data += child.key.length;
+    data = writeBytes(target, data, child.key);
     element += ELEMENT_BYTES;
   }
 }

@@ -1,6 +1,6 @@
 import { copyOf, writeBytes } from '../../base/bytes.js';
 import { BUCKET_FLAG, BUCKET_HEADER_BYTES, type LeafElement } from './leaf.js';
-import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind } from './page.js';
+import { ELEMENT_BYTES, encodePageHeader, PAGE_HEADER_BYTES, PageKind, writeU32 } from './page.js';
 
 /** Initial buffer size, enough for most leaf pages. */
 const USUAL_DATA_BYTES = 4096;
@@ -68,7 +68,8 @@ export class CountedLeaf implements OpenLeaf {
 export class PackedLeaf implements OpenLeaf {
   count = 0;
   /** Keys and values without gaps. */
-  #data: Uint8Array = new Uint8Array(USUAL_DATA_BYTES);
+  #memory = new ArrayBuffer(USUAL_DATA_BYTES);
+  #data = new Uint8Array(this.#memory);
   #dataBytes = 0;
   /** Three numbers for each element: flags, length of the key, length of the value. */
   #elements = new Uint32Array(3 * USUAL_ELEMENTS);
@@ -115,7 +116,7 @@ export class PackedLeaf implements OpenLeaf {
     encodePageHeader(target, at, { id, overflow, flags: PageKind.leaf, count });
     let element = at + PAGE_HEADER_BYTES;
     let data = element + count * ELEMENT_BYTES;
-    target.set(this.#data.subarray(0, this.#dataBytes), data);
+    writeBytes(target, data, new Uint8Array(this.#memory, 0, this.#dataBytes));
     for (let index = 0; index < 3 * count; index += 3) {
       const keyBytes = this.#elements[index + 1] as number;
       const valueBytes = this.#elements[index + 2] as number;
@@ -140,7 +141,14 @@ export class PackedLeaf implements OpenLeaf {
     this.count = 0;
     this.#dataBytes = 0;
     // Shrink the buffer, so that one large value does not keep it large for all following pages.
-    if (this.#data.length > MAX_KEPT_BYTES) this.#data = new Uint8Array(USUAL_DATA_BYTES);
+    if (this.#data.length > MAX_KEPT_BYTES) this.#resize(USUAL_DATA_BYTES, 0);
+  }
+
+  #resize(bytes: number, keptBytes: number): void {
+    const kept = this.#data.subarray(0, keptBytes);
+    this.#memory = new ArrayBuffer(bytes);
+    this.#data = new Uint8Array(this.#memory);
+    this.#data.set(kept);
   }
 
   /** Adds an element's lengths and returns the offset for its key and value in `#data`. */
@@ -148,9 +156,7 @@ export class PackedLeaf implements OpenLeaf {
     const at = this.#dataBytes;
     this.#dataBytes += keyBytes + valueBytes;
     if (this.#dataBytes > this.#data.length) {
-      const grown = new Uint8Array(Math.max(this.#dataBytes, 2 * this.#data.length));
-      grown.set(this.#data.subarray(0, at));
-      this.#data = grown;
+      this.#resize(Math.max(this.#dataBytes, 2 * this.#data.length), at);
     }
     const index = 3 * this.count++;
     if (index === this.#elements.length) {
@@ -163,12 +169,4 @@ export class PackedLeaf implements OpenLeaf {
     this.#elements[index + 2] = valueBytes;
     return at;
   }
-}
-
-/** Like `writeUInt32LE`, but faster, because it does not check its arguments. */
-function writeU32(target: Uint8Array, at: number, value: number): void {
-  target[at] = value;
-  target[at + 1] = value >>> 8;
-  target[at + 2] = value >>> 16;
-  target[at + 3] = value >>> 24;
 }

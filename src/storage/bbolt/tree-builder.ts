@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import { type BranchElement, branchElementBytes } from './branch.js';
 import type { LeafElement } from './leaf.js';
 import type { OpenLeaf } from './open-leaf.js';
@@ -103,7 +103,8 @@ export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
     const leaf = this.#leaf;
     if (leaf.count === 0) throw new Error('a leaf below a branch must not be empty');
     const key = leaf.firstKey();
-    if (Buffer.compare(this.#lastFirstKey, key) >= 0) {
+    const last = this.#lastFirstKey;
+    if (compareBytes(last, 0, last.length, key, 0, key.length) >= 0) {
       throw new Error('the source of a bbolt file has keys out of order');
     }
     this.#lastFirstKey = key;

@@ -11,7 +11,7 @@ import { SOCKET_FULL_BYTES } from './limits.js';
 const MIN_SLAB_BYTES = 8 * 1024;
 const MAX_SLAB_BYTES = 64 * 1024;
 /** Payloads of at least this size are passed to the socket by reference instead of being copied. */
-const REFERENCE_BYTES = 16 * 1024;
+const REFERENCE_BYTES = 8 * 1024;
 /** Maximum number of {@link spareSlabs}. */
 const MAX_SPARE_SLABS = 32;
 
