@@ -8,6 +8,8 @@ const TABLE_COUNT = 16;
 const WORDS_FROM_BYTES = 1024;
 /** For inputs of at least this length, the native implementation is faster. */
 const NATIVE_FROM_BYTES = 384;
+/** Loading the native implementation takes about as long as processing this many bytes. */
+const LOAD_FROM_BYTES = 2 * 1024 * 1024;
 
 /**
  * Table 0 advances the CRC by one byte. Table k advances it by one byte followed by k zero bytes.
@@ -35,10 +37,20 @@ const TABLES = buildTables();
 export type Crc32c = (bytes: Uint8Array, seed: number) => number;
 
 let native: Crc32c | undefined;
+let loadNative: (() => Crc32c | undefined) | undefined;
+/** The bytes of long inputs that were processed without the native implementation. */
+let slowBytes = 0;
 
 /** Sets a faster implementation for long inputs. Pass undefined to remove it. */
 export function useNativeCrc32c(implementation: Crc32c | undefined): void {
   native = implementation;
+  loadNative = undefined;
+}
+
+/** Names a faster implementation that is loaded only once there is enough work for it. */
+export function offerNativeCrc32c(load: () => Crc32c | undefined): void {
+  loadNative = load;
+  slowBytes = 0;
 }
 
 /**
@@ -62,6 +74,10 @@ export function crc32cRange(
   view?: DataView,
 ): number {
   const length = end - start;
+  if (length >= NATIVE_FROM_BYTES && loadNative !== undefined) {
+    slowBytes += length;
+    if (slowBytes >= LOAD_FROM_BYTES) useNativeCrc32c(loadNative());
+  }
   if (length >= NATIVE_FROM_BYTES && native !== undefined) {
     if (view !== undefined) {
       return native(new Uint8Array(view.buffer, view.byteOffset + start, length), seed >>> 0);

@@ -1,4 +1,6 @@
+import { offerNativeCrc32c } from '../../base/crc32c.js';
 import type { Flags } from '../../base/flags/declaration.js';
+import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { createPrinter } from '../printers/create-printer.js';
@@ -10,6 +12,11 @@ export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand
   // oclif collects inherited static properties for its manifest, but stops at the first class that
   // declares none. This class therefore has to declare a static property.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
+
+  protected override init(): Promise<void> {
+    offerNativeCrc32c(loadNativeCrc32c);
+    return super.init();
+  }
 
   /**
    * Runs `work` and prints its result in the requested format.

@@ -1,8 +1,10 @@
 import { join } from 'node:path';
+import { offerNativeCrc32c } from '../../base/crc32c.js';
 import type { Flags } from '../../base/flags/declaration.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
 import { SnapshotFile, SnapshotSaveError } from '../../tools/offline/snapshots/snapshot-save.js';
@@ -23,6 +25,11 @@ import { ClientCommand } from './client-command.js';
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
   /** Maps the path of each unpacked snapshot to the name that the user typed. */
   readonly #unpacked = new Map<string, string>();
+
+  protected override init(): Promise<void> {
+    offerNativeCrc32c(loadNativeCrc32c);
+    return super.init();
+  }
 
   /** Runs `work` with a progress display, see {@link withProgress}. */
   protected reading<T>(

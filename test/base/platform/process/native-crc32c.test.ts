@@ -1,5 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { crc32cRange, useNativeCrc32c } from '../../../../src/base/crc32c.js';
+import {
+  crc32c,
+  crc32cRange,
+  offerNativeCrc32c,
+  useNativeCrc32c,
+} from '../../../../src/base/crc32c.js';
 import { loadNativeCrc32c } from '../../../../src/base/platform/process/native-crc32c.js';
 
 it('the native CRC-32C gives the same results as the JavaScript implementation', () => {
@@ -14,4 +19,18 @@ it('the native CRC-32C gives the same results as the JavaScript implementation',
   useNativeCrc32c(native);
   onTestFinished(() => useNativeCrc32c(undefined));
   expect(sums()).toEqual(expected);
+});
+
+it('an offered implementation is loaded once, and only for megabytes of long inputs', () => {
+  const page = Buffer.alloc(4096, 'page');
+  const expected = crc32c(page);
+  let loads = 0;
+  offerNativeCrc32c(() => {
+    loads++;
+    return loadNativeCrc32c();
+  });
+  onTestFinished(() => useNativeCrc32c(undefined));
+  const sums = (count: number) => new Set(Array.from({ length: count }, () => crc32c(page)));
+  expect([sums(100), loads]).toEqual([new Set([expected]), 0]);
+  expect([sums(2000), loads]).toEqual([new Set([expected]), 1]);
 });
