@@ -46,6 +46,7 @@ const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
 const WORKERS = [
   'src/server/audit/audit-worker.ts',
   'src/server/backup/backup-worker.ts',
+  'src/server/services/sha256-worker.ts',
   'src/server/threads/connection-worker.ts',
   { in: 'src/tools/offline/database/hash-worker.ts', out: 'tools/hash-worker' },
 ];

@@ -107,6 +107,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     tokens: options.tokens,
     following: options.following,
     passwordHasher,
+    hashProgram: platform.workerProgram('server/services/sha256-worker.js'),
     trustsCertificates,
     watcherQuota: limits?.watcherQuota,
     suspendsOnDefragment: config.features.StopGRPCServiceOnDefrag,

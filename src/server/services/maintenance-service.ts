@@ -22,6 +22,7 @@ import { sendSnapshot } from './snapshot-stream.js';
  * The service etcdserverpb.Maintenance.
  * @param serving reports NOT_SERVING during a defragmentation; if undefined, the serving status
  *   stays unchanged
+ * @param hashProgram the program of the thread that hashes large snapshots
  */
 export function maintenanceService(
   member: LocalMember,
@@ -29,6 +30,7 @@ export function maintenanceService(
   logger: Logger,
   serving: ServingStatus | undefined,
   following?: Following,
+  hashProgram?: URL,
 ): RpcMethod[] {
   const { maintenance: definitions } = SERVICES;
   return [
@@ -75,7 +77,7 @@ export function maintenanceService(
     }),
     serverStreamMethod(definitions.snapshot, async (_request, stream) => {
       await callers.admin(stream.context);
-      await sendSnapshot(member, stream, logger);
+      await sendSnapshot(member, stream, logger, hashProgram);
     }),
     unaryMethod(definitions.downgrade, async (request, context) => {
       await callers.admin(context);

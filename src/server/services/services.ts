@@ -55,6 +55,8 @@ export interface ServicesOptions extends ServiceSettings {
   readonly suspendsOnDefragment?: boolean | undefined;
   /** Undefined without `--follow`. */
   readonly following?: Following | undefined;
+  /** The program of the thread that hashes large snapshots; undefined: no such thread. */
+  readonly hashProgram?: URL | undefined;
   /** Wraps the methods to trace their requests; undefined if tracing is disabled. */
   readonly trace?: ((methods: readonly RpcMethod[]) => RpcMethod[]) | undefined;
 }
@@ -85,7 +87,7 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
     }),
     ...leaseService(member, callers, writes, following),
     ...clusterService({ member, membership: options.membership, callers }),
-    ...maintenanceService(member, callers, logger, suspended, following),
+    ...maintenanceService(member, callers, logger, suspended, following, options.hashProgram),
     ...authService({ ...options, callers }),
     ...healthService(serving),
   ];

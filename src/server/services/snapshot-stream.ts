@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
@@ -12,6 +11,7 @@ import { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { fieldOf } from '../../protocol/proto/message-table.js';
 import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
 import { drained } from './methods.js';
+import { openSha256, type Sha256 } from './sha256.js';
 
 /** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
 const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
@@ -23,11 +23,13 @@ const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 /**
  * Handles Maintenance.Snapshot: sends the database as a bbolt file in blocks of 28 KiB, followed by
  * a message with its SHA-256 hash.
+ * @param hashProgram the program of a thread for that hash, see {@link openSha256}
  */
 export async function sendSnapshot(
   parts: DatabaseImageParts,
   stream: ServerStream,
   logger: Logger,
+  hashProgram?: URL,
 ): Promise<void> {
   if (stream.context.signal.aborted) return;
   const closed = new AbortController();
@@ -36,15 +38,18 @@ export async function sendSnapshot(
   const image = await openDatabaseImage(parts, () => !closed.signal.aborted);
   if (image === undefined) return;
   const started = parts.clock.monotonicMillis();
+  let hash: Sha256 | undefined;
   try {
     const facts = { 'total-bytes': image.bytes, size: humanizeBytes(image.bytes) };
     const version = { 'storage-version': storageVersion(image) };
     logger.info('sending database snapshot to client', { ...facts, ...version });
-    if (!(await sendImage(image, stream, closed.signal))) return;
+    hash = await openSha256(image.bytes, hashProgram, logger);
+    if (!(await sendImage(image, hash, stream, closed.signal))) return;
     const took = formatGoMillis(parts.clock.monotonicMillis() - started);
     logger.info('successfully sent database snapshot to client', { ...facts, took, ...version });
   } finally {
     image.close();
+    await hash?.close();
   }
 }
 
@@ -58,17 +63,17 @@ function storageVersion({ view }: DatabaseImage): string {
  */
 async function sendImage(
   image: DatabaseImage,
+  hash: Sha256,
   stream: ServerStream,
   signal: AbortSignal,
 ): Promise<boolean> {
   const version = storageVersion(image);
-  const hash = createHash('sha256');
   let remainingBytes = image.bytes;
   const waiting: [head: Buffer, blob: Buffer][] = [];
   for await (const blob of image.blocks()) {
+    await hash.update(blob);
     if (signal.aborted) return false;
     remainingBytes -= blob.length;
-    hash.update(blob);
     waiting.push([beforeBlob(remainingBytes, version, blob.length), blob]);
     if (waiting.length < BLOCKS_PER_WRITE && remainingBytes > 0) continue;
     let isFull = false;
@@ -76,8 +81,10 @@ async function sendImage(
     if (isFull) await drained(stream, signal);
     if (signal.aborted) return false;
   }
+  const digest = await hash.digest();
+  if (signal.aborted) return false;
   // The last data message has 0 remaining bytes, too. Clients must read until the stream ends.
-  const last = { header: undefined, remainingBytes: 0, blob: hash.digest(), version };
+  const last = { header: undefined, remainingBytes: 0, blob: digest, version };
   stream.send(SnapshotResponse.encode(last).finish());
   stream.end();
   return true;

@@ -1,0 +1,135 @@
+import { createHash } from 'node:crypto';
+import { availableParallelism } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import { errorMessage } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import { addressSpaceLimit } from '../../base/platform/process/address-space.js';
+
+/** For less data, starting a thread takes longer than computing the hash. */
+export const THREAD_FROM_BYTES = 64 * 1024 * 1024;
+/** The data reaches the thread through a ring of this many slots in shared memory. */
+const SLOTS = 4;
+const SLOT_BYTES = 512 * 1024;
+
+/** Asks the thread to hash a part of the shared memory. It answers each question, in order. */
+export interface Sha256Question {
+  readonly offset: number;
+  readonly length: number;
+  /** Whether the answer is the digest. */
+  readonly isLast: boolean;
+}
+
+/** The SHA-256 of a stream of bytes. Each call must be awaited before the next one. */
+export interface Sha256 {
+  update(bytes: Uint8Array): Promise<void> | void;
+  digest(): Promise<Buffer> | Buffer;
+  close(): Promise<void> | void;
+}
+
+/** A process has one such thread at a time, because each takes about 10 MB. */
+let hasThread = false;
+
+/**
+ * Hashes large data on another thread if that is possible, and otherwise on this one. The caller
+ * must close the result.
+ * @param program the compiled `sha256-worker.ts`; undefined if there is none
+ */
+export async function openSha256(
+  totalBytes: number,
+  program: URL | undefined,
+  logger: Logger,
+): Promise<Sha256> {
+  if (program !== undefined && totalBytes >= THREAD_FROM_BYTES && hasRoomForThread()) {
+    try {
+      return await Sha256Thread.start(program);
+    } catch (error) {
+      logger.warn('failed to start a thread for a hash; using the main thread', {
+        error: errorMessage(error),
+      });
+    }
+  }
+  const hash = createHash('sha256');
+  return { update: (bytes) => void hash.update(bytes), digest: () => hash.digest(), close() {} };
+}
+
+function hasRoomForThread(): boolean {
+  // V8 ends the process if it cannot reserve the address space for a thread.
+  return !hasThread && availableParallelism() > 1 && addressSpaceLimit() === undefined;
+}
+
+export class Sha256Thread implements Sha256 {
+  readonly #memory = new Uint8Array(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
+  readonly #worker: Worker;
+  /** The offset of the slot that is being filled, and the bytes in it. */
+  #offset = 0;
+  #length = 0;
+  /** The thread's first message says that it has started. */
+  #unanswered = 1;
+  #digest: Uint8Array = new Uint8Array();
+  #failure: Error | undefined;
+  #wake = (): void => {};
+
+  private constructor(program: URL) {
+    this.#worker = new Worker(program, { workerData: this.#memory.buffer, name: 'sha256' });
+    hasThread = true;
+    this.#worker.on('message', (digest: Uint8Array | undefined) => {
+      this.#unanswered--;
+      if (digest !== undefined) this.#digest = digest;
+      this.#wake();
+    });
+    this.#worker.on('error', (error) => {
+      this.#failure ??= error;
+    });
+    this.#worker.once('exit', () => {
+      hasThread = false;
+      this.#failure ??= new Error('the thread for the hash has ended');
+      this.#wake();
+    });
+  }
+
+  static async start(program: URL): Promise<Sha256Thread> {
+    const thread = new Sha256Thread(program);
+    await thread.#answered(0);
+    return thread;
+  }
+
+  async update(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      const part = bytes.subarray(at, at + SLOT_BYTES - this.#length);
+      this.#memory.set(part, this.#offset + this.#length);
+      this.#length += part.length;
+      at += part.length;
+      if (this.#length < SLOT_BYTES) continue;
+      this.#ask(false);
+      await this.#answered(SLOTS - 1);
+    }
+  }
+
+  async digest(): Promise<Buffer> {
+    this.#ask(true);
+    await this.#answered(0);
+    return Buffer.from(this.#digest);
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #ask(isLast: boolean): void {
+    const question: Sha256Question = { offset: this.#offset, length: this.#length, isLast };
+    this.#worker.postMessage(question);
+    this.#unanswered++;
+    this.#offset = (this.#offset + SLOT_BYTES) % this.#memory.length;
+    this.#length = 0;
+  }
+
+  /** Waits until at most `left` questions have no answer. */
+  async #answered(left: number): Promise<void> {
+    while (this.#unanswered > left) {
+      if (this.#failure !== undefined) throw this.#failure;
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+  }
+}

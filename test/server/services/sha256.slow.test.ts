@@ -1,0 +1,69 @@
+import { createHash } from 'node:crypto';
+import { availableParallelism } from 'node:os';
+import { pathToFileURL } from 'node:url';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { silentLogger } from '../../../src/base/logger.js';
+import {
+  openSha256,
+  Sha256Thread,
+  THREAD_FROM_BYTES,
+} from '../../../src/server/services/sha256.js';
+import { binaryPath } from '../../support/binary.js';
+
+const program = new URL(
+  '../dist/server/services/sha256-worker.js',
+  pathToFileURL(binaryPath('etcd')),
+);
+const script = (text: string) => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
+const sha256 = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest();
+const KIB = 1024;
+const DATA = Uint8Array.from({ length: 9000 * KIB }, (_, at) => (at ^ (at >> 11)) % 251);
+
+async function open(bytes: number, url = program, logger = silentLogger) {
+  const hash = await openSha256(bytes, url, logger);
+  onTestFinished(() => hash.close());
+  return hash;
+}
+
+describe('the hash of a snapshot', () => {
+  it.each([
+    ['nothing', 0, 1],
+    ['blocks that do not divide a slot', DATA.length, 28 * KIB],
+    ['data that ends with a slot', 4096 * KIB, 64 * KIB],
+    ['one part that is larger than the ring', DATA.length, DATA.length],
+  ])('is right on a thread for %s', async (_name, length, step) => {
+    const hash = await Sha256Thread.start(program);
+    onTestFinished(() => hash.close());
+    const data = DATA.subarray(0, length);
+    for (let at = 0; at < length; at += step) await hash.update(data.subarray(at, at + step));
+    expect(await hash.digest()).toEqual(sha256(data));
+  });
+
+  it('gets a thread only for large data, and only one at a time', async () => {
+    const hasCores = availableParallelism() > 1;
+    expect(await open(THREAD_FROM_BYTES - 1)).not.toBeInstanceOf(Sha256Thread);
+    const first = await open(THREAD_FROM_BYTES);
+    expect(first instanceof Sha256Thread).toBe(hasCores);
+    expect(await open(THREAD_FROM_BYTES)).not.toBeInstanceOf(Sha256Thread);
+    await first.close();
+    expect((await open(THREAD_FROM_BYTES)) instanceof Sha256Thread).toBe(hasCores);
+  });
+
+  it('is computed on the main thread, with a warning, if the thread cannot start', async () => {
+    const warnings: unknown[] = [];
+    const logger = Object.create(silentLogger);
+    logger.warn = (_message: string, fields: unknown) => warnings.push(fields);
+    const hash = await open(THREAD_FROM_BYTES, script('throw new Error("broken")'), logger);
+    await hash.update(DATA);
+    expect(await hash.digest()).toEqual(sha256(DATA));
+    expect(warnings).toEqual(availableParallelism() > 1 ? [{ error: 'broken' }] : []);
+  });
+
+  it('fails instead of waiting if the thread ends early', async () => {
+    const hash = await Sha256Thread.start(
+      script('import { parentPort } from "node:worker_threads"; parentPort.postMessage(undefined)'),
+    );
+    await expect(hash.update(DATA)).rejects.toThrow('the thread for the hash has ended');
+    await expect(hash.digest()).rejects.toThrow('the thread for the hash has ended');
+  });
+});
