@@ -40,7 +40,7 @@ it.skipIf(!hasKubernetes)(
         else refusals.push(body);
       }
     });
-    await until('events are refused', () => refusals.length > 0);
+    await until('events are stored and refused', () => stored > 0 && refusals.length > 0);
     const renewals: number[] = [];
     for (let at = 1; at <= 30; at++) {
       const patch = { spec: { leaseTransitions: at } };
@@ -51,11 +51,18 @@ it.skipIf(!hasKubernetes)(
 
     expect(new Set(renewals)).toEqual(new Set([200]));
     expect(refusals.filter((body) => !body.includes('too many requests'))).toEqual([]);
-    expect(stored).toBeGreaterThan(0);
     expect(stored).toBeLessThanOrEqual(2 + (RATE * (performance.now() - began)) / 1000);
-    // Only the events came near the rule, so no renewal has waited for it.
-    const { rules } = await readClientList(connect(), () => ({}));
-    expect(rules).toMatchObject([{ matched: stored + refusals.length, refused: refusals.length }]);
+    // The rule has admitted only events, so no renewal has waited for it. They are counted in the
+    // store, because the apiserver may write events of its own at any time.
+    const client = connect();
+    await until('the rule has admitted as many writes as the events have', async () => {
+      const events = await client.list('/registry/events/');
+      const writes = events.reduce((sum, { version }) => sum + Number(version), 0);
+      const { rules } = await readClientList(client, () => ({}));
+      expect(rules[0]?.refused).toBeGreaterThanOrEqual(refusals.length);
+      expect(rules.map(({ matched, refused }) => matched - refused)).toEqual([writes]);
+      return true;
+    });
   },
   2 * CONTROL_PLANE_START_MILLIS,
 );
