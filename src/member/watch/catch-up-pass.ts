@@ -1,11 +1,6 @@
 import type { EventPage, EventSource, MvccHistory, Revision } from '../../storage/mvcc/types.js';
 import { CatchUpAudience } from './catch-up-audience.js';
-import {
-  LARGE_REVISION,
-  LARGE_REVISION_EVENTS,
-  type Steps,
-  type TurnBudget,
-} from './turn-budget.js';
+import { type Steps, type TurnBudget, URGENT } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
 
 /** Maximum number of watchers that one pass serves. */
@@ -16,6 +11,8 @@ const PASS_WATCHERS = 8192;
  */
 const PASS_EVENTS = 4096;
 const PASS_READ_BYTES = 16 * 1024 * 1024;
+/** A pass becomes urgent when it meets a revision with more events than this. */
+const LARGE_REVISION_EVENTS = 1000;
 /** Limits for a single read from the store. */
 export const PAGE = { events: 256, bytes: 1024 * 1024 };
 /**
@@ -76,7 +73,7 @@ export function* scanPass(options: PassOptions): Steps<PassResult | undefined> {
     const units = firstPage === undefined ? unitsOf(page) : 0;
     firstPage = undefined;
     position = page.next;
-    if (position.sub > LARGE_REVISION_EVENTS) budget.priority = LARGE_REVISION;
+    if (position.sub > LARGE_REVISION_EVENTS) budget.priority = URGENT;
     if (budget.spend(units)) yield;
     if (position.main > joinedUpTo && joined < PASS_WATCHERS) {
       joinedUpTo = position.main;

@@ -1,13 +1,7 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { MvccChange } from '../../storage/mvcc/types.js';
 import { type DeliveryContext, deliverChange } from './change-delivery.js';
-import {
-  LARGE_REVISION,
-  LARGE_REVISION_EVENTS,
-  type Steps,
-  TurnBudget,
-  URGENT,
-} from './turn-budget.js';
+import { type Steps, TurnBudget, URGENT } from './turn-budget.js';
 import type { Watcher } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
 
@@ -46,6 +40,8 @@ export class SyncedWatchers {
   constructor(options: SyncedWatchersOptions) {
     const { history, clock, wantsPreviousValues, send } = options;
     const budget = new TurnBudget(clock, TURN_UNITS);
+    // All watchers wait for a large change.
+    budget.priority = URGENT;
     this.#options = options;
     this.#delivery = { history, watchers: this.#watchers, wantsPreviousValues, budget, send };
   }
@@ -101,10 +97,7 @@ export class SyncedWatchers {
   /** Delivers changes until none is left or the turn is over. */
   #deliver(): void {
     while (this.#current !== undefined) {
-      const { change } = this.#current;
-      const isLarge = change.events.length > LARGE_REVISION_EVENTS;
-      this.#delivery.budget.priority = isLarge ? LARGE_REVISION : URGENT;
-      this.#steps ??= deliverChange(this.#delivery, change);
+      this.#steps ??= deliverChange(this.#delivery, this.#current.change);
       if (this.#steps.next().done !== true) {
         this.#isScheduled = true;
         this.#options.clock.defer(() => {

@@ -11,27 +11,11 @@ export interface Priority {
   /** Its share of the time that the other work took. Without it, the work would starve. */
   readonly share: number;
   readonly longestMillis: number;
-  /**
-   * Whether it gets its share after every wait, and keeps what it could not use for its next turn.
-   * Otherwise a single long wait, as for a garbage collection, is not followed by a long turn.
-   */
-  readonly isOwed: boolean;
 }
 
-export const USUAL: Priority = { share: 1 / 2, longestMillis: 30, isOwed: false };
-/** For a change that all current watchers wait for. */
-export const URGENT: Priority = { share: 4, longestMillis: 150, isOwed: false };
+export const USUAL: Priority = { share: 1 / 2, longestMillis: 30 };
 /** For one large revision, of which its watchers get nothing until all of it is done. */
-export const LARGE_REVISION: Priority = { share: 4, longestMillis: 250, isOwed: true };
-/** A revision is large if it has more events than this. */
-export const LARGE_REVISION_EVENTS = 1000;
-
-/**
- * The longest turn shrinks by this part of the time that other budgets took since the last one, but
- * not below {@link LEAST_PART} of it. Together they then take less than twice the longest turn.
- */
-const YIELDED_PART = 1 / 2;
-const LEAST_PART = 1 / 5;
+export const URGENT: Priority = { share: 4, longestMillis: 150 };
 
 /** The units of a longer turn, as a multiple of the usual ones. */
 const LONGEST_TURN_FACTOR = 256;
@@ -62,10 +46,6 @@ export class TurnBudget {
   #pausedMillis: number | undefined;
   /** The time of other work before the last turn. */
   #waitedMillis = 0;
-  /** The time of all budgets when this one ran out. */
-  #usedAtPause = 0;
-  /** The part of its share that the work has not got yet. */
-  #owedMillis = 0;
 
   constructor(clock: Pick<Clock, 'defer' | 'monotonicMillis'>, units: number) {
     this.#used = USED.get(clock) ?? { millis: 0 };
@@ -92,7 +72,6 @@ export class TurnBudget {
       this.#used.millis += now - this.#startMillis;
       this.#startMillis = now;
       this.#pausedMillis = now - this.#used.millis;
-      this.#usedAtPause = this.#used.millis;
     }
     this.#nextLook = Math.max(0, this.#left - UNITS_PER_LOOK);
   }
@@ -102,24 +81,14 @@ export class TurnBudget {
     // Small amounts add up over several turns, so that a single event schedules nothing.
     this.#clock.defer(() => this.renew());
     this.#startMillis = now;
-    const millis = this.#share(now - this.#used.millis);
+    const other = now - this.#used.millis;
+    const waited = other - (this.#pausedMillis ?? other);
+    // A single long wait, as for a garbage collection, must not be followed by a long turn.
+    const millis = this.priority.share * Math.min(waited, 2 * this.#waitedMillis);
+    this.#waitedMillis = waited;
     if (millis <= TURN_MILLIS) return TURN_MILLIS;
     this.#left += (LONGEST_TURN_FACTOR - 1) * this.#units;
-    return millis;
-  }
-
-  /** @param other the time so far, without that of all budgets */
-  #share(other: number): number {
-    const { share, longestMillis, isOwed } = this.priority;
-    const paused = this.#pausedMillis;
-    const waited = other - (paused ?? other);
-    const owed = paused === undefined ? 0 : this.#owedMillis;
-    const due = isOwed ? share * waited + owed : share * Math.min(waited, 2 * this.#waitedMillis);
-    const yielded = YIELDED_PART * (this.#used.millis - this.#usedAtPause);
-    const millis = Math.min(due, Math.max(longestMillis - yielded, LEAST_PART * longestMillis));
-    this.#waitedMillis = waited;
-    this.#owedMillis = isOwed ? Math.min(due - millis, longestMillis) : 0;
-    return millis;
+    return Math.min(millis, this.priority.longestMillis);
   }
 
   /** Called when a new turn begins. */

@@ -1,10 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  LARGE_REVISION,
-  TurnBudget,
-  URGENT,
-  USUAL,
-} from '../../../src/member/watch/turn-budget.js';
+import { TurnBudget, URGENT, USUAL } from '../../../src/member/watch/turn-budget.js';
 
 /**
  * Returns how many units of work the first budget does in each turn. `otherMillis` has the time of
@@ -57,16 +52,4 @@ it('does not follow a single long wait with a long turn', () => {
 it('does not count the time of other budgets as a wait', () => {
   const turns = unitsInTurns(SLOW, new Array(10).fill(0), [USUAL, USUAL]);
   expect(Math.max(...turns)).toBe(256);
-});
-
-it('gives a large revision its share of a single wait, in turns of limited length', () => {
-  const turns = unitsInTurns(SLOW, [100, 0, 0, 0], [LARGE_REVISION]);
-  expect(turns.map((units) => SLOW * units)).toEqual([4, 252, 168, 10]);
-});
-
-it('keeps the turns of several large revisions together below twice that length', () => {
-  const turns = unitsInTurns(SLOW, new Array(12).fill(200), new Array(4).fill(LARGE_REVISION));
-  const each = SLOW * (turns.at(-1) ?? 0);
-  expect(each).toBeGreaterThan(80);
-  expect(4 * each).toBeLessThan(2 * LARGE_REVISION.longestMillis);
 });
