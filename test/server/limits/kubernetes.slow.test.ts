@@ -52,9 +52,10 @@ it.skipIf(!hasKubernetes)(
     expect(new Set(renewals)).toEqual(new Set([200]));
     expect(refusals.filter((body) => !body.includes('too many requests'))).toEqual([]);
     expect(stored).toBeLessThanOrEqual(2 + (RATE * (performance.now() - began)) / 1000);
+    const client = connect();
+    expect(await client.list('/registry/events/default/noise-')).toHaveLength(stored);
     // The rule has admitted only events, so no renewal has waited for it. They are counted in the
     // store, because the apiserver may write events of its own at any time.
-    const client = connect();
     await until('the rule has admitted as many writes as the events have', async () => {
       const events = await client.list('/registry/events/');
       const writes = events.reduce((sum, { version }) => sum + Number(version), 0);
