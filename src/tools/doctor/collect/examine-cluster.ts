@@ -66,7 +66,9 @@ export async function examineCluster(
       servers.some(({ failure }) => ['tls', 'http2', 'call'].includes(failure?.layer ?? ''));
     if (!isUnclear) return { examined, servers, members, hashes: undefined };
     const own = named.map((server) => server.facts(undefined, undefined));
-    return { examined: named, servers: own, members: [], hashes: undefined };
+    // A member in repair is no source for the others, which the advice for them depends on.
+    const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
+    return { examined: named, servers: [...own, ...repairing], members: [], hashes: undefined };
   }
   const answering = distinct(examined.filter(({ status }) => status !== undefined));
 

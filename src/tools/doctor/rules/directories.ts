@@ -2,7 +2,14 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import { answering, commandLine, nameOf, rejoinSteps } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { isReplaced } from '../member-state.js';
-import type { Rule, Step, Verdict } from '../verdict.js';
+import type { Rule, Verdict } from '../verdict.js';
+import {
+  ALL_DAMAGED,
+  LAST_RESORT,
+  restoreClusterStep,
+  restoreCommand,
+  sourcesIn,
+} from './backup-steps.js';
 
 /** Size of a log segment file. etcd preallocates each segment. */
 const SEGMENT_BYTES = 64_000_000;
@@ -45,7 +52,7 @@ export const damagedDirectories: Rule = (facts) =>
     const found: Verdict[] = [];
     if (isReplaced(facts, directory)) return found;
     if (damage.length > 0) {
-      found.push({ id: 'data-damaged', evidence: damage, ...recovery(facts, directory) });
+      found.push({ id: 'data-damaged', ...recovery(facts, directory) });
     }
     if (freeBytes < SEGMENT_BYTES) {
       found.push({
@@ -67,37 +74,33 @@ export const damagedDirectories: Rule = (facts) =>
 
 /**
  * Says how to recover from a damaged directory. The data is copied from the other members or,
- * if there are no other members, restored from a backup.
+ * if none of them is intact, restored from a backup.
  */
-function recovery(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'title' | 'next'> {
-  const { memberId, self, members, path } = directory;
+function recovery(facts: Facts, directory: DirectoryFacts): Omit<Verdict, 'id'> {
+  const { memberId, clusterId, self, members, path, damage } = directory;
   const own = facts.members.find(({ id }) => id === memberId) ?? self;
   const others = (facts.members.length > 0 ? facts.members : members).length - 1;
-  const title = `No member can start with ${path}`;
-  if (own === undefined || others <= 0) return { title, next: restoreSteps(path) };
+  const verdict = { title: `No member can start with ${path}`, evidence: damage };
+  const verify = {
+    text: 'See which keys can still be read',
+    command: commandLine(['etcdkit', 'db', 'verify', path]),
+  };
+  if (own === undefined || others <= 0) {
+    const text = 'Restore a backup into a new directory, and start the member with that';
+    const command = restoreCommand(`${path}.new`, undefined, []);
+    return { ...verdict, next: [verify, { text, command }] };
+  }
   const rejoin = rejoinSteps(facts, own, directory);
-  if (!directory.isRepairable || isRemoved(facts, directory)) return { title, next: rejoin };
+  if (isRemoved(facts, directory)) return { ...verdict, next: rejoin };
+  const sources = sourcesIn(facts, clusterId);
+  if (sources.state === 'none') {
+    const restore = restoreClusterStep(`${path}.new`, own, sources.members);
+    return { ...verdict, evidence: [...damage, ALL_DAMAGED], next: [verify, restore] };
+  }
+  const next = sources.state === 'intact' ? rejoin : [...rejoin, LAST_RESORT];
+  if (!directory.isRepairable) return { ...verdict, next };
   const text = `Start ${nameOf(own)} again: it repairs its database from another member. Take the next steps only if it exits instead`;
-  return { title: `The database in ${path} is damaged`, next: [{ text }, ...rejoin] };
-}
-
-function restoreSteps(path: string): readonly Step[] {
-  return [
-    {
-      text: 'See which keys can still be read',
-      command: commandLine(['etcdkit', 'db', 'verify', path]),
-    },
-    {
-      text: 'Restore a backup into a new directory, and start the member with that',
-      command: commandLine([
-        'etcdkit',
-        'snapshot',
-        'restore',
-        'BACKUP.db',
-        `--data-dir=${path}.new`,
-      ]),
-    },
-  ];
+  return { ...verdict, title: `The database in ${path} is damaged`, next: [{ text }, ...next] };
 }
 
 /** Reports a stopped member whose directory records that the database was full. */
