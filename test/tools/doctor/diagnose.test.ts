@@ -152,6 +152,9 @@ describe('data directories without a cluster', () => {
     );
     const alone = { damage, members: [member(3)] };
     expect(commands(offline(alone))).toContain(
+      'etcdkit snapshot restore BACKUP.db --data-dir=m3.etcd.new --name=m3 --initial-cluster=m3=http://10.0.0.3:2380 --initial-advertise-peer-urls=http://10.0.0.3:2380',
+    );
+    expect(commands(offline({ damage, self: undefined, members: [] }))).toContain(
       'etcdkit snapshot restore BACKUP.db --data-dir=m3.etcd.new',
     );
   });

@@ -87,7 +87,7 @@ function recovery(facts: Facts, directory: DirectoryFacts): Omit<Verdict, 'id'> 
   };
   if (own === undefined || others <= 0) {
     const text = 'Restore a backup into a new directory, and start the member with that';
-    const command = restoreCommand(`${path}.new`, undefined, []);
+    const command = restoreCommand(`${path}.new`, own, own === undefined ? [] : [own]);
     return { ...verdict, next: [verify, { text, command }] };
   }
   const rejoin = rejoinSteps(facts, own, directory);
