@@ -107,8 +107,16 @@ export interface ServerFacts {
   readonly clientGroups?: readonly ClientGroup[] | undefined;
   /** The rules that refused requests while the server was observed, and how many. */
   readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
-  /** The server's limits file, and why it is invalid; `error` is empty if it is valid. */
-  readonly limits?: { readonly file: string; readonly error: string } | undefined;
+  readonly limits?: LimitsFacts | undefined;
+}
+
+/** A server's limits file. */
+export interface LimitsFacts {
+  readonly file: string;
+  /** Why the file is invalid; empty if it is valid. */
+  readonly error: string;
+  /** The rules in force, including those that only count. */
+  readonly ruleNames?: readonly string[];
 }
 
 /** A URL at which members reach each other over TLS. */

@@ -56,3 +56,15 @@ it('names a rule that is refusing requests', () => {
   expect(verdicts.map(({ id }) => id)).toEqual(['limit-refusals']);
   expect(verdicts[0]?.evidence[0]).toContain('the rule events has just refused 7');
 });
+
+it.each([
+  [['other'], 'add this under "rules:" in limits.yaml'],
+  [['other', 'limit-app-x.io'], 'replace the rule limit-app-x.io in limits.yaml with this'],
+])('does not propose a second rule of the same name beside %j', (ruleNames, advice) => {
+  const facts = factsOf({ user: 'app@x.io', ...BUSY, busyMicros: 1_500_000 });
+  const limits = { file: 'limits.yaml', error: '', ruleNames };
+  const servers = facts.servers.map((each) => ({ ...each, limits }));
+  const [verdict] = diagnose({ ...facts, servers });
+  expect(verdict?.next[0]?.text).toContain(advice);
+  expect(verdict?.next[0]?.rule).toContain('name: limit-app-x.io,');
+});

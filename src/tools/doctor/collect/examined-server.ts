@@ -177,7 +177,8 @@ export class ExaminedServer {
         const refused = total - (first.rules.find((rule) => rule.name === name)?.refused ?? 0);
         return onlyCounts || refused <= 0 ? [] : [{ name, refused }];
       }),
-      limits: file === '' ? undefined : { file, error },
+      limits:
+        file === '' ? undefined : { file, error, ruleNames: last.rules.map(({ name }) => name) },
     };
   }
 

@@ -27,7 +27,7 @@ export function clientName({ by, name, address, connections }: ClientGroup): str
   return connections === 1 ? who : `${who} (the busiest of its ${connections} connections)`;
 }
 
-/** Returns the step that adds a rule for a client to the limits file. */
+/** Returns the step that puts a rule for a client into the limits file. */
 export function limitStep(
   server: ServerFacts,
   client: ClientGroup,
@@ -40,15 +40,21 @@ export function limitStep(
   });
   const name = `limit-${client.name.replace(/[^\w.-]/g, '-').slice(0, 50)}`;
   const fields = [`name: ${name}`, `${client.by}: ${JSON.stringify(client.name)}`, ...limits];
-  const place =
-    server.limits === undefined
-      ? 'start the member with --limits-file, and put this under "rules:" in that file'
-      : `add this under "rules:" in ${server.limits.file}, in place of a "[]"`;
   const others = client.by === 'address' ? ', and all others on its host' : '';
   return {
-    text: `To limit ${clientName(client)}${others}, ${place}`,
+    text: `To limit ${clientName(client)}${others}, ${placeOf(server, name)}`,
     rule: `- {${fields.join(', ')}}`,
   };
+}
+
+/** Says where a rule goes. A second rule of the same name would make the file invalid. */
+function placeOf({ limits }: ServerFacts, name: string): string {
+  if (limits === undefined) {
+    return 'start the member with --limits-file, and put this under "rules:" in that file';
+  }
+  return limits.ruleNames?.includes(name) === true
+    ? `replace the rule ${name} in ${limits.file} with this, but keep its other limits and any lower value`
+    : `add this under "rules:" in ${limits.file}, in place of a "[]"`;
 }
 
 /** Like {@link limitStep}, for the client with the highest value of a figure, if it is known. */
