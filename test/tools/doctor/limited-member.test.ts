@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import Doctor from '../../../src/commands/doctor.js';
-import { limitedMember } from '../../server/limits/support.js';
+import { limitedMember, ONCE } from '../../server/limits/support.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 
@@ -14,4 +14,23 @@ it('learns the names of the rules in force', async () => {
   await runCommand(Doctor, [etcd.endpoint, `--bundle=${bundle}`]);
   const { facts } = JSON.parse(readFileSync(bundle, 'utf8'));
   expect(facts.servers[0].limits.ruleNames).toEqual(['a', 'b']);
+});
+
+it('does not report the refusal of its own requests', async () => {
+  const { etcd, connect } = await limitedMember(`{name: all, ${ONCE}}`);
+  await connect().put('takes', 'the only request');
+  const { stdout } = await runCommand(Doctor, [etcd.endpoint, '-w=json']);
+  expect(JSON.parse(stdout)).toMatchObject({
+    verdicts: [],
+    omissions: [expect.stringMatching(/^list of members: .*too many requests/)],
+  });
+});
+
+it('reports the refusals of other clients', async () => {
+  const { etcd, connect } = await limitedMember(`{name: all, ${ONCE}}`);
+  const client = connect();
+  const timer = setInterval(() => client.put('key', 'value').catch(() => {}), 50);
+  onTestFinished(() => clearInterval(timer));
+  const { stdout } = await runCommand(Doctor, [etcd.endpoint]);
+  expect(stdout).toContain('the rule all has just refused');
 });

@@ -78,7 +78,7 @@ export async function examineCluster(
   const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
   const voters = answering.filter(({ status }) => !learners.includes(status?.memberId ?? ''));
   const [hashes, peers] = await Promise.all([
-    compare(voters, access, omissions),
+    compare(voters, access, omissions).finally(() => observeRefusals(answering)),
     peerCertificates(members, access),
     window,
   ]);
@@ -113,6 +113,12 @@ export async function examineCluster(
     peers,
     hashes,
   };
+}
+
+/** Gives the rules of limits files a window without any request of the doctor that they limit. */
+async function observeRefusals(answering: readonly ExaminedServer[]): Promise<void> {
+  const hasRules = await Promise.all(answering.map((server) => server.restartRefusals()));
+  if (hasRules.includes(true)) await sleep(WINDOW_MILLIS);
 }
 
 /** Samples the metrics again, at most twice, if the samples so far are inconclusive. */

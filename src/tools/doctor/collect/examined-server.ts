@@ -69,6 +69,8 @@ export class ExaminedServer {
   /** Why the clients could not be listed. A server that has no such list is no error. */
   clientListError: unknown;
   #hasClientList = true;
+  /** The counters of the rules after the doctor's own requests. */
+  #rulesBefore: ClientList['rules'] | undefined;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
     this.endpoint = endpoint;
@@ -156,6 +158,18 @@ export class ExaminedServer {
     await Promise.all([this.#readMetrics(), this.#listClients()]);
   }
 
+  /**
+   * Counts the refusals of rules only from now on, because the member's counters include the
+   * doctor's own requests. Returns false if the member has no rule that refuses requests.
+   */
+  async restartRefusals(): Promise<boolean> {
+    const rules = this.#clientLists.at(-1)?.rules ?? [];
+    if (rules.every(({ onlyCounts }) => onlyCounts)) return false;
+    await this.#listClients();
+    this.#rulesBefore = this.#clientLists.at(-1)?.rules;
+    return true;
+  }
+
   async #listClients(): Promise<void> {
     if (this.client === undefined || !this.#hasClientList) return;
     try {
@@ -171,10 +185,11 @@ export class ExaminedServer {
     const last = this.#clientLists.at(-1);
     if (first === undefined || last === undefined) return {};
     const { limitsFile: file, limitsError: error } = last;
+    const before = this.#rulesBefore ?? first.rules;
     return {
       clientGroups: clientGroups(first, last),
       refusingRules: last.rules.flatMap(({ name, onlyCounts, refused: total }) => {
-        const refused = total - (first.rules.find((rule) => rule.name === name)?.refused ?? 0);
+        const refused = total - (before.find((rule) => rule.name === name)?.refused ?? 0);
         return onlyCounts || refused <= 0 ? [] : [{ name, refused }];
       }),
       limits:
