@@ -82,7 +82,8 @@ export class JsonGateway {
     const response = await this.#options.transport.call(method, request, client);
     const isLarge = response instanceof LargeMessage;
     try {
-      const steps = jsonSteps(isLarge ? response.pieces : [asBuffer(response)], table);
+      const pieces = isLarge ? response.pieces : [asBuffer(response)];
+      const steps = this.#charged(jsonSteps(pieces, table), client.account);
       const first = steps.next().value ?? '';
       const second = steps.next();
       if (second.done === true) {
@@ -91,7 +92,7 @@ export class JsonGateway {
       }
       reply.begin(200, RESPONSE_HEADERS);
       await reply.write(first + second.value);
-      await this.#write(steps, reply, client.account);
+      await this.#write(steps, reply);
       reply.end();
     } finally {
       if (isLarge) response.release();
@@ -117,11 +118,8 @@ export class JsonGateway {
     try {
       for await (const message of stream) {
         begin(200, RESPONSE_HEADERS);
-        await this.#write(
-          resultSteps(jsonSteps([asBuffer(message)], table)),
-          reply,
-          client.account,
-        );
+        const steps = this.#charged(jsonSteps([asBuffer(message)], table), client.account);
+        await this.#write(resultSteps(steps), reply);
       }
       // As in etcd, a response without a message has no `Content-Type`.
       begin(200, {});
@@ -134,19 +132,25 @@ export class JsonGateway {
     reply.end();
   }
 
+  /** Adds the time that the steps take to the client's account. */
+  *#charged(steps: Iterable<string>, account: ClientAccount): Generator<string, undefined> {
+    const { clock } = this.#options;
+    let started = clock.monotonicMillis();
+    for (const text of steps) {
+      account.busyMillis += clock.monotonicMillis() - started;
+      yield text;
+      started = clock.monotonicMillis();
+    }
+  }
+
   /**
    * Writes text as fast as the client reads it, and yields to the event loop at regular intervals.
    */
-  async #write(
-    steps: Iterable<string>,
-    reply: GatewayReply,
-    account: ClientAccount,
-  ): Promise<void> {
+  async #write(steps: Iterable<string>, reply: GatewayReply): Promise<void> {
     const { clock } = this.#options;
     let end = clock.monotonicMillis() + TURN_MILLIS;
     for (const text of steps) {
       await reply.write(text);
-      account.moved(text.length);
       if (reply.gone.aborted) return;
       if (clock.monotonicMillis() < end) continue;
       await new Promise<void>((resolve) => clock.defer(resolve));

@@ -25,7 +25,6 @@ export class RequestMessages {
   readonly #body: Readable & Partial<CountedBody>;
   readonly #table: MessageTable;
   readonly #maxBytes: number;
-  readonly #account: ClientAccount;
   readonly #memory: ConnectionMemory;
 
   /** @param maxMessageBytes maximum size of an encoded message */
@@ -36,7 +35,6 @@ export class RequestMessages {
     account: ClientAccount,
   ) {
     this.#body = body;
-    this.#account = account;
     this.#memory = new ConnectionMemory(account);
     this.#table = table;
     this.#maxBytes = maxJsonBytes(maxMessageBytes);
@@ -69,7 +67,6 @@ export class RequestMessages {
       });
     try {
       for await (const chunk of this.#chunks()) {
-        this.#account.moved(chunk.length);
         splitter.push(chunk);
         for (;;) {
           const message = convert(() => splitter.next());

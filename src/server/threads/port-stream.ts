@@ -7,6 +7,9 @@ type PortMessage = Uint8Array | 'end' | 'next';
 
 /** A connection to another thread. Each side sends one chunk at a time. */
 export class PortStream extends Duplex {
+  /** Totals, as a socket has them. */
+  bytesRead = 0;
+  bytesWritten = 0;
   readonly #port: MessagePort;
   #onTaken: (() => void) | undefined;
   /** Whether the other side is waiting for `next`. */
@@ -26,6 +29,7 @@ export class PortStream extends Duplex {
       return;
     }
     this.#onTaken = taken;
+    this.bytesWritten += chunk.length;
     // Copy the chunk, because `postMessage` would otherwise send its whole underlying buffer.
     const copy = new Uint8Array(chunk);
     this.#port.postMessage(copy, [copy.buffer]);
@@ -70,6 +74,7 @@ export class PortStream extends Duplex {
       this.push(null);
     } else {
       this.#owesNext = true;
+      this.bytesRead += message.length;
       if (this.push(asBuffer(message))) this._read();
     }
   }

@@ -65,6 +65,21 @@ it('never limits keep-alives, the status and the list of clients', async () => {
   expect((await list(client)).rules).toHaveLength(1);
 });
 
+it.each([0, 1])('counts the bytes of a JSON client once, with %i threads', async (threads) => {
+  const flags = [`--threads=${threads}`];
+  const { etcd, connect } = await limitedMember('{name: a, watchers: 1}', flags);
+  const post = async (method: string, fields: object) => {
+    const body = JSON.stringify({ key: btoa('k'), ...fields });
+    const answer = await fetch(`${etcd.url}/v3/kv/${method}`, { method: 'POST', body });
+    return body.length + (await answer.text()).length;
+  };
+  const bytes =
+    (await post('put', { value: btoa('x'.repeat(900_000)) })) + (await post('range', {}));
+  const { clients } = await list(connect());
+  const listed = clients.reduce((sum, { movedBytes }) => sum + movedBytes, 0);
+  expect(listed / bytes).toBeCloseTo(1, 1);
+});
+
 it('limits the keys of reads and deletions', async () => {
   const client = (await limitedMember('{name: pages, range-keys: 2}')).connect();
   for (const key of ['/a1', '/a2', '/b']) await client.put(key, '');
