@@ -6,6 +6,7 @@ import { DatabaseCommand } from '../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { JsonObject } from '../cli/printers/go-json.js';
+import { damagePhrase } from '../tools/offline/database/verify-file.js';
 import { type MemberVerdict, verifyMember } from '../tools/offline/members/verify-member.js';
 
 const FLAGS = {
@@ -21,7 +22,7 @@ const FLAGS = {
 
 /**
  * `verify`, which only etcdkit has: runs the check that etcd uses in its own tests (etcd:
- * server/verify/verify.go).
+ * server/verify/verify.go), and that of `db verify`.
  */
 export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
@@ -40,9 +41,12 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
       'verify requires exactly one argument: the data directory of a stopped member',
     );
     const format = this.requireFormat('simple', 'json');
-    const verdict = await this.reading('verifying', () =>
-      verifyMember(nodeFs, directory, flags['wal-dir']),
-    );
+    const verdict = await this.reading('verifying', async (onProgress) => {
+      const found = await verifyMember(nodeFs, directory, flags['wal-dir']);
+      const damage = await damagePhrase(nodeFs, directory, onProgress);
+      if (damage === undefined) return found;
+      return { ...found, problems: [...found.problems, `the database ${damage}`] };
+    });
     await this.write(format === 'json' ? json(verdict) : text(verdict));
     if (verdict.problems.length > 0) {
       throw new CommandFailure(ExitCode.Error, verdict.problems.join('\n'));

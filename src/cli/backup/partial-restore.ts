@@ -18,6 +18,7 @@ import { LeaseCopies } from '../../tools/sources/lease-copies.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { requireSound } from '../files/source-damage.js';
 import {
   otherWrites,
   reportsJson,
@@ -79,6 +80,8 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       temporary,
       scope: range,
       onProgress,
+      // Unpacking has compared the file with the hash in its manifest.
+      checksHash: snapshot.manifest === undefined,
     });
     try {
       const { header } = await client.kv.range({ ...range, countOnly: true }, callOptions());
@@ -88,6 +91,7 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       const differences = () =>
         keyDifferences(stored, { source: cluster, revision: shownRevision }, range);
       const refused = await showDifferences(differences(), options);
+      await requireSound(backup);
       if (flags['dry-run']) return;
       const leases = carriesLeases(options, header?.clusterId ?? 0n)
         ? new LeaseCopies(backup, { lease: client.lease, callOptions })
@@ -115,6 +119,8 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
         const text = `${objectCount(restoredCount(reports))} restored\n`;
         await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
       }
+      // The leases are read only while keys are written.
+      await requireSound(backup);
       requireComplete(reports);
       if (refused + failed === 0) return;
       const hint = refused === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };

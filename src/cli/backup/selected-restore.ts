@@ -2,6 +2,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { DatabaseSource } from '../../tools/sources/database-source.js';
+import { requireSound } from '../files/source-damage.js';
 import { restoreSelection } from '../kubernetes/restore-objects.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import type { SourceOptions } from './named-source.js';
@@ -30,11 +31,12 @@ export async function putBackSelection(
     name: snapshot.isChosen ? `the backup ${snapshot.manifest?.name}` : location,
     temporary: directory,
     scope,
+    checksHash: snapshot.manifest === undefined,
   });
   try {
     const revision = sourceOptions.state?.revision;
     const olderSources = olderBackups(location, sourceOptions);
-    const request = { selection, source, revision, olderSources };
+    const request = { selection, source, revision, olderSources, requireSound };
     await restoreSelection(request, { ...options, cluster, client });
   } finally {
     await source.close();

@@ -15,6 +15,7 @@ import { type NamedSource, withSourceName } from '../backup/named-source.js';
 import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
+import { damageLines } from '../files/source-damage.js';
 import { isJson, type Progress, withProgress } from '../reading.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { ClientCommand } from './client-command.js';
@@ -121,13 +122,9 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
    * @throws CommandFailure without a message if there is damage
    */
   protected async tellDamage(source: KeySource): Promise<void> {
-    await source.checked?.();
-    const { damage } = source;
-    if (damage.length === 0) return;
-    for (const { file, offset, reason } of damage) {
-      const place = offset === undefined ? '' : ` (offset ${offset})`;
-      this.terminal.error(`${this.#unpacked.get(file) ?? file} is damaged: ${reason}${place}\n`);
-    }
+    const lines = await damageLines(source, (file) => this.#unpacked.get(file) ?? file);
+    if (lines.length === 0) return;
+    for (const line of lines) this.terminal.error(`${line}\n`);
     this.terminal.error('What is shown may be incomplete or wrong, or contain deleted keys.\n');
     throw new CommandFailure(ExitCode.Error);
   }

@@ -57,7 +57,7 @@ export interface SelectedRestore {
   /** Where to look if `source` is from after the deletion, newest first. */
   readonly olderSources: AsyncIterable<KeySource> | readonly KeySource[];
   /** Throws if what was read from a source may be wrong. */
-  readonly requireSound?: (source: KeySource) => Promise<void>;
+  readonly requireSound: (source: KeySource) => Promise<void>;
 }
 
 /**
@@ -178,7 +178,7 @@ async function planFrom(
     found = await selectedPastObjects({ past, now, selection, revision });
   } catch (error) {
     if (!(error instanceof StateNotFoundError)) throw error;
-    await requireSound?.(source);
+    await requireSound(source);
     if (revision !== undefined) requireKnownKinds(keys);
     return error;
   }
@@ -190,7 +190,7 @@ async function planFrom(
   }
   const isWhole = selection.kinds.length + selection.names.length === 0;
   const plan = await planOf(found, past, now, flags, isWhole);
-  await requireSound?.(source);
+  await requireSound(source);
   if (found.hiddenCount > 0) {
     terminal.error(
       `Warning: the selected objects may own deleted objects that are encrypted (${found.hiddenCount}); --encryption-provider-config shows their owners\n`,

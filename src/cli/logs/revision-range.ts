@@ -3,6 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+import { requireSound } from '../files/source-damage.js';
 
 export interface RevisionRange {
   /** Undefined means the oldest revision that has not been compacted. */
@@ -67,10 +68,15 @@ export async function revisionsInLog(
           ? `revision ${from} does not exist yet; the current one is ${current}`
           : undefined;
     if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
-    return await entryRevisions(nodeFs, path, source, from, range.to).catch((error) => {
-      if (!(error instanceof RangeError)) throw error;
-      throw new CommandFailure(ExitCode.Error, error.message, { cause: error });
-    });
+    const found = await entryRevisions(nodeFs, path, source, from, range.to).catch(
+      async (error) => {
+        await requireSound(source);
+        if (!(error instanceof RangeError)) throw error;
+        throw new CommandFailure(ExitCode.Error, error.message, { cause: error });
+      },
+    );
+    await requireSound(source);
+    return found;
   });
 }
 

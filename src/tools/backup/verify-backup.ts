@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { hasTrailingHash } from '../offline/database/snapshot-checksum.js';
-import { verifyFile } from '../offline/database/verify-file.js';
+import { damagePhrase } from '../offline/database/verify-file.js';
 import { readManifest, writeManifest } from './catalog.js';
 import { BackupDamage, DrillFailure } from './damage.js';
 import { type Manifest, ManifestError, manifestFile, type Verification } from './manifest.js';
@@ -43,12 +43,8 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<Snapsh
   const path = join(temporaryDirectory, 'snapshot.db');
   await unpackBackup({ ...options, path });
   options.signal?.throwIfAborted();
-  const verdict = await verifyFile(fs, path);
-  if (!verdict.isSound) {
-    const { offset, reason } = verdict.damage;
-    const place = offset === undefined ? '' : ` at offset ${offset}`;
-    throw new BackupDamage(`its database is damaged${place}: ${reason}`);
-  }
+  const damage = await damagePhrase(fs, path);
+  if (damage !== undefined) throw new BackupDamage(`its database ${damage}`);
   if (!hasTrailingHash((await fs.stat(path))?.size ?? 0)) {
     options.onWarning?.(
       'the file has no hash at its end, so changed values cannot be found; a restore needs --skip-hash-check',

@@ -81,6 +81,21 @@ export async function verifyFile(
   }
 }
 
+/**
+ * Checks a database like {@link verifyFile}. Returns a phrase such as `is damaged: ...`, or undefined
+ * if the database is sound.
+ */
+export async function damagePhrase(
+  fs: Fs,
+  path: string,
+  onProgress?: VerifyProgress,
+): Promise<string | undefined> {
+  const verdict = await verifyFile(fs, path, onProgress);
+  if (verdict.isSound) return undefined;
+  const { offset, reason } = verdict.damage;
+  return `is damaged${offset === undefined ? '' : ` at offset ${offset}`}: ${reason}`;
+}
+
 function damageOf(error: unknown, pageBytes: number): DamageSite | undefined {
   if (isDatabaseDamage(error)) {
     const { offset, reason } = error;

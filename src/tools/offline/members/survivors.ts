@@ -2,6 +2,7 @@ import { errorMessage } from '../../../base/errors.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { type Database, findBucket, readDatabase } from '../database/database.js';
 import { decodeRow } from '../database/decode-row.js';
+import { damagePhrase } from '../database/verify-file.js';
 import { type LogVerdict, verifyLog } from '../logs/verify-log.js';
 import { isMemberFileError } from './member-file-error.js';
 
@@ -37,7 +38,8 @@ interface DatabaseFacts {
 }
 
 /**
- * Reads a stopped member's log, and what its database records about the member. Changes nothing.
+ * Checks a stopped member's log and database, and reads what they say about the member. Changes
+ * nothing.
  * @param dataDirectory the directory of the member
  */
 export async function examineSurvivor(
@@ -52,6 +54,9 @@ export async function examineSurvivor(
   const database = await reading(() =>
     readDatabase(fs, dataDirectory, (opened) => databaseFacts(opened, member)),
   );
+  const checked = await reading(async () => ({
+    damage: await damagePhrase(fs, dataDirectory, onProgress),
+  }));
   const facts =
     typeof database === 'string'
       ? { consistentIndex: 0, name: '', isEtcd: false, isRemoved: false }
@@ -70,6 +75,9 @@ export async function examineSurvivor(
     problem:
       logProblem(log, facts) ??
       (typeof database === 'string' ? database : undefined) ??
+      (typeof checked === 'string'
+        ? checked
+        : checked.damage && `its database ${checked.damage}`) ??
       (facts.isRemoved ? 'it was removed from its cluster' : undefined),
   };
 }
