@@ -26,8 +26,5 @@ export function tuneRuntime(): void {
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // A request passes through many small functions. Doubling V8's default inlining budget saves
-  // about 5 % of the CPU time of a write.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2000');
   sizeHeapByLoad();
 }
