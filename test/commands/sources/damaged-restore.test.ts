@@ -85,6 +85,16 @@ describe.each([
   });
 });
 
+it('backup restore --into accepts sound files, also without a hash', async () => {
+  await writeFile(at('hashless.db'), (await readFile(at('sound.db'))).subarray(0, -32));
+  for (const file of [at('sound.db'), at('hashless.db'), databaseOf('sound')]) {
+    await client.delete('/k/199');
+    const argv = [file, `--into=${target.endpoint}`, '--prefix=/k/199'];
+    expect(await runCommand(BackupRestore, argv)).toMatchObject({ exitCode: 0, stderr: '' });
+    expect((await client.get('/k/199'))?.value.toString()).toBe('x'.repeat(300));
+  }
+});
+
 describe.each(['flipped', 'zeroed'])('a data directory with a %s database', (name) => {
   it('is not the best survivor', async () => {
     const { stdout } = await runCommand(PickSurvivor, [at(name), at('sound'), '-w=json']);

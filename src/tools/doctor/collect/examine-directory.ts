@@ -12,7 +12,7 @@ import {
   findBucket,
   readDatabase,
 } from '../../offline/database/database.js';
-import { verifyFile } from '../../offline/database/verify-file.js';
+import { damagePhrase } from '../../offline/database/verify-file.js';
 import { type LogVerdict, verifyLog } from '../../offline/logs/verify-log.js';
 import { isMemberFileError } from '../../offline/members/member-file-error.js';
 import type { AlarmKind, DirectoryFacts, MemberFacts } from '../facts.js';
@@ -112,12 +112,8 @@ async function readState(
   onProgress: Progress | undefined,
 ): Promise<MemberState | Error> {
   return attempt(async () => {
-    const verdict = await verifyFile(fs, file, onProgress);
-    if (!verdict.isSound) {
-      const { offset, reason } = verdict.damage;
-      const place = offset === undefined ? '' : ` at offset ${offset}`;
-      return new Error(`the database ${file} is damaged${place}: ${reason}`);
-    }
+    const damage = await damagePhrase(fs, file, onProgress);
+    if (damage !== undefined) return new Error(`the database ${file} ${damage}`);
     return readDatabase(fs, file, async (database) => ({
       members: (await rows(database, 'members')).map(([, value]) =>
         memberFacts(decodeMember(value.toString())),
