@@ -38,8 +38,9 @@ export class LeafCursor {
   readonly hasLarge: boolean = false;
   /** Whether the rows with values in this page match their checksums; undefined until known. */
   isSound: boolean | undefined = undefined;
-  /** The page's own memory, once it is detached. */
+  /** The memory that contains the page once it is detached, and the page's offset in it. */
   #copy: ArrayBufferLike | undefined;
+  #copyAt = 0;
 
   /**
    * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
@@ -105,16 +106,18 @@ export class LeafCursor {
   detach(): void {
     if (this.#copy !== undefined) return;
     const { file, number, bytes } = this.page;
-    const memory = new ArrayBuffer(LMDB_PAGE_BYTES);
-    this.page = { file, number, bytes: new BufferView(memory, 0, LMDB_PAGE_BYTES) };
-    writeBytes(this.page.bytes, 0, bytes);
-    this.#copy = memory;
+    // A server's pool of buffers holds many pages. Memory of its own would cost more than the copy.
+    const copy = Buffer.allocUnsafe(LMDB_PAGE_BYTES);
+    writeBytes(copy, 0, bytes);
+    this.page = { file, number, bytes: copy };
+    this.#copy = copy.buffer;
+    this.#copyAt = copy.byteOffset;
   }
 
   /** Returns a view of a detached page. */
   slice(start: number, end: number): Buffer {
     if (this.#copy === undefined) throw new Error('the leaf is not detached');
-    return new BufferView(this.#copy, start, end - start);
+    return new BufferView(this.#copy, this.#copyAt + start, end - start);
   }
 
   /** Returns the number of the rows whose keys are below `key`. Moves the cursor. */
