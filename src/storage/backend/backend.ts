@@ -151,6 +151,12 @@ export interface BackendSize {
 export interface Backend {
   get(bucket: Bucket, key: Uint8Array): Buffer | undefined;
   /**
+   * Returns the result of `read`, which calls {@link get} many times. Their rows are verified
+   * together afterwards, which is faster. `read` may therefore use only the lengths of the values.
+   * It must have no effects, because it is called again to find a damaged row.
+   */
+  readTogether<Result>(read: () => Result): Result;
+  /**
    * Like {@link BackendSnapshot.range}, over committed and pending rows, but valid only during this
    * turn of the event loop. Writing while iterating is allowed; the iteration may or may not return
    * rows that are written ahead of its position.

@@ -8,10 +8,7 @@ import {
   OVERFLOW_RECORD_BYTES,
   PAGE_HEADER_BYTES,
 } from './lmdb-page.js';
-import { CHECKSUM_BYTES, seedOf } from './row-checksum.js';
-
-/** As a seed and as a result, this stands for a CRC register of zero. */
-const ZERO_REGISTER = 0xffff_ffff;
+import { CHECKSUM_BYTES, seedOf, ZERO_REGISTER } from './row-checksum.js';
 
 /** Not a Buffer, whose `fill` is slower. */
 const page = new Uint8Array(LMDB_PAGE_BYTES);

@@ -13,6 +13,7 @@ import {
 } from './backend.js';
 import { LmdbReadAhead } from './lmdb-read-ahead.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
+import { RowBatch } from './row-batch.js';
 import { CHECKSUM_BYTES, checksumAt, keyChecksum } from './row-checksum.js';
 import { wrongChecksum } from './row-damage.js';
 import type { StoredValue } from './stored-value.js';
@@ -32,6 +33,9 @@ export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 /** Shorter values are verified in lmdb-js's buffer, longer ones in their copy; each is faster. */
 const LONG_VALUE_BYTES = 384;
 
+/** All views share the batch, so that a view that lasts for one commit needs no chunk of its own. */
+const batch = new RowBatch();
+
 export interface LmdbViewParts {
   readonly path: string;
   readonly tables: LmdbTables;
@@ -49,6 +53,7 @@ export class LmdbView implements BackendSnapshot {
   readonly #parts: LmdbViewParts;
   readonly #reading: { readonly transaction: Transaction };
   readonly #ahead: LmdbReadAhead;
+  #isBatching = false;
   #closed = false;
 
   constructor(parts: LmdbViewParts) {
@@ -64,8 +69,12 @@ export class LmdbView implements BackendSnapshot {
     const stored = this.#stored(bucket, key);
     if (stored === undefined) return this.#confirmAbsence(bucket, key);
     if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
-    const length = Math.max(0, stored.length - CHECKSUM_BYTES);
+    const storedBytes = stored.length;
     const { memory, offset, bytes, words } = viewsOf(stored);
+    if (this.#isBatching && bucket === 'key' && RowBatch.accepts(key.length, storedBytes)) {
+      return batch.add(key, new BufferView(memory, offset, storedBytes));
+    }
+    const length = Math.max(0, storedBytes - CHECKSUM_BYTES);
     const value = Buffer.allocUnsafe(length);
     writeBytes(value, 0, new BufferView(memory, offset, length));
     const seed = keyChecksum(bucket, key);
@@ -75,6 +84,20 @@ export class LmdbView implements BackendSnapshot {
         : crc32cRange(value, 0, length, seed);
     if ((checksum | 0) === checksumAt(bytes, length)) return value;
     throw this.#damaged(wrongChecksum(bucket, key, value));
+  }
+
+  /** See `Backend.readTogether`. Calls must not be nested. */
+  readTogether<Result>(read: () => Result): Result {
+    let result: Result;
+    let isSound: boolean;
+    this.#isBatching = true;
+    try {
+      result = read();
+    } finally {
+      this.#isBatching = false;
+      isSound = batch.finish();
+    }
+    return isSound ? result : read();
   }
 
   /** Returns the checksum that is stored with a row; undefined if there is no such row. */

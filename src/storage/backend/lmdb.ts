@@ -160,6 +160,10 @@ export class LmdbBackend implements Backend {
     return this.#environment.current.get(bucket, key);
   }
 
+  readTogether<Result>(read: () => Result): Result {
+    return this.#environment.current.readTogether(read);
+  }
+
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row> {
     this.#requireSound();
     const endText = end === undefined ? undefined : keyText(end);

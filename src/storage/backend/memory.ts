@@ -84,6 +84,10 @@ export class MemoryBackend implements Backend {
     return this.#tables[bucket].get(keyText(key));
   }
 
+  readTogether<Result>(read: () => Result): Result {
+    return read();
+  }
+
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row> {
     this.#requireOpen();
     return rangeOf(this.#tables[bucket], start, end, limit);

@@ -8,6 +8,8 @@ import { type Bucket, mapBuckets, ofBucket } from './backend.js';
  */
 
 export const CHECKSUM_BYTES = 4;
+/** As a seed and as a result, this stands for a CRC register of zero. */
+export const ZERO_REGISTER = 0xffff_ffff;
 
 /** A value of this length would get its own memory anyway, so leaving room costs nothing. */
 const ROOM_FROM_BYTES = 8 * 1024;

@@ -6,6 +6,11 @@ import { Inner, type Leaf, type Node, type Pack } from './key-tree-nodes.js';
  * are used occasionally would be packed and unpacked all the time.
  */
 export const IDLE_PASSES = 3;
+/**
+ * A leaf is also packed once it has wasted memory for this many passes. At the first of them, the
+ * scan that has used the other leaves is often about to reach it.
+ */
+const WASTEFUL_PASSES = 2;
 /** A step of a pass ends after it has visited this many leaves, or packed this many bytes. */
 const STEP_VISITED = 8192;
 const STEP_BYTES = 512 * 1024;
@@ -27,7 +32,7 @@ export function packIdleLeaves<V>(
   let leaf: Leaf<V> | undefined = node;
   let bytes = 0;
   for (let visited = 0; visited < STEP_VISITED && bytes < STEP_BYTES; visited++) {
-    leaf.idlePasses++;
+    if (leaf.deferred?.wastesMemory !== false) leaf.idlePasses++;
     if (isDue(leaf)) bytes += packLeaf(leaf, pack);
     leaf = leaf.next;
     if (leaf === undefined) return undefined;
@@ -36,7 +41,8 @@ export function packIdleLeaves<V>(
 }
 
 function isDue<V>(leaf: Leaf<V>): boolean {
-  if (leaf.deferred !== undefined) return leaf.deferred.wastesMemory;
+  if (leaf.deferred !== undefined)
+    return leaf.deferred.wastesMemory && leaf.idlePasses >= WASTEFUL_PASSES;
   // Test for equality, so that a leaf that cannot be packed is tried again only after its next use.
   return leaf.idlePasses === IDLE_PASSES && leaf.keys.length > 0;
 }

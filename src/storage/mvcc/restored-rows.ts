@@ -132,8 +132,8 @@ export class RestoredRows {
     }
   }
 
-  /** Like {@link KeyBatch.touch}, for the next rows. */
-  #touch(order: Uint32Array, from: number): void {
+  /** Like {@link KeyBatch.touch}, for the rows from `order[from]` on. */
+  touch(order: Uint32Array, from: number): void {
     const to = Math.min(order.length, from + TOUCHED_KEYS);
     this.#batch.touch(order, from, to);
     let sum = 0;
@@ -152,7 +152,7 @@ export class RestoredRows {
     let hasLease = false;
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
-      if (at % TOUCHED_KEYS === 0) this.#touch(order, at);
+      if (at % TOUCHED_KEYS === 0) this.touch(order, at);
       const isSameKey = at > 0 && this.areEqual(order[at - 1] as number, position);
       const { main, isTombstone } = this.rowAt(position);
       if (!isSameKey) {
@@ -234,11 +234,13 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
     const rows = this.#rows;
     this.#entries ??= { keys: [], values: [] };
     const { keys, values } = this.#entries;
+    const repeatsKeys = this.#end - this.#start > this.length;
     let before = keys.length === 0 ? undefined : this.#order[this.#converted - 1];
     for (let at = this.#converted; at < this.#end; at++) {
       const position = this.#order[at] as number;
+      if ((at - this.#converted) % TOUCHED_KEYS === 0) rows.touch(this.#order, at);
       const row = rows.rowAt(position);
-      if (before !== undefined && rows.areEqual(before, position)) {
+      if (repeatsKeys && before !== undefined && rows.areEqual(before, position)) {
         values.push(withStoredRow(values.pop(), row));
       } else {
         keys.push(rows.keyAt(position));

@@ -136,50 +136,85 @@ export class RowScan {
 
   /** Reads the entries from `from` to `to`. Returns the position of the first unread entry. */
   #readLeaf(leaf: TreeLeaf<KeyRecord>, from: number, to: number): number {
-    const cache = this.#cache;
-    const isCurrent = this.#isCurrent;
-    for (let entry = from; entry < to; entry++) {
+    for (let entry = from; entry < to; ) {
       if (this.#isFull()) return entry;
-      let position = leaf.notes?.[entry] ?? 0;
-      // A leaf's note for a key is the position of its cached row. The note becomes 0 as soon as a
-      // write transaction changes the key.
-      if (!cache.holds(position) || !(isCurrent || this.#isNewest(leaf, entry))) {
-        position = this.#load(leaf, entry);
-        if (position === 0) continue;
+      const position = this.#cachedAt(leaf, entry);
+      if (position === 0) {
+        entry = this.#load(leaf, entry, to);
+      } else {
+        this.#addCached(position);
+        entry++;
       }
-      const end = cache.endOf(position);
-      if (position !== this.#runEnd) {
-        this.#endRun();
-        this.#runStart = position;
-      }
-      this.#runEnd = end;
-      this.#runRows++;
-      this.rows++;
-      this.bytes += end - position;
     }
     return to;
   }
 
+  /** Returns the position of an entry's visible row in the cache; 0 if the cache lacks it. */
+  #cachedAt(leaf: TreeLeaf<KeyRecord>, entry: number): number {
+    // A leaf's note for a key is the position of its cached row. The note becomes 0 as soon as a
+    // write transaction changes the key.
+    const position = leaf.notes?.[entry] ?? 0;
+    const isCached = this.#cache.holds(position);
+    return isCached && (this.#isCurrent || this.#isNewest(leaf, entry)) ? position : 0;
+  }
+
+  #addCached(position: number): void {
+    const end = this.#cache.endOf(position);
+    if (position !== this.#runEnd) {
+      this.#endRun();
+      this.#runStart = position;
+    }
+    this.#runEnd = end;
+    this.#runRows++;
+    this.rows++;
+    this.bytes += end - position;
+  }
+
+  /** Reads consecutive entries that the cache lacks. Returns the first unread entry. */
+  #load(leaf: TreeLeaf<KeyRecord>, from: number, to: number): number {
+    let entry = from;
+    for (const keyValue of this.#state.backend.readTogether(() => this.#fetch(leaf, from, to))) {
+      if (this.#isFull()) break;
+      if (keyValue !== undefined) this.#addFetched(leaf, entry, keyValue);
+      entry++;
+    }
+    return entry;
+  }
+
   /**
-   * Reads a row that the cache does not hold. Returns its position if it was added to the cache,
-   * otherwise 0.
+   * Returns the row of each entry up to the next cached one or to a limit of the step, and undefined
+   * for a key that does not exist at the revision.
    */
-  #load(leaf: TreeLeaf<KeyRecord>, entry: number): number {
-    if (!lookUp(leaf.values[entry] as KeyRecord, this.#atRevision, this.#found)) return 0;
-    const keyValue = this.#rows.fetch(this.#found);
+  #fetch(leaf: TreeLeaf<KeyRecord>, from: number, to: number): (Buffer | undefined)[] {
+    const keyValues: (Buffer | undefined)[] = [];
+    let rows = Math.min(this.#lastRow - this.rows, this.#lastFetched - this.fetched);
+    let bytes = this.#lastByte - this.bytes;
+    for (let entry = from; entry < to && rows > 0 && bytes > 0; entry++) {
+      if (this.#cachedAt(leaf, entry) !== 0) break;
+      const exists = lookUp(leaf.values[entry] as KeyRecord, this.#atRevision, this.#found);
+      const keyValue = exists ? this.#rows.fetch(this.#found) : undefined;
+      keyValues.push(keyValue);
+      if (keyValue === undefined) continue;
+      rows--;
+      bytes -= keyValue.length;
+    }
+    return keyValues;
+  }
+
+  #addFetched(leaf: TreeLeaf<KeyRecord>, entry: number, keyValue: Buffer): void {
     this.fetched++;
     // As with single keys, rows are cached only when their leaf is read for the second time.
     const mayAdd = leaf !== this.#newLeaf && this.#isNewest(leaf, entry);
     const position = mayAdd ? this.#cache.add(keyValue) : 0;
     if (position !== 0) {
       leaf.setNote(entry, position);
-      return position;
+      this.#addCached(position);
+      return;
     }
     this.#endRun();
     this.#sink.addKeyValue(keyValue);
     this.rows++;
     this.bytes += keyValue.length;
-    return 0;
   }
 
   /** Whether one of the limits of this step is reached. */

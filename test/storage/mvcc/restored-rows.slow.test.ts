@@ -116,7 +116,7 @@ it('does not defer loading a very long history until the first read of its key',
   expect(index.historyOf(keyOf(1))?.revisions).toHaveLength(2 * 99_996);
 });
 
-it('a packing pass frees the restored rows if more than half of their leaves were used', () => {
+it('the second packing pass frees the restored rows if more than half of their leaves were used', () => {
   const rows = new RestoredRows();
   for (let number = 0; number < 640; number++) addCreation(rows, number, number + 2);
   const index = indexOf(rows);
@@ -124,6 +124,8 @@ it('a packing pass frees the restored rows if more than half of their leaves wer
   finish(index.packIdle());
   expect(rows.leaves).toEqual({ all: 10, deferred: 5 });
   index.get(keyOf(330), 1000);
+  finish(index.packIdle());
+  expect(rows.leaves.deferred).toBe(4);
   finish(index.packIdle());
   expect(rows.leaves.deferred).toBe(0);
   expect(index.range('', undefined, 1000, 0).map(({ main }) => main - 2)).toEqual([
