@@ -19,12 +19,14 @@ export class MemoryStorage implements Storage {
   #hardState: HardState | undefined;
   #snapshot: Snapshot = { data: EMPTY_BYTES, index: 0, term: 0, confState: EMPTY_CONF_STATE };
   /**
-   * Index and term of the entry before the first one in `#entries`. That entry was compacted or is
-   * covered by a received snapshot.
+   * Index and term of the entry before the first one. That entry was compacted or is covered by a
+   * received snapshot.
    */
   #cutIndex = 0;
   #cutTerm = 0;
-  #entries: Entry[] = [];
+  /** Begins with `#gaps` empty places, so that not every compaction moves the remaining entries. */
+  #entries: (Entry | undefined)[] = [];
+  #gaps = 0;
   #bytes = 0;
 
   initialState(): { readonly hardState: HardState | undefined; readonly confState: ConfState } {
@@ -39,13 +41,13 @@ export class MemoryStorage implements Storage {
     if (low <= this.#cutIndex) throw new RaftError('Compacted');
     if (high > this.lastIndex() + 1) throw new RaftError('Unavailable');
     if (low >= high) return NO_ENTRIES;
-    const start = low - this.#cutIndex - 1;
-    return limitSize(this.#entries.slice(start, start + high - low), maxSize);
+    const entries = this.#entries.slice(this.#positionOf(low), this.#positionOf(high));
+    return limitSize(entries as Entry[], maxSize);
   }
 
   term(index: number): number | undefined {
     if (index === this.#cutIndex) return this.#cutTerm;
-    return this.#entries[index - this.#cutIndex - 1]?.term;
+    return this.#entries[this.#positionOf(index)]?.term;
   }
 
   /** Total length of the data of all entries. */
@@ -58,7 +60,7 @@ export class MemoryStorage implements Storage {
   }
 
   lastIndex(): number {
-    return this.#cutIndex + this.#entries.length;
+    return this.#cutIndex + this.#entries.length - this.#gaps;
   }
 
   snapshot(): Snapshot {
@@ -77,6 +79,7 @@ export class MemoryStorage implements Storage {
     this.#cutIndex = snapshot.index;
     this.#cutTerm = snapshot.term;
     this.#entries = [];
+    this.#gaps = 0;
     this.#bytes = 0;
   }
 
@@ -111,10 +114,13 @@ export class MemoryStorage implements Storage {
         `compact ${index} is out of bound lastindex(${this.lastIndex()})`,
       );
     }
-    const dropped = index - this.#cutIndex;
-    this.#forgetBytes(0, dropped);
-    // Unlike `slice`, this does not copy the entries that remain.
-    this.#entries.splice(0, dropped);
+    const end = this.#positionOf(index + 1);
+    this.#forget(this.#gaps, end);
+    this.#gaps = end;
+    if (2 * end >= this.#entries.length) {
+      this.#entries.splice(0, end);
+      this.#gaps = 0;
+    }
     this.#cutIndex = index;
     this.#cutTerm = term;
   }
@@ -125,14 +131,14 @@ export class MemoryStorage implements Storage {
     const last = entries[entries.length - 1];
     if (first === undefined || last === undefined || last.index <= this.#cutIndex) return;
     const skip = Math.max(0, this.#cutIndex + 1 - first.index);
-    const keep = first.index + skip - this.#cutIndex - 1;
+    const keep = this.#positionOf(first.index + skip);
     if (keep > this.#entries.length) {
       throw new RaftInvariantError(
         `missing log entry [last: ${this.lastIndex()}, append at: ${first.index}]`,
       );
     }
     if (keep < this.#entries.length) {
-      this.#forgetBytes(keep, this.#entries.length);
+      this.#forget(keep, this.#entries.length);
       this.#entries.length = keep;
     }
     for (let position = skip; position < entries.length; position++) {
@@ -143,9 +149,14 @@ export class MemoryStorage implements Storage {
     }
   }
 
-  #forgetBytes(start: number, end: number): void {
+  #positionOf(index: number): number {
+    return this.#gaps + index - this.#cutIndex - 1;
+  }
+
+  #forget(start: number, end: number): void {
     for (let position = start; position < end; position++) {
       this.#bytes -= this.#entries[position]?.data.length ?? 0;
+      this.#entries[position] = undefined;
     }
   }
 }

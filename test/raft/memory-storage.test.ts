@@ -32,6 +32,26 @@ describe('memory storage', () => {
     ]);
   });
 
+  it('keeps a long log whole while it is compacted in small steps and its end is replaced', () => {
+    const storage = new MemoryStorage();
+    const log = Array.from({ length: 20 }, (_, at) => entry(at + 1, 1));
+    storage.append(log);
+    for (let index = 1; index <= 100; index++) {
+      const end = [19, 20].map((ahead) => ({
+        ...entry(index + ahead, index),
+        data: Buffer.alloc(index),
+      }));
+      log.splice(-1, 1, ...end);
+      log.shift();
+      storage.append(end);
+      storage.compact(index);
+      expect([storage.firstIndex(), storage.lastIndex()]).toEqual([index + 1, index + 20]);
+      expect(storage.entries(index + 1, index + 21, NO_LIMIT)).toEqual(log);
+      expect([storage.term(index - 1), storage.term(index + 20)]).toEqual([undefined, index]);
+      expect(storage.bytes).toBe(log.reduce((sum, { data }) => sum + data.length, 0));
+    }
+  });
+
   it('limits the size of the result, and reports missing entries', () => {
     const storage = cut();
     expect(storage.entries(4, 7, NO_LIMIT)).toEqual(entries(4, 4, 5, 6));
