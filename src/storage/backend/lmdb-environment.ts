@@ -1,7 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText, writeKeyText } from '../../base/bytes.js';
-import type { Logger } from '../../base/logger.js';
 import type { Gauge } from '../../base/metrics.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
 import { addressSpaceLimit, freeAddressSpace } from '../../base/platform/process/address-space.js';
@@ -12,7 +11,7 @@ import {
   mapBuckets,
   type RowBatch,
 } from './backend.js';
-import { ForeignReaders } from './foreign-readers.js';
+import type { ForeignReaders, HeldCommit } from './foreign-readers.js';
 import { encodeRecord, GUARD_TABLE, RECORD_KEY } from './format-record.js';
 import { LmdbFeeder, type PartDigest } from './lmdb-feeder.js';
 import { requireRoomToGrow } from './lmdb-map.js';
@@ -95,7 +94,7 @@ export interface LmdbEnvironmentOptions {
   readonly onMapped?: ((path: string) => void) | undefined;
   /** Counts the open read transactions of all environments. */
   readonly readTransactions?: Gauge | undefined;
-  readonly logger?: Logger | undefined;
+  readonly readers?: ForeignReaders | undefined;
   /** Called before a read of a view throws because the file is damaged. */
   readonly onDamage?: ((error: BackendDamageError) => void) | undefined;
 }
@@ -109,7 +108,6 @@ export interface LmdbEnvironmentOptions {
 export class LmdbEnvironment {
   readonly #root: LmdbRoot;
   readonly #options: LmdbEnvironmentOptions;
-  readonly #readers: ForeignReaders;
   readonly #hasAddressLimit = addressSpaceLimit() !== undefined;
   /** Reads pages directly. */
   readonly #file: SyncFile;
@@ -149,7 +147,6 @@ export class LmdbEnvironment {
   }
 
   private constructor(root: LmdbRoot, file: SyncFile, options: LmdbEnvironmentOptions) {
-    this.#readers = new ForeignReaders(root, options.logger);
     this.#root = root;
     this.#file = file;
     this.#options = options;
@@ -233,7 +230,8 @@ export class LmdbEnvironment {
 
   /** `feed` must not throw, because lmdb-js would then commit the rows it has received so far. */
   async #transact(feed: () => void): Promise<void> {
-    this.#readers.forgetEnded();
+    // Other programs that use LMDB may have been killed while they read.
+    this.#root.readerCheck();
     if (!this.#listsFreePages) await this.#beginFreeList();
     await this.#commit(() => {
       feed();
@@ -263,11 +261,18 @@ export class LmdbEnvironment {
   }
 
   async #commit(feed: () => void): Promise<void> {
+    this.#options.readers?.update(() => this.#holdCommit());
     try {
       await this.#root.batch(feed);
     } catch (error) {
       throw await commitFailure(this.#file.path, error);
     }
+  }
+
+  #holdCommit(): HeldCommit {
+    const reading = this.#root.useReadTransaction();
+    const { lastTxnId } = this.#root.getStats() as EnvironmentStats;
+    return { transaction: lastTxnId, release: () => reading.done() };
   }
 
   /**
@@ -337,7 +342,7 @@ export class LmdbEnvironment {
   /** Returns the size at the last commit, as counted for the quota; see {@link SizeMeter}. */
   size(): BackendSize {
     const size = this.fileSize();
-    this.#readers.noteSize(size);
+    this.#options.readers?.noteSize(size);
     return this.#feeder.meter.measure(this.#tables.key.getStats() as TableStats, size);
   }
 

@@ -21,6 +21,7 @@ import {
   requireValuePage,
   transactionOf,
 } from './lmdb-page.js';
+import type { LmdbPin } from './lmdb-pin.js';
 import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
 import { wrongChecksum, wrongDigest } from './row-damage.js';
 
@@ -87,9 +88,8 @@ interface Leaf {
  * class takes no lock, never writes, checks everything it reads, and uses an amount of memory that
  * does not depend on the file's size.
  *
- * A file that a server is writing to stays readable as long as a process holds an LMDB read
- * transaction (see {@link pinLmdbFile}). Without such a transaction, pages that were overwritten in
- * the meantime are reported as an error.
+ * A file that a server is writing to stays readable as long as it is pinned (`lmdb-pin.ts`).
+ * Without a pin, pages that were overwritten in the meantime are reported as an error.
  */
 export class LmdbFile {
   readonly path: string;
@@ -130,9 +130,15 @@ export class LmdbFile {
     return this.pageCount * LMDB_PAGE_BYTES;
   }
 
-  /** Whether a commit changed the file since it was opened. */
-  async isChanged(): Promise<boolean> {
-    return (await readNewestMeta(this.#file)).transaction !== this.meta.transaction;
+  /**
+   * Whether a commit may have overwritten pages since the file was opened.
+   *
+   * @param pin a pin that was taken before the file was opened
+   */
+  async isChanged(pin?: LmdbPin): Promise<boolean> {
+    const read = this.meta.transaction;
+    const newest = (await readNewestMeta(this.#file)).transaction;
+    return newest !== read && !(await pin?.hasKept(read, newest));
   }
 
   /** Iterates over the tables, sorted by name. */

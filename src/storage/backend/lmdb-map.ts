@@ -42,11 +42,6 @@ export function requireRoomToGrow(
   if (end >= mapBytes) requireFree(2 * end, freeBytes());
 }
 
-/** Whether there is room to map a file that may grow at the same time. */
-export function canMapForReading(fileBytes: number, freeBytes: number): boolean {
-  return 3 * (fileBytes + COMMIT_BYTES) + RESERVED_BYTES <= freeBytes;
-}
-
 function requireFree(bytes: number, freeBytes: number): void {
   if (bytes + RESERVED_BYTES <= freeBytes) return;
   const left = humanizeBytes(Math.max(0, freeBytes - RESERVED_BYTES));

@@ -25,8 +25,11 @@ const MAX_DATABASES = 32;
 /** Maximum number of open snapshots. */
 export const MAX_SNAPSHOTS = 500;
 
+/** Maximum number of tools for which a server holds a read transaction. */
+export const MAX_PINS = 32;
+
 /** Number of slots in LMDB's reader table, for the snapshots, the backend's own reads and tools. */
-const MAX_READERS = MAX_SNAPSHOTS + 12;
+const MAX_READERS = MAX_SNAPSHOTS + MAX_PINS + 12;
 /** Length of the slots of a complete reader table. Its header takes less than a page. */
 const READER_SLOTS_BYTES = MAX_READERS * 64;
 
@@ -65,7 +68,7 @@ export async function openLmdb(path: string, options: RootDatabaseOptions): Prom
  * Whether the file has a complete reader table that this process may use. It does not open the
  * table, because closing any descriptor of a file drops all POSIX locks that the process has on it.
  */
-export async function hasReaderTable(path: string): Promise<boolean> {
+async function hasReaderTable(path: string): Promise<boolean> {
   try {
     await access(path + LOCK_SUFFIX, constants.R_OK | constants.W_OK);
     const table = await stat(path + LOCK_SUFFIX);

@@ -1,87 +1,84 @@
-import { statSync } from 'node:fs';
+import { futimesSync } from 'node:fs';
+import { type FileHandle, open, readdir, realpath, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { freeAddressSpace } from '../../base/platform/process/address-space.js';
-import { setBackgroundPeriodic } from '../../base/platform/time/background-timer.js';
-import { canMapForReading } from './lmdb-map.js';
-import { hasReaderTable } from './lmdb-open.js';
+import { newPinId, PINS_SUFFIX, type PinFile, parsePinFiles } from './pin-files.js';
 
-/** A tool that has read nothing for this long is waiting, for example for a pager. */
-const PIN_IDLE_MILLIS = 5000;
-/** A tool that is waiting gives up its pin when the file has grown by this many bytes meanwhile. */
-export const MAX_IDLE_GROWTH_BYTES = 16 * 2 ** 20;
-
-/** Prevents LMDB from overwriting the pages of a commit until the pin is released. */
-export interface LmdbPin {
-  /** False once the pin is released or lost. */
-  readonly isHeld: boolean;
-  /** Tells the pin that the file is still being read. */
-  touch(): void;
-  release(): Promise<void>;
-}
+/** Least time between two signs of progress, in ms. */
+const TOUCH_MILLIS = 500;
 
 /**
- * Holds a read transaction on an LMDB file that a server may be writing to, so that the state being
- * read stays intact. LMDB reads only the meta pages for this, so damage elsewhere in the file
- * cannot crash the process. Returns undefined if LMDB cannot open the file, or if its reader table
- * is missing. A missing table means that no process has the file open.
+ * Asks the server of an LMDB file to keep the pages of the newest commit and of all later ones.
+ * Returns undefined if no server takes such requests, or if this process cannot make one.
  *
- * While the transaction is open, the server can reuse no page, and the growth counts against its
- * quota. A tool that has stopped reading therefore loses its pin. Without a pin, LmdbFile detects
- * pages that were overwritten.
+ * A tool must not begin a read transaction itself. Whenever lmdb-js opens a file, even for reading,
+ * it writes the number of the newest commit that it has seen to the shared reader table, without a
+ * lock. If the server has committed in between, its next transaction builds on an older commit.
  */
-export async function pinLmdbFile(
-  fs: Fs,
-  path: string,
-  idleMillis: number = PIN_IDLE_MILLIS,
-): Promise<LmdbPin | undefined> {
+export async function pinLmdbFile(fs: Fs, path: string): Promise<LmdbPin | undefined> {
   // LMDB can open only real files.
-  const end = fs === nodeFs ? await beginReading(path) : undefined;
-  if (end === undefined) return undefined;
-  let idleFrom: number | undefined;
-  let released: Promise<void> | undefined;
-  const release = (): Promise<void> => {
-    timer.cancel();
-    released ??= end();
-    return released;
-  };
-  const timer = setBackgroundPeriodic(idleMillis, () => {
-    const bytes = lengthOf(path);
-    idleFrom ??= bytes;
-    // The owner's call of `release` reports a failure.
-    if (bytes - idleFrom > MAX_IDLE_GROWTH_BYTES) release().catch(() => {});
-  });
-  return {
-    get isHeld() {
-      return released === undefined;
-    },
-    touch() {
-      idleFrom = undefined;
-    },
-    release,
-  };
-}
-
-/** Returns a function that ends the transaction, or undefined if none can be opened. */
-async function beginReading(path: string): Promise<(() => Promise<void>) | undefined> {
-  let close: (() => Promise<void>) | undefined;
+  if (fs !== nodeFs) return undefined;
   try {
-    if (!(await hasReaderTable(path))) return undefined;
-    if (!canMapForReading(lengthOf(path), freeAddressSpace())) return undefined;
-    const { open } = await import('lmdb');
-    const root = open(path, { noSubdir: true, readOnly: true });
-    close = () => root.close();
-    const transaction = root.useReadTransaction();
-    return () => {
-      transaction.done();
-      return root.close();
-    };
-  } catch {
-    await close?.();
-    return undefined;
+    const directory = (await realpath(path)) + PINS_SUFFIX;
+    const id = newPinId();
+    return new LmdbPin(directory, id, await open(join(directory, id), 'wx'));
+  } catch (error) {
+    if (isSystemError(error)) return undefined;
+    throw error;
   }
 }
 
-function lengthOf(path: string): number {
-  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+/** A tool's side of a pin. `foreign-readers.ts` is the server's side. */
+export class LmdbPin {
+  readonly #directory: string;
+  readonly #id: string;
+  #file: FileHandle | undefined;
+  #touchedMillis = performance.now();
+
+  constructor(directory: string, id: string, file: FileHandle) {
+    this.#directory = directory;
+    this.#id = id;
+    this.#file = file;
+  }
+
+  /**
+   * Whether the pages of the commit `read` were intact up to the time when `newest` was the newest
+   * commit.
+   */
+  async hasKept(read: number, newest: number): Promise<boolean> {
+    // LMDB keeps the commit before the newest one, and the commit before that of each reader. So the
+    // server may find the request one commit late.
+    if (newest <= read + 1) return true;
+    const held = (await this.#find())?.transaction;
+    return held !== undefined && held <= read + 1;
+  }
+
+  /** Tells the server that the file is still being read. */
+  touch(): void {
+    if (this.#file === undefined || performance.now() - this.#touchedMillis < TOUCH_MILLIS) return;
+    this.#touchedMillis = performance.now();
+    const now = new Date();
+    futimesSync(this.#file.fd, now, now);
+  }
+
+  async release(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close();
+    // The server cannot rename the request once it is removed.
+    await rm(join(this.#directory, this.#id), { force: true });
+    const granted = await this.#find();
+    if (granted !== undefined) await rm(join(this.#directory, granted.name), { force: true });
+  }
+
+  async #find(): Promise<PinFile | undefined> {
+    try {
+      return parsePinFiles(await readdir(this.#directory)).find(({ id }) => id === this.#id);
+    } catch (error) {
+      if (isErrno(error, 'ENOENT')) return undefined;
+      throw error;
+    }
+  }
 }

@@ -22,6 +22,7 @@ import {
 import { BatchTimer } from './batch-timer.js';
 import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
+import { ForeignReaders } from './foreign-readers.js';
 import { FORMAT } from './format-record.js';
 import { buildingPath, buildLmdbFile, compactLmdbFile, removeLmdbFile } from './lmdb-builder.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
@@ -96,18 +97,21 @@ export class LmdbBackend implements Backend {
     options.metrics?.openReadTransactions?.set(1);
     let backend: LmdbBackend | undefined;
     const { noSync = false, onMapped, logger, metrics } = options;
+    const readers = new ForeignReaders(path, options.clock, logger);
     const opening: LmdbEnvironmentOptions = {
-      ...{ noSync, onMapped, logger, readTransactions: metrics?.openReadTransactions },
+      ...{ noSync, onMapped, readers, readTransactions: metrics?.openReadTransactions },
       onDamage: (error) => {
         if (backend !== undefined) backend.#noteDamage(error);
       },
     };
-    const environment = await LmdbEnvironment.open(path, opening);
+    let environment: LmdbEnvironment | undefined;
     try {
+      environment = await LmdbEnvironment.open(path, opening);
       if (isNew) await fs.syncDirectory(options.directory);
       verifySmallBuckets(environment);
     } catch (error) {
-      await environment.close();
+      readers.close();
+      await environment?.close();
       throw await openFailure(path, error);
     }
     backend = new LmdbBackend(options, opening, environment);
@@ -380,6 +384,7 @@ export class LmdbBackend implements Backend {
     }
     const old = this.#environment;
     this.#environment = next;
+    this.#environmentOptions.readers?.leaveFile();
     this.#retired.add(old);
     void old.closeWhenUnused().finally(() => this.#retired.delete(old));
     this.#refreshSize();
@@ -401,6 +406,7 @@ export class LmdbBackend implements Backend {
     try {
       await this.#queue.close();
     } finally {
+      this.#environmentOptions.readers?.close();
       await Promise.all([...this.#retired].map((retired) => retired.close()));
       await this.#environment.close();
     }

@@ -232,7 +232,9 @@ async function copySettled(fs: Fs, { path }: Database, directory: string): Promi
   for (let attempt = 0; attempt < MAX_COPIES; attempt++) {
     const source = await openDatabase(fs, path);
     try {
-      await copyFile(fs, path, copy, source.bytes);
+      // The copy of a pinned file may begin with the meta page of a later commit, which is longer.
+      const bytes = source.kind === 'lmdb' ? Number.POSITIVE_INFINITY : source.bytes;
+      await copyFile(fs, path, copy, bytes);
       if (!(await source.isChanged())) return copy;
     } finally {
       await source.close();

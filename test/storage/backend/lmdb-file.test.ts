@@ -79,10 +79,9 @@ describe('LmdbFile', () => {
     await expect(LmdbFile.open(nodeFs, path)).rejects.toThrow(LmdbFileError);
   });
 
-  it("is not pinned if LMDB's reader table is missing, and does not create the table", async () => {
+  it('is not pinned without a server, and gets no directory for pins', async () => {
     const { path } = await makeFile();
-    await nodeFs.remove(`${path}-lock`);
     expect(await pinLmdbFile(nodeFs, path)).toBeUndefined();
-    expect(await nodeFs.stat(`${path}-lock`)).toBeUndefined();
+    expect(await nodeFs.stat(`${path}-pins`)).toBeUndefined();
   });
 });

@@ -1,14 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdir, readFile, rm, stat, symlink, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { BackendOpenError } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { mapBytesFor, requireRoomToGrow } from '../../../src/storage/backend/lmdb-map.js';
 import { openFailure } from '../../../src/storage/backend/lmdb-open.js';
-import { pinLmdbFile } from '../../../src/storage/backend/lmdb-pin.js';
 import { MAX_WHOLE_ROWS } from '../../../src/storage/backend/written-ahead.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -85,14 +83,6 @@ describe('opening an LMDB file', () => {
     expect((await openFailure('/data/db.lmdb', refusal)).message).toContain(
       'No such device; the database needs a file system with file locks and shared memory maps',
     );
-  });
-
-  it('gives a tool no pin if LMDB refuses the file', async () => {
-    const { path } = await closedDatabase();
-    await changeMetaPages(path, (page) => page.fill(0, 24, 28));
-    expect(await pinLmdbFile(nodeFs, path)).toBeUndefined();
-    await truncate(path, 100);
-    expect(await pinLmdbFile(nodeFs, path)).toBeUndefined();
   });
 
   it.each([1, MAX_WHOLE_ROWS + 1])(

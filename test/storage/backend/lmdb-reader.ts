@@ -3,8 +3,6 @@
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { pinLmdbFile } from '../../../src/storage/backend/lmdb-pin.js';
 
-const NEVER_IDLE_MILLIS = 1e9;
-
-const pin = await pinLmdbFile(nodeFs, process.argv[2] ?? '', NEVER_IDLE_MILLIS);
-process.on('disconnect', () => process.exit());
-process.send?.(pin?.isHeld === true);
+const pin = await pinLmdbFile(nodeFs, process.argv[2] ?? '');
+process.on('disconnect', () => void pin?.release());
+process.send?.(pin !== undefined);

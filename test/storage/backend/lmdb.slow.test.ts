@@ -341,7 +341,11 @@ describe('defragmentation', () => {
     });
     putRows(backend, 0, 100);
     await expect(backend.defragment()).rejects.toThrow('no rename today');
-    expect((await readdir(directory)).sort()).toEqual([LMDB_FILE_NAME, `${LMDB_FILE_NAME}-lock`]);
+    expect((await readdir(directory)).sort()).toEqual([
+      LMDB_FILE_NAME,
+      `${LMDB_FILE_NAME}-lock`,
+      `${LMDB_FILE_NAME}-pins`,
+    ]);
     putRows(backend, 100, 200);
     await backend.commit();
     failing = false;

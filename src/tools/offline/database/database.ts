@@ -73,8 +73,8 @@ export interface DatabaseBucket {
 
 /**
  * A database file of etcd (bbolt) or etcdkit (LMDB), open for reading. The file is never written,
- * and locks of a running server are ignored. If an LMDB file has a `-lock` file, a reader is
- * registered in that lock file. The methods throw {@link DatabaseDamage} if the file is damaged.
+ * and locks of a running server are ignored. The server of an LMDB file is asked to keep the pages
+ * that are being read. The methods throw {@link DatabaseDamage} if the file is damaged.
  */
 export interface Database {
   readonly kind: 'bbolt' | 'lmdb';
@@ -300,8 +300,7 @@ class LmdbDatabase implements Database {
   }
 
   static async open(fs: Fs, path: string): Promise<LmdbDatabase> {
-    // The pin holds an LMDB read transaction. The transaction must begin before the file is read,
-    // so that the pages being read stay unchanged.
+    // A pin covers no commit that is older than the pin.
     const pin = await pinLmdbFile(fs, path);
     try {
       return new LmdbDatabase(await LmdbFile.open(fs, path), pin);
@@ -367,8 +366,8 @@ class LmdbDatabase implements Database {
     for await (const _rows of this.#file.rows(this.#file.meta.freePages, { visit }));
   }
 
-  async isChanged(): Promise<boolean> {
-    return this.#pin?.isHeld !== true && (await this.#file.isChanged());
+  isChanged(): Promise<boolean> {
+    return this.#file.isChanged(this.#pin);
   }
 
   async close(): Promise<void> {
