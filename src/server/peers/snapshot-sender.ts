@@ -16,6 +16,8 @@ import type { UrlPicker } from './url-picker.js';
 const MAX_OPEN_SNAPSHOTS = 2;
 /** How long to wait if a peer accepts no data, or does not respond after receiving all data. */
 const STALL_TIMEOUT_MILLIS = 5 * 60 * 1000;
+/** Blocks are queued up to this many bytes, so that one system call sends many of them. */
+const MAX_QUEUED_BYTES = 512 * 1024;
 const LENGTH_BYTES = 8;
 
 /** Sends snapshots with their database to one peer, on separate connections. */
@@ -160,7 +162,8 @@ async function writeBody(
     for await (const block of database.blocks()) {
       written += block.length;
       if (written > database.bytes) throw new Error('the database is longer than announced');
-      if (!request.write(block)) await watch.drained();
+      const isFull = !request.write(block) && request.writableLength >= MAX_QUEUED_BYTES;
+      if (isFull || request.destroyed) await watch.drained();
       watch.touch();
     }
     if (written < database.bytes) throw new Error('the database is shorter than announced');

@@ -23,6 +23,7 @@ import { commitFailure, leaveToBatch } from './lmdb-writes.js';
 import { Digest, type Digests } from './row-checksum.js';
 import { wrongDigest } from './row-damage.js';
 import { SizeMeter } from './size-meter.js';
+import type { ArenaSlab } from './value-arena.js';
 import { WriteBuffer } from './write-buffer.js';
 import { MAX_FED_ROWS, rowsAhead, WRITTEN_AHEAD_KEY } from './written-ahead.js';
 
@@ -114,6 +115,8 @@ export class LmdbEnvironment {
   readonly #tables: LmdbTables;
   readonly #feeder: LmdbFeeder;
   readonly #snapshots = new Set<LmdbView>();
+  /** Memory that the calls of {@link append} reuse. */
+  readonly #spare: ArenaSlab[] = [];
   #current: LmdbView;
   #onLastSnapshotClosed: (() => void) | undefined;
   #rootClosed: Promise<void> | undefined;
@@ -222,9 +225,12 @@ export class LmdbEnvironment {
       for (const [key, value] of rows) bytes += key.length + value.length;
     }
     this.#requireRoom(bytes, 0);
+    this.#feeder.findEnd(() => this.readPages());
+    const values = new WriteBuffer(this.#spare);
     await this.#transact(() => {
-      for (const batch of batches) this.#feeder.append(batch);
+      for (const batch of batches) this.#feeder.append(batch, values);
     });
+    values.release();
     this.refresh();
   }
 

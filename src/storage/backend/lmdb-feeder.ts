@@ -4,14 +4,7 @@ import { LastLeaf } from './last-leaf.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
 import type { LmdbTables, LmdbValue, LmdbView } from './lmdb-view.js';
 import { APPEND, feedRow, leaveToBatch } from './lmdb-writes.js';
-import {
-  CHECKSUM_BYTES,
-  checksumAt,
-  type Digest,
-  type Digests,
-  keyChecksum,
-  withChecksum,
-} from './row-checksum.js';
+import { CHECKSUM_BYTES, type Digest, type Digests, keyChecksum } from './row-checksum.js';
 import { SizeMeter } from './size-meter.js';
 import type { BufferedValue, WriteBuffer } from './write-buffer.js';
 
@@ -94,34 +87,41 @@ export class LmdbFeeder {
   }
 
   feedRevision(batch: WriteBuffer, key: KeyText, value: BufferedValue): void {
-    const table = this.#tables.key;
     const stored = this.#stored(batch, 'key', key, value);
     if (stored !== null) this.meter.add(stored.length - this.meter.checksumBytes);
     else if (key === this.newestKey) this.newestKey = '';
     if (stored === null || key <= this.lastKey) {
       this.#isLastLeafKnown = false;
-      feedRow(table, key, stored);
+      feedRow(this.#tables.key, key, stored);
       return;
     }
     this.newestKey = key;
+    this.#putLast(key, stored);
+  }
+
+  /**
+   * Adds rows that sort after all others of their bucket, to a file of format 2.
+   *
+   * @param values holds copies of the values until the commit
+   */
+  append({ bucket, rows }: RowBatch, values: WriteBuffer): void {
+    const digest = this.digests?.[bucket];
+    for (const [key, value] of rows) {
+      const stored = values.withChecksum(values.keep(value), keyChecksum(bucket, key));
+      digest?.add(stored.checksum);
+      if (bucket === 'key') this.#putLast(key, stored);
+      else leaveToBatch(this.#tables[bucket].put(key, stored, APPEND));
+    }
+    const last = rows.at(-1);
+    if (bucket === 'key' && last !== undefined) this.noteKey(keyText(last[0]));
+  }
+
+  #putLast(key: KeyText | Uint8Array, stored: LmdbValue): void {
+    const table = this.#tables.key;
     // APPEND is slower, and matters only for the first row of a page.
     const beginsPage = this.#lastLeaf.isFullFor(key.length, stored.length);
     this.#lastLeaf.add(key.length, stored.length);
     leaveToBatch(beginsPage ? table.put(key, stored, APPEND) : table.put(key, stored));
-  }
-
-  /** Adds rows that sort after all others of their bucket, to a file of format 2. */
-  append({ bucket, rows }: RowBatch): void {
-    const table = this.#tables[bucket];
-    for (const [key, value] of rows) {
-      const stored = withChecksum(value, keyChecksum(bucket, key));
-      this.digests?.[bucket].add(checksumAt(stored, value.length));
-      leaveToBatch(table.put(key, stored, APPEND));
-    }
-    const last = rows.at(-1);
-    if (bucket !== 'key' || last === undefined) return;
-    this.noteKey(keyText(last[0]));
-    this.#isLastLeafKnown = false;
   }
 
   /** Returns the bytes to store for a value, and counts them. */

@@ -40,16 +40,10 @@ export class LmdbRowPages {
   /**
    * Iterates over the rows with `start` <= key < `end`. The rows are views of copied pages. The two
    * rows next to the range are verified too, because a damaged key may have moved them out of it.
-   *
-   * @param seen gets the checksum of each row before the row is returned
    */
-  *rows(
-    bucket: Bucket,
-    start: Uint8Array,
-    end?: Uint8Array,
-    seen = new Digest(),
-  ): Generator<Row, void> {
+  *rows(bucket: Bucket, start: Uint8Array, end?: Uint8Array): Generator<Row, void> {
     const { checksumBytes } = this;
+    const seen = new Digest();
     let isWhole = true;
     let lastKey: KeyText = '';
     for (const leaf of this.#trees.leaves(this.#tree(bucket), start)) {
@@ -99,6 +93,33 @@ export class LmdbRowPages {
       }
     }
     if (!lengthsOnly) this.requireAll(bucket, seen);
+  }
+
+  /**
+   * Verifies the rows from `start` on without copying them, until `spend` returns true. Returns the
+   * key at which to continue, or undefined at the end of the bucket.
+   *
+   * @param seen gets the checksums of these rows
+   */
+  verifySome(
+    bucket: Bucket,
+    start: Uint8Array,
+    seen: Digest,
+    spend: (rowBytes: number) => boolean,
+  ): KeyText | undefined {
+    let isSpent = false;
+    const visit: RowVisitor = (_source, keyAt, _valueAt, end) => {
+      isSpent = spend(end - keyAt);
+    };
+    let hasBegun = false;
+    for (const leaf of this.#trees.leaves(this.#tree(bucket), start)) {
+      for (let row = hasBegun ? 0 : leaf.rowsBelow(start); row < leaf.rows; ) {
+        hasBegun = true;
+        row = this.#show(bucket, leaf, row, visit, seen);
+        if (isSpent) return `${keyText(leaf.key())}\0`;
+      }
+    }
+    return undefined;
   }
 
   /** Returns a copy of the leaf that would contain `key`; undefined if the bucket is empty. */

@@ -1,4 +1,4 @@
-import { keyBytes, keyText } from '../../base/bytes.js';
+import { keyBytes } from '../../base/bytes.js';
 import { BUCKETS, type Bucket } from './backend.js';
 import type { LmdbEnvironment } from './lmdb-environment.js';
 import type { PartDigest } from './lmdb-feeder.js';
@@ -44,18 +44,16 @@ export class Scrub {
     this.#steps++;
     const pages = environment.readPages();
     let budget = STEP_BYTES;
+    const spend = (rowBytes: number): boolean => {
+      budget -= Math.max(LEAST_ROW_BYTES, rowBytes);
+      return budget <= 0;
+    };
     for (;;) {
       const part = this.#part;
       environment.keepUpToDate(part);
-      for (const [key, value] of pages.rows(
-        part.bucket,
-        keyBytes(part.below),
-        undefined,
-        part.digest,
-      )) {
-        budget -= Math.max(LEAST_ROW_BYTES, key.length + value.length);
-        if (budget > 0) continue;
-        part.below = `${keyText(key)}\0`;
+      const below = pages.verifySome(part.bucket, keyBytes(part.below), part.digest, spend);
+      if (below !== undefined) {
+        part.below = below;
         return SCRUB_STEP_MILLIS;
       }
       pages.requireAll(part.bucket, part.digest);

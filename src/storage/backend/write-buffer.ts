@@ -24,10 +24,14 @@ export class WriteBuffer {
 
   /** @param value null deletes the row */
   set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
-    const isSmall = value !== null && value.length <= MAX_ARENA_VALUE_BYTES;
-    ofBucket(this.tables, bucket).set(key, isSmall ? this.#arena.add(value) : value);
+    ofBucket(this.tables, bucket).set(key, value === null ? null : this.keep(value));
     this.operations++;
     this.bytes += key.length + (value?.length ?? 0);
+  }
+
+  /** Copies a small value into the memory of this batch. Returns a large one as it is. */
+  keep(value: Buffer): Buffer | number {
+    return value.length <= MAX_ARENA_VALUE_BYTES ? this.#arena.add(value) : value;
   }
 
   append(bucket: Bucket, rows: DeferredRows<Buffer>): void {

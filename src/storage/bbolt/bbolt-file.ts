@@ -235,7 +235,8 @@ export class BboltFile {
     const cursor = new LeafCursor(pages, root, options);
     try {
       for (;;) {
-        const leaf = await cursor.next();
+        const next = cursor.next();
+        const leaf = next instanceof Promise ? await next : next;
         if (leaf === undefined) return;
         yield leaf;
       }
