@@ -77,8 +77,10 @@ describe.skipIf(!hasRealEtcd)('requests to a real etcd', () => {
     await expect(calls.promote([url], id, undefined, TIMEOUT_MILLIS)).rejects.toEqual(
       etcdError('MemberNotLearner'),
     );
-    await expect(calls.promote([url], 1n, undefined, TIMEOUT_MILLIS)).rejects.toEqual(
-      etcdError('MemberNotFound'),
-    );
+    // etcd 3.4 answers a change of members before Raft knows that it is applied. Until then, Raft
+    // drops the next one without an answer.
+    await expect
+      .poll(() => calls.promote([url], 1n, undefined, TIMEOUT_MILLIS).catch((error) => error))
+      .toEqual(etcdError('MemberNotFound'));
   });
 });
