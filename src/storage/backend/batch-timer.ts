@@ -22,7 +22,7 @@ const DEFAULT_BATCH_LIMIT = 10_000;
 /** Load is lasting after this many batches without a pause. */
 export const LASTING_BATCHES = 20;
 /** Beyond this many writes or bytes, the fixed cost of a commit is small. */
-const LARGE_BATCH_WRITES = 1000;
+const LARGE_BATCH_WRITES = 3000;
 export const LARGE_BATCH_BYTES: number = 2 * 1024 * 1024;
 
 /**

@@ -12,6 +12,8 @@ import { CHECKSUM_BYTES, seedOf, ZERO_REGISTER } from './row-checksum.js';
 
 /** Not a Buffer, whose `fill` is slower. */
 const page = new Uint8Array(LMDB_PAGE_BYTES);
+/** `crc32c` also serves every write, and is faster if it sees only Buffers. */
+const pageBuffer = Buffer.from(page.buffer);
 const words = dataViewOf(page);
 
 /**
@@ -45,5 +47,5 @@ export function hasSoundRows(bucket: Bucket, leaf: LeafCursor): boolean {
     words.setInt32(end - CHECKSUM_BYTES, ~words.getInt32(end - CHECKSUM_BYTES));
   }
   page.fill(0, 0, first);
-  return crc32c(page, ZERO_REGISTER) === ZERO_REGISTER;
+  return crc32c(pageBuffer, ZERO_REGISTER) === ZERO_REGISTER;
 }

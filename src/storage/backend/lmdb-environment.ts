@@ -72,20 +72,12 @@ const TABLE_OPTIONS: DatabaseOptions & Pick<RootDatabaseOptions, 'encoder' | 'ke
 const TEMPORARY_KEY = Buffer.alloc(1);
 
 /** The fields of lmdb-js's getStats that are used here. */
-interface TableStats {
-  readonly entryCount: number;
-  readonly treeBranchPageCount: number;
-  readonly treeLeafPageCount: number;
-  readonly overflowPages: number;
-}
-
-interface EnvironmentStats extends TableStats {
+interface EnvironmentStats {
   readonly lastTxnId: number;
   readonly pageSize: number;
   readonly mapSize: number;
   readonly lastPageNumber: number;
-  readonly root: TableStats;
-  readonly free: TableStats;
+  readonly free: { readonly entryCount: number };
 }
 
 export interface LmdbEnvironmentOptions {
@@ -118,6 +110,8 @@ export class LmdbEnvironment {
   /** Memory that the calls of {@link append} reuse. */
   readonly #spare: ArenaSlab[] = [];
   #current: LmdbView;
+  /** The trees of the commit that `#current` reads. */
+  #trees: LmdbTrees;
   #onLastSnapshotClosed: (() => void) | undefined;
   #rootClosed: Promise<void> | undefined;
   /** Whether the file's list of free pages is known to be non-empty. */
@@ -156,7 +150,8 @@ export class LmdbEnvironment {
     const digests = digestsOf(root, file);
     this.#tables = mapBuckets((bucket) => root.openDB(bucket, TABLE_OPTIONS));
     this.#feeder = new LmdbFeeder(this.#tables, digests);
-    this.#current = this.#view();
+    this.#trees = this.#newestTrees();
+    this.#current = this.#view(this.#trees);
   }
 
   /** A view of the newest commit as of the last {@link refresh}, which closes it. */
@@ -288,7 +283,8 @@ export class LmdbEnvironment {
    */
   refresh(): void {
     this.#root.resetReadTxn();
-    const view = this.#view();
+    this.#trees = this.#newestTrees();
+    const view = this.#view(this.#trees);
     this.#current.close();
     this.#current = view;
   }
@@ -299,11 +295,15 @@ export class LmdbEnvironment {
    * @throws BackendDamageError if that commit does not have the rows that were written
    */
   readPages(): LmdbRowPages {
-    const { digests, newestKey } = this.#feeder;
+    return new LmdbRowPages(this.#newestTrees(), this.#feeder.newestKey);
+  }
+
+  #newestTrees(): LmdbTrees {
+    const { digests } = this.#feeder;
     const trees = new LmdbTrees(this.#file);
     const stored = trees.tables.digests;
     const wrong = digests && BUCKETS.find((bucket) => !stored?.[bucket].equals(digests[bucket]));
-    if (wrong === undefined) return new LmdbRowPages(trees, newestKey);
+    if (wrong === undefined) return trees;
     throw new BackendDamageError(`${this.#file.path}: ${wrongDigest(wrong)}`);
   }
 
@@ -312,13 +312,12 @@ export class LmdbEnvironment {
     this.#feeder.part = part;
   }
 
-  #view(onClose?: () => void): LmdbView {
-    const pages = this.readPages();
+  #view(trees: LmdbTrees, onClose?: () => void): LmdbView {
     return new LmdbView({
       path: this.#file.path,
       tables: this.#tables,
       transaction: this.#root.useReadTransaction(),
-      pages,
+      pages: new LmdbRowPages(trees, this.#feeder.newestKey),
       onDamage: (error) => this.#options.onDamage?.(error),
       onClose,
     });
@@ -336,7 +335,7 @@ export class LmdbEnvironment {
     }
     this.#root.resetReadTxn();
     const { readTransactions } = this.#options;
-    const view = this.#view(() => {
+    const view = this.#view(this.#newestTrees(), () => {
       if (this.#snapshots.delete(view)) readTransactions?.dec();
       if (this.#snapshots.size === 0) this.#onLastSnapshotClosed?.();
     });
@@ -349,13 +348,13 @@ export class LmdbEnvironment {
   size(): BackendSize {
     const size = this.fileSize();
     this.#options.readers?.noteSize(size);
-    return this.#feeder.meter.measure(this.#tables.key.getStats() as TableStats, size);
+    return this.#feeder.meter.measure(this.#trees.table('key'), size);
   }
 
   async #meterValues(): Promise<void> {
     const view = this.snapshot();
     try {
-      const stats = this.#tables.key.getStats() as TableStats;
+      const stats = this.#trees.table('key');
       const { checksumBytes } = this.#feeder.meter;
       this.#feeder.meter = await SizeMeter.of(
         view,
@@ -368,18 +367,9 @@ export class LmdbEnvironment {
     }
   }
 
-  /** Returns the size of the file's own pages. */
+  /** Returns the size of the file's own pages, as of the last {@link refresh}. */
   fileSize(): BackendSize {
-    const stats = this.#root.getStats() as EnvironmentStats;
-    // Count the two meta pages, the list of tables, the list of free pages, and the tables.
-    let used = 2 + pagesOf(stats.root) + pagesOf(stats.free);
-    for (const bucket of BUCKETS) {
-      used += pagesOf(this.#tables[bucket].getStats() as TableStats);
-    }
-    return {
-      allocated: (stats.lastPageNumber + 1) * stats.pageSize,
-      inUse: used * stats.pageSize,
-    };
+    return this.#trees.size();
   }
 
   /**
@@ -445,8 +435,4 @@ function aheadMarker(from: KeyText | undefined): WriteBuffer {
   const batch = new WriteBuffer([]);
   batch.set('meta', keyText(WRITTEN_AHEAD_KEY), from === undefined ? null : keyBytes(from));
   return batch;
-}
-
-function pagesOf(stats: TableStats): number {
-  return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
 }

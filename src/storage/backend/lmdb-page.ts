@@ -78,7 +78,20 @@ export interface LmdbTree {
   readonly root: number | undefined;
   /** Number of rows. */
   readonly entries: number;
+  readonly branchPages: number;
+  readonly leafPages: number;
+  readonly overflowPages: number;
 }
+
+export const EMPTY_TREE: LmdbTree = {
+  flags: 0,
+  depth: 0,
+  root: undefined,
+  entries: 0,
+  branchPages: 0,
+  leafPages: 0,
+  overflowPages: 0,
+};
 
 /** The contents of a meta page. */
 export interface LmdbMeta {
@@ -345,11 +358,19 @@ function decodeTree(page: LmdbPage, offset: number): LmdbTree {
   const root = page.bytes.readBigUInt64LE(offset + 40);
   if (depth > MAX_TREE_DEPTH)
     throw lmdbError(page, offset, `a tree has ${depth} levels, more than ${MAX_TREE_DEPTH}`);
-  const entries = Number(page.bytes.readBigUInt64LE(offset + 32));
+  const entries = uint64At(page.bytes, offset + 32);
   if ((root === NO_ROOT) !== (entries === 0) || (root === NO_ROOT) !== (depth === 0)) {
     throw lmdbError(page, offset, `a tree cannot have ${entries} rows on ${depth} levels`);
   }
-  return { flags, depth, entries, root: root === NO_ROOT ? undefined : Number(root) };
+  return {
+    flags,
+    depth,
+    root: root === NO_ROOT ? undefined : Number(root),
+    entries,
+    branchPages: uint64At(page.bytes, offset + 8),
+    leafPages: uint64At(page.bytes, offset + 16),
+    overflowPages: uint64At(page.bytes, offset + 24),
+  };
 }
 
 /** Returns the offsets of a page's nodes, relative to the start of the page. */

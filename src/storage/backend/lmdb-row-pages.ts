@@ -2,14 +2,13 @@ import { type KeyText, keyText } from '../../base/bytes.js';
 import type { Bucket, Row, RowVisitor } from './backend.js';
 import { hasSoundRows } from './leaf-checksums.js';
 import type { LeafCursor } from './lmdb-leaf.js';
-import { type LmdbFileError, type LmdbTree, lmdbError, unusedBytesOf } from './lmdb-page.js';
+import { type LmdbFileError, lmdbError, unusedBytesOf } from './lmdb-page.js';
 import type { LmdbTrees } from './lmdb-trees.js';
 import { CHECKSUM_BYTES, checksumAt, Digest, endsWithChecksum, seedOf } from './row-checksum.js';
 import { wrongChecksum, wrongDigest } from './row-damage.js';
 
 /** A step of a visit ends after this many bytes of large values. A leaf can refer to 80 of them. */
 const STEP_BYTES = 256 * 1024;
-const EMPTY_TREE: LmdbTree = { flags: 0, depth: 0, root: undefined, entries: 0 };
 
 /** The end of the bucket `key`. */
 export interface KeyTableEnd {
@@ -46,7 +45,7 @@ export class LmdbRowPages {
     const seen = new Digest();
     let isWhole = true;
     let lastKey: KeyText = '';
-    for (const leaf of this.#trees.leaves(this.#tree(bucket), start)) {
+    for (const leaf of this.#trees.leaves(this.#trees.table(bucket), start)) {
       const first = leaf.rowsBelow(start);
       if (first > 0) {
         isWhole = false;
@@ -84,7 +83,7 @@ export class LmdbRowPages {
    */
   *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
     const seen = new Digest();
-    for (const leaf of this.#trees.leaves(this.#tree(bucket))) {
+    for (const leaf of this.#trees.leaves(this.#trees.table(bucket))) {
       for (let row = 0; row < leaf.rows; ) {
         row = lengthsOnly
           ? this.#showLengths(leaf, visit)
@@ -112,7 +111,7 @@ export class LmdbRowPages {
       isSpent = spend(end - keyAt);
     };
     let hasBegun = false;
-    for (const leaf of this.#trees.leaves(this.#tree(bucket), start)) {
+    for (const leaf of this.#trees.leaves(this.#trees.table(bucket), start)) {
       for (let row = hasBegun ? 0 : leaf.rowsBelow(start); row < leaf.rows; ) {
         hasBegun = true;
         row = this.#show(bucket, leaf, row, visit, seen);
@@ -124,7 +123,7 @@ export class LmdbRowPages {
 
   /** Returns a copy of the leaf that would contain `key`; undefined if the bucket is empty. */
   leafOf(bucket: Bucket, key: Uint8Array): LeafCursor | undefined {
-    return this.#trees.leafOf(this.#tree(bucket), key);
+    return this.#trees.leafOf(this.#trees.table(bucket), key);
   }
 
   /** Returns the value at the cursor of a leaf from {@link leafOf}. The leaf must hold the value. */
@@ -136,13 +135,13 @@ export class LmdbRowPages {
   /** Checks that `seen` is the digest of all rows of a bucket. */
   requireAll(bucket: Bucket, seen: Digest): void {
     const stored = this.#trees.tables.digests?.[bucket];
-    if (!(stored?.equals(seen) ?? seen.rows === this.#tree(bucket).entries)) {
+    if (!(stored?.equals(seen) ?? seen.rows === this.#trees.table(bucket).entries)) {
       throw this.#incomplete(bucket);
     }
   }
 
   keyTableEnd(): KeyTableEnd {
-    const leaf = this.#trees.lastLeaf(this.#tree('key'));
+    const leaf = this.#trees.lastLeaf(this.#trees.table('key'));
     if (leaf === undefined) return { lastKey: '', room: 0 };
     leaf.moveTo(leaf.rows - 1);
     return { lastKey: keyText(leaf.key()), room: unusedBytesOf(leaf.page.bytes) };
@@ -194,11 +193,7 @@ export class LmdbRowPages {
   }
 
   #incomplete(bucket: Bucket): LmdbFileError {
-    const root = { file: this.#trees.path, number: this.#tree(bucket).root ?? 0 };
+    const root = { file: this.#trees.path, number: this.#trees.table(bucket).root ?? 0 };
     return lmdbError(root, 0, wrongDigest(bucket));
-  }
-
-  #tree(bucket: Bucket): LmdbTree {
-    return this.#trees.tables.trees.get(bucket) ?? EMPTY_TREE;
   }
 }

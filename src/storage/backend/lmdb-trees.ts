@@ -1,12 +1,14 @@
 import { compareBytes, writeBytes } from '../../base/bytes.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { SyncFile } from '../../base/platform/files/sync-file.js';
+import type { BackendSize, Bucket } from './backend.js';
 import { decodeTableList, type TableList } from './format-record.js';
 import { type KeyBounds, LeafCursor } from './lmdb-leaf.js';
 import {
   decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
+  EMPTY_TREE,
   LMDB_PAGE_BYTES,
   type LmdbBranchNode,
   type LmdbMeta,
@@ -71,6 +73,20 @@ export class LmdbTrees {
 
   get path(): string {
     return this.#file.path;
+  }
+
+  table(bucket: Bucket): LmdbTree {
+    return this.tables.trees.get(bucket) ?? EMPTY_TREE;
+  }
+
+  /** Returns the size of the file's pages. */
+  size(): BackendSize {
+    const { lastPage, tables, freePages } = this.#meta;
+    let used = META_PAGES;
+    for (const tree of [tables, freePages, ...this.tables.trees.values()]) {
+      used += tree.branchPages + tree.leafPages + tree.overflowPages;
+    }
+    return { allocated: (lastPage + 1) * LMDB_PAGE_BYTES, inUse: used * LMDB_PAGE_BYTES };
   }
 
   /**

@@ -5,9 +5,9 @@ import type { PartDigest } from './lmdb-feeder.js';
 import { Digest } from './row-checksum.js';
 
 /** Time between two steps, in ms. */
-export const SCRUB_STEP_MILLIS = 400;
-/** Bytes that one step reads, which takes one or two milliseconds if they are in memory. */
-const STEP_BYTES = 256 * 1024;
+export const SCRUB_STEP_MILLIS = 1000;
+/** Bytes that one step reads, which takes about two milliseconds if they are in memory. */
+const STEP_BYTES = 640 * 1024;
 /** A row counts as at least this many bytes, because short rows cost more per byte. */
 const LEAST_ROW_BYTES = 256;
 /** After a pass, the scrub rests this many times as long as the pass took. */

@@ -21,7 +21,7 @@ const NEGLIGIBLE_GAPS = 0.1;
 
 /** The numbers that LMDB keeps about the bucket `key`. */
 export interface KeyTableStats {
-  readonly treeLeafPageCount: number;
+  readonly leafPages: number;
   readonly overflowPages: number;
 }
 
@@ -119,7 +119,7 @@ export class SizeMeter {
 
   /** Returns the converted size after a commit. */
   measure(
-    { overflowPages: pages, treeLeafPageCount: leaves }: KeyTableStats,
+    { overflowPages: pages, leafPages: leaves }: KeyTableStats,
     { allocated, inUse }: BackendSize,
   ): BackendSize {
     const isFirst = this.#pages === 0 && this.#subtracted === 0;

@@ -247,7 +247,7 @@ describe('the scrub', () => {
   async function scrubbed() {
     let passes = 0;
     const lastScrubSeconds = { set: () => passes++, inc() {}, dec() {} };
-    const opened = await filled(4000, { maintainsFile: true, metrics: { lastScrubSeconds } });
+    const opened = await filled(10_000, { maintainsFile: true, metrics: { lastScrubSeconds } });
     const step = async (): Promise<void> => {
       await opened.clock.advance(SCRUB_STEP_MILLIS);
       await new Promise(setImmediate);
@@ -263,7 +263,7 @@ describe('the scrub', () => {
     for (; passes() === 0 && failures.length === 0; steps++) {
       await step();
       for (let change = 0; change < 50; change++) {
-        const main = 2 + random.integer(4100);
+        const main = 2 + random.integer(10_100);
         if (change % 2 === 0) backend.delete('key', rowKey(main));
         else backend.put('key', rowKey(main), keyValue(main, change));
       }
