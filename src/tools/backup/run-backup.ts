@@ -49,9 +49,10 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { fs, clock, source, store, temporaryPath, signal } = options;
   const warning = options.onWarning && (await encryptionWarning(store, options.keys));
   if (warning !== undefined) options.onWarning?.(warning);
-  const startedMillis = clock.monotonicMillis();
+  // Both clocks are read together, because the start plus the duration must give the end.
+  const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
   const snapshot = await SnapshotFile.create(fs, temporaryPath);
-  const claimed = await claimName(store, clock.wallMillis()).catch(async (error: unknown) => {
+  const claimed = await claimName(store, startedWallMillis).catch(async (error: unknown) => {
     await snapshot.discard();
     throw error;
   });

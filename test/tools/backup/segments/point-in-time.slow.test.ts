@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
@@ -71,6 +71,23 @@ it('restores the keys that a model predicts, at 10 points in time and 10 random 
       hash: model.hash(plan.revision, compactRevision),
     });
   }
+});
+
+it('restores a time right after a backup whose temporary file took long to create', async () => {
+  const cluster = new FollowedCluster(client);
+  const open = cluster.fs.open.bind(cluster.fs);
+  vi.spyOn(cluster.fs, 'open').mockImplementation(async (path, options) => {
+    if (path.includes('snapshot')) await sleep(300);
+    return open(path, options);
+  });
+  await cluster.start();
+  await sleep(2);
+  const timeMillis = Date.now();
+  await sleep(2);
+  const revision = (await client.kv.put({ key: 'later', value: '' })).header?.revision ?? 0;
+  await cluster.stored(revision);
+  await cluster.stop();
+  expect((await cluster.plan({ timeMillis })).revision).toBe(revision - 1);
 });
 
 it('encrypts all segments with the passphrase of the full backup', async () => {
