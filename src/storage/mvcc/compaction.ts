@@ -17,14 +17,18 @@ import {
 } from './revision-key.js';
 import type { MvccState } from './state.js';
 
-/**
- * Number of index keys compacted in one turn of the event loop, which takes about a millisecond.
- */
+/** Number of index keys compacted in one step, which takes about a millisecond. */
 const INDEX_CHUNK_KEYS = 500;
 
-/** Maximum number of rows, and of bytes of values, examined in one turn of the event loop. */
-const TURN_ROWS = 1000;
-const TURN_BYTES = 4 * 1024 * 1024;
+/** Maximum number of rows, and of bytes of values, examined in one step. */
+const STEP_ROWS = 1000;
+const STEP_BYTES = 4 * 1024 * 1024;
+/**
+ * A compaction gets one step for each such time, in ms, that other work took in the last turn of the
+ * event loop. With one step per turn, a busy client could keep it from ever catching up.
+ */
+const OTHER_WORK_MILLIS = 4;
+export const MAX_TURN_STEPS = 8;
 
 /** Default of `--compaction-batch-limit`: rows examined in one batch. */
 const DEFAULT_COMPACTION_BATCH_LIMIT = 1000;
@@ -36,7 +40,7 @@ const DEFAULT_COMPACTION_SLEEP_MILLIS = 10;
  * each such delay in ms, but at most {@link MAX_BATCH_FACTOR} times.
  */
 const DELAY_MILLIS = 25;
-export const MAX_BATCH_FACTOR = 8;
+export const MAX_BATCH_FACTOR = 16;
 
 export interface CompactionLimits {
   readonly compactionBatchLimit?: number | undefined;
@@ -72,11 +76,17 @@ export interface CompactionJob {
 
 /**
  * Runs compactions one after another, in small steps, and yields to the event loop between steps.
- * There is at most one job for each revision.
+ * There is at most one job for each revision. Every pass reads all keys, so jobs that have piled up
+ * share one pass.
  */
 export class CompactionQueue {
   readonly #context: CompactionContext;
   #tail: Promise<void> = Promise.resolve();
+  /** The job with the highest revision that may change the index. */
+  #newestReady: CompactionJob | undefined;
+  #finishedRevision = -1;
+  /** Number of steps that may still follow in this turn of the event loop. */
+  #spareSteps = 0;
   #isStopped = false;
   #timer: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -93,14 +103,18 @@ export class CompactionQueue {
   add(job: CompactionJob): Promise<void> {
     // Handle a rejection immediately; otherwise it would count as unhandled while the job waits.
     const ready = job.ready.then(
-      () => undefined,
+      () => {
+        if (job.revision > (this.#newestReady?.revision ?? -1)) this.#newestReady = job;
+      },
       (error: unknown) => toError(error),
     );
     const done = this.#tail.then(async () => {
       try {
         const failure = await ready;
         if (failure !== undefined) throw failure;
-        await this.#run(job);
+        if (job.revision <= this.#finishedRevision) return;
+        // A job whose hash is valid runs by itself, because members compare these hashes.
+        await this.#run(job.isPreviousFinished ? job : (this.#newestReady ?? job));
       } catch (error) {
         this.#fail(error);
         throw error;
@@ -139,6 +153,7 @@ export class CompactionQueue {
     const hasher = await this.#compactIndex(job);
     metrics.indexCompactionMillis.observe(clock.monotonicMillis() - started);
     const deleted = await this.#compactRows(job, hasher);
+    this.#finishedRevision = job.revision;
     const { result } = hasher;
     if (job.isPreviousFinished) {
       hashes.store(result);
@@ -174,7 +189,7 @@ export class CompactionQueue {
       anyRetained ||= step.anyRetained;
       next = step.next;
       if (next !== undefined) {
-        await this.#nextTurn();
+        await this.#nextStep();
       }
     }
     // The compacted index contains exactly the old revisions whose rows must be kept.
@@ -195,7 +210,7 @@ export class CompactionQueue {
     for (;;) {
       this.#requireRunning();
       const began = clock.monotonicMillis();
-      const limit = Math.min(TURN_ROWS, left);
+      const limit = Math.min(STEP_ROWS, left);
       const { last, rows, deletedRows } = this.#compactSome(start, end, limit, hasher);
       deleted += deletedRows;
       left -= rows;
@@ -205,8 +220,10 @@ export class CompactionQueue {
       metrics.compactionPauseMillis.observe(clock.monotonicMillis() - began);
       if (last === undefined) return deleted;
       start = encodeRevisionKey(mainRevisionOf(last), subRevisionOf(last) + 1);
+      // A step with large values takes long enough for a turn.
+      if (rows < limit) this.#spareSteps = 0;
       if (left > 0) {
-        await this.#nextTurn();
+        await this.#nextStep();
         continue;
       }
       left = batchLimit * (await this.#endBatch());
@@ -238,10 +255,10 @@ export class CompactionQueue {
       last = key;
       rows++;
       bytes += value.length;
-      if (bytes >= TURN_BYTES) break;
+      if (bytes >= STEP_BYTES) break;
     }
     metrics.compactedRows.inc(deletedRows);
-    const isDone = rows < limit && bytes < TURN_BYTES;
+    const isDone = rows < limit && bytes < STEP_BYTES;
     return { last: isDone ? undefined : last, rows, deletedRows };
   }
 
@@ -249,8 +266,13 @@ export class CompactionQueue {
     if (this.#isStopped) throw etcdError('Stopped');
   }
 
-  #nextTurn(): Promise<void> {
-    return this.#pause((wake) => this.#context.clock.defer(wake));
+  async #nextStep(): Promise<void> {
+    if (this.#spareSteps-- > 0) return;
+    const { clock } = this.#context;
+    const yielded = clock.monotonicMillis();
+    await this.#pause((wake) => clock.defer(wake));
+    const earned = Math.floor((clock.monotonicMillis() - yielded) / OTHER_WORK_MILLIS);
+    this.#spareSteps = Math.min(earned, MAX_TURN_STEPS) - 1;
   }
 
   /** Commits and sleeps. Returns the size of the next batch, as a multiple of the limit. */

@@ -4,7 +4,7 @@ import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { silentCounter } from '../../../src/base/metrics.js';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
-import { MAX_BATCH_FACTOR } from '../../../src/storage/mvcc/compaction.js';
+import { MAX_BATCH_FACTOR, MAX_TURN_STEPS } from '../../../src/storage/mvcc/compaction.js';
 import { silentMvccMetrics } from '../../../src/storage/mvcc/metrics.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { del, eagerClock, get, openClosingStore, put, show, stateAt } from './support.js';
@@ -250,3 +250,64 @@ it.each([
     expect([...store.changesFrom(1)]).toHaveLength(1);
   },
 );
+
+it('does more of a compaction in each turn if other work makes the turns long', async () => {
+  const turnsWith = async (turnMillis: number) => {
+    let turns = 0;
+    const clock: Clock = {
+      ...eagerClock,
+      monotonicMillis: () => turns * turnMillis,
+      defer(callback) {
+        turns++;
+        eagerClock.defer(callback);
+      },
+    };
+    const { store } = await openClosingStore({ clock, compactionBatchLimit: 1_000_000 });
+    for (let row = 0; row < 20_000; row++) put(store, `key${row % 10_000}`);
+    turns = 0;
+    await store.compact(store.currentRevision);
+    expect([...store.changesFrom(1)]).toHaveLength(10_000);
+    return turns;
+  };
+  const steps = await turnsWith(0);
+  expect(steps).toBeGreaterThan(30);
+  expect(await turnsWith(1000)).toBe(Math.ceil(steps / MAX_TURN_STEPS));
+});
+
+describe('compactions that wait for another one', () => {
+  async function openLogged() {
+    const finished: unknown[] = [];
+    const info = (_: string, fields?: LogFields) => finished.push(fields?.['compact-revision']);
+    const logger = { ...silentLogger, info };
+    const { store, backend } = await openClosingStore({ logger, compactionBatchLimit: 2 });
+    for (let i = 0; i < 40; i++) {
+      if (i % 5 === 3) del(store, `k${i % 3}`);
+      else put(store, `k${i % 3}`, `${i}`);
+    }
+    return { store, finished, rows: () => [...backend.range('key', Buffer.alloc(1))] };
+  }
+
+  it('share one pass, which leaves the same rows', async () => {
+    const revisions = [10, 15, 20, 22, 35];
+    const apart = await openLogged();
+    for (const revision of revisions) await apart.store.compact(revision);
+    const { store, finished, rows } = await openLogged();
+    await Promise.all(revisions.map((revision) => store.compact(revision)));
+    expect(finished).toEqual([10, 35]);
+    expect(rows()).toEqual(apart.rows());
+    expect(await store.hashKeyValues(0)).toEqual(await apart.store.hashKeyValues(0));
+  });
+
+  it('leave the revisions that a long read still needs', async () => {
+    const { store, finished } = await openLogged();
+    void store.compact(10);
+    const second = store.compact(15);
+    const reader = store.pin();
+    const third = store.compact(35);
+    await second;
+    expect(finished).toEqual([10, 15]);
+    reader.close();
+    await third;
+    expect(finished).toEqual([10, 15, 35]);
+  });
+});
