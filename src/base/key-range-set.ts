@@ -45,8 +45,7 @@ export class KeyRangeSet {
     if (position < 0) return false;
     const limit = this.#ends[position];
     if (limit === undefined) return true;
-    const end = endOf({ key, rangeEnd });
-    return end !== undefined && end <= limit && key < limit;
+    return key < limit && rangeEnd !== FROM_KEY && (rangeEnd === ONE_KEY || rangeEnd <= limit);
   }
 
   /** Adds a range. Ranges must be added in the order of their start keys. */

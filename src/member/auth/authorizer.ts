@@ -19,6 +19,10 @@ export interface LeaseKeys {
 
 const SINGLE = Buffer.alloc(0);
 
+function endText(rangeEnd: Uint8Array): RangeEnd {
+  return rangeEnd.length === 0 ? ONE_KEY : keyText(rangeEnd);
+}
+
 /**
  * Checks permissions. Each check throws if the request is refused. If authentication is disabled,
  * all checks except {@link Authorizer.requireUnchanged} pass (etcd: server/auth/store.go).
@@ -67,12 +71,17 @@ export class Authorizer {
 
   /** @throws EtcdError UserEmpty, AuthOldRevision, PermissionDenied */
   requireRead(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = SINGLE): void {
-    if (this.#store.enabled) this.#require('read', caller, keyText(key), keyText(rangeEnd));
+    if (this.#store.enabled) this.#require('read', caller, keyText(key), endText(rangeEnd));
+  }
+
+  /** @throws EtcdError UserEmpty, AuthOldRevision, PermissionDenied */
+  requireKeyRead(caller: Caller, key: KeyText): void {
+    if (this.#store.enabled) this.#require('read', caller, key, ONE_KEY);
   }
 
   /** @throws EtcdError UserEmpty, AuthOldRevision, PermissionDenied */
   requireWrite(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = SINGLE): void {
-    if (this.#store.enabled) this.#require('write', caller, keyText(key), keyText(rangeEnd));
+    if (this.#store.enabled) this.#require('write', caller, keyText(key), endText(rangeEnd));
   }
 
   /**

@@ -13,6 +13,8 @@ import type { TokenProvider } from './token-provider.js';
  * issues have a few hundred characters.
  */
 const MAX_TOKEN_LENGTH = 16 * 1024;
+/** Maximum number of tokens whose signatures need no new check. The oldest is dropped first. */
+const MAX_VERIFIED_TOKENS = 1000;
 
 /** The reasons for the log. The library's own messages may quote parts of a token. */
 const PROBLEMS: Readonly<Record<string, string>> = {
@@ -46,6 +48,8 @@ export class JwtTokens implements TokenProvider {
   readonly #options: JwtTokensOptions;
   readonly #sign: ((claims: Claims) => string) | undefined;
   readonly #verify: (token: string) => Claims;
+  /** A client sends the same token with every call, and a signature costs more than most calls. */
+  readonly #verified = new Map<string, Claims>();
 
   constructor(options: JwtTokensOptions) {
     this.#options = options;
@@ -92,19 +96,30 @@ export class JwtTokens implements TokenProvider {
   /** Returns the user of a token, or the reason why the token is invalid. */
   #examine(token: string): Caller | string {
     if (token.length > MAX_TOKEN_LENGTH) return 'token is too long';
+    const claims = this.#verified.get(token) ?? this.#signedClaims(token);
+    if (typeof claims === 'string') return claims;
+    this.#verified.set(token, claims);
+    if (this.#verified.size > MAX_VERIFIED_TOKENS) {
+      const [oldest = ''] = this.#verified.keys();
+      this.#verified.delete(oldest);
+    }
+    return callerOf(claims, this.#options.clock.wallMillis() / 1000);
+  }
+
+  /** Returns the claims of a token, or the reason why its signature is invalid. */
+  #signedClaims(token: string): Claims | string {
     const dot = token.lastIndexOf('.');
     const signature = Buffer.from(token.slice(dot + 1), 'base64url');
     // Node's decoder ignores surplus bits, so different texts could count as the same token.
     if (signature.toString('base64url') !== token.slice(dot + 1)) return MALFORMED;
-    const now = this.#options.clock.wallMillis() / 1000;
     try {
-      return callerOf(this.#verify(token), now);
+      return this.#verify(token);
     } catch (error) {
       if (!(error instanceof TokenError)) throw error;
       const isAccepted =
         error.code === TokenError.codes.invalidSignature &&
         this.#isPssWithOtherSalt(token.slice(0, dot), signature);
-      if (isAccepted) return callerOf(createDecoder()(token), now);
+      if (isAccepted) return createDecoder()(token);
       return PROBLEMS[error.code] ?? MALFORMED;
     }
   }

@@ -16,7 +16,9 @@ export const MAX_SIMPLE_TOKENS = 100_000;
 
 interface Session {
   readonly username: string;
-  readonly deadlineMillis: number;
+  /** Index of the log entry of the login. */
+  readonly index: number;
+  deadlineMillis: number;
 }
 
 export interface SimpleTokensOptions {
@@ -34,6 +36,8 @@ export class SimpleTokens implements TokenProvider {
   readonly #options: SimpleTokensOptions;
   /** Sessions by token, least recently used first. This is also the order in which they expire. */
   readonly #sessions = new Map<string, Session>();
+  /** The session that was added to the map last, and so need not move when it is used. */
+  #newest: Session | undefined;
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options;
@@ -58,11 +62,18 @@ export class SimpleTokens implements TokenProvider {
   assign(username: string, _authRevision: number, prefix: string, index: number): string {
     const token = `${prefix}.${index}`;
     this.#forgetEnded();
-    this.#remember(token, username);
+    const { clock, ttlMillis } = this.#options;
+    this.#moveToEnd(token, {
+      username,
+      index,
+      deadlineMillis: clock.monotonicMillis() + ttlMillis,
+    });
     return token;
   }
 
   neededIndex(token: string): number | undefined {
+    const session = this.#sessions.get(token);
+    if (session !== undefined) return session.index;
     const match = /^[^.]*\.(\d{1,20})$/.exec(token);
     return match === null ? undefined : Number(match[1]);
   }
@@ -70,9 +81,14 @@ export class SimpleTokens implements TokenProvider {
   lookup(token: string, authRevision: number): Caller | undefined {
     const session = this.#sessions.get(token);
     if (session === undefined) return undefined;
-    this.#sessions.delete(token);
-    if (session.deadlineMillis <= this.#options.clock.monotonicMillis()) return undefined;
-    this.#remember(token, session.username);
+    const { clock, ttlMillis } = this.#options;
+    const now = clock.monotonicMillis();
+    if (session.deadlineMillis <= now) {
+      this.#sessions.delete(token);
+      return undefined;
+    }
+    session.deadlineMillis = now + ttlMillis;
+    if (session !== this.#newest) this.#moveToEnd(token, session);
     return { username: session.username, authRevision };
   }
 
@@ -86,9 +102,10 @@ export class SimpleTokens implements TokenProvider {
     }
   }
 
-  #remember(token: string, username: string): void {
-    const { clock, ttlMillis } = this.#options;
-    this.#sessions.set(token, { username, deadlineMillis: clock.monotonicMillis() + ttlMillis });
+  #moveToEnd(token: string, session: Session): void {
+    this.#sessions.delete(token);
+    this.#sessions.set(token, session);
+    this.#newest = session;
   }
 
   #forgetEnded(): void {

@@ -52,10 +52,18 @@ export class Callers {
    * @throws EtcdError InvalidAuthToken
    */
   of(context: CallContext): Caller | Promise<Caller> {
+    return this.atOnce(context) ?? this.#later(context);
+  }
+
+  /**
+   * Like {@link of}, but returns undefined where that would return a promise.
+   * @throws EtcdError InvalidAuthToken
+   */
+  atOnce(context: CallContext): Caller | undefined {
     if (!this.#options.auth.enabled) return ANONYMOUS;
-    const caller = this.#find(context);
-    if (!(caller instanceof Promise)) return told(caller, context);
-    return caller.then((found) => told(found, context));
+    const token = tokenOf(context);
+    if (token === undefined) return told(this.#certificateUser(context), context);
+    return this.#isApplied(token) ? told(this.#lookUp(token), context) : undefined;
   }
 
   /**
@@ -73,14 +81,12 @@ export class Callers {
     });
   }
 
-  #find(context: CallContext): Caller | Promise<Caller> {
+  /** Whether this member has applied the log-in that created a token. */
+  #isApplied(token: string): boolean {
     const { tokens, appliedIndex } = this.#options;
-    const token = tokenOf(context);
-    if (token === undefined) return this.#certificateUser(context);
     const index = tokens.neededIndex(token);
     if (index === undefined) throw etcdError('InvalidAuthToken');
-    if (index <= appliedIndex()) return this.#lookUp(token);
-    return this.#lookUpLater(token, index, context);
+    return index <= appliedIndex();
   }
 
   /**
@@ -125,13 +131,15 @@ export class Callers {
    * Waits until the log-in that created the token is applied. The client chooses the index in the
    * token, so that log entry may never exist. The wait therefore has a timeout.
    */
-  async #lookUpLater(token: string, index: number, { signal }: CallContext): Promise<Caller> {
-    const { clock, appliedIndex, timeoutMillis } = this.#options;
+  async #later(context: CallContext): Promise<Caller> {
+    const { clock, timeoutMillis } = this.#options;
+    const { signal } = context;
+    const token = tokenOf(context) ?? '';
     if (this.#waits >= MAX_TOKEN_WAITS) throw etcdError('InvalidAuthToken');
     const deadline = clock.monotonicMillis() + timeoutMillis;
     this.#waits++;
     try {
-      while (index > appliedIndex()) {
+      while (!this.#isApplied(token)) {
         if (signal.aborted || clock.monotonicMillis() >= deadline) {
           throw etcdError('InvalidAuthToken');
         }
@@ -140,7 +148,7 @@ export class Callers {
     } finally {
       this.#waits--;
     }
-    return this.#lookUp(token);
+    return told(this.#lookUp(token), context);
   }
 }
 

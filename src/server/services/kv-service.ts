@@ -179,8 +179,13 @@ function proposeNow(
   if (!callers.enabled) {
     return member.proposeKnown(request, payload, known) as PromiseLike<ResponseMessage>;
   }
+  const { kind, respond } = known;
   const propose = (caller: Caller) =>
-    member.proposeKnown(request, payload, { ...known, caller }) as PromiseLike<ResponseMessage>;
+    member.proposeKnown(request, payload, {
+      kind,
+      caller,
+      respond,
+    }) as PromiseLike<ResponseMessage>;
   const caller = callers.of(context);
   return caller instanceof Promise ? caller.then(propose) : propose(caller);
 }

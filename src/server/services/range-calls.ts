@@ -1,3 +1,4 @@
+import { keyTextOf } from '../../base/bytes.js';
 import { Deferred } from '../../base/deferred.js';
 import type { SharedWait, Waiter } from '../../base/shared-wait.js';
 import {
@@ -52,8 +53,8 @@ export function range(
   bytes: Buffer,
   context: CallContext,
 ): ResponseMessage | PromiseLike<ResponseMessage> {
-  const { member, callers, observer } = parts;
-  const keyEnd = callers.enabled ? 0 : plainKeyEnd(bytes);
+  const { member, observer } = parts;
+  const keyEnd = plainKeyEnd(bytes);
   if (keyEnd === 0) return anyRange(parts, bytes, context);
   const arrived = observer.requestTime();
   // The only field that can follow the key in a plain request is `serializable`.
@@ -101,10 +102,7 @@ class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
     const arrived = this.#arrived;
     const context = this.#context;
     const agreed = parts.observer.requestTime();
-    // Authentication may have been enabled in the meantime.
-    const response = parts.callers.enabled
-      ? undefined
-      : plainGet(parts, context, bytes, bytes.length, arrived, agreed);
+    const response = plainGet(parts, context, bytes, bytes.length, arrived, agreed);
     if (response !== undefined) return response;
     return agreedRange(parts, { request: decode(bytes), bytes, context, arrived, agreed });
   }
@@ -115,15 +113,17 @@ class LinearizableGet extends Deferred<ResponseMessage> implements Waiter {
  * undefined if that is not possible, for example because the key does not exist.
  */
 function plainGet(
-  { member, reads, observer }: RangeParts,
+  parts: RangeParts,
   context: CallContext,
   bytes: Buffer,
   keyEnd: number,
   arrived: number,
   agreed: number,
 ): ResponseMessage | undefined {
+  const { member, callers, reads, observer } = parts;
   const account = accountOf(context);
   if (reads.turns.isOverForKey(account)) return undefined;
+  if (callers.enabled && !authorizeGet(parts, context, bytes, keyEnd, arrived)) return undefined;
   const { reader } = member.store;
   const begun = observer.begin(true);
   const { revision } = reader;
@@ -140,6 +140,28 @@ function plainGet(
     observer.report({ kind: 'Range', request: bytes, arrived, agreed, begun, ended, ...result });
   }
   return accounted;
+}
+
+/**
+ * Returns false if the caller cannot be identified without waiting.
+ * @throws EtcdError if the caller may not read the key
+ */
+function authorizeGet(
+  { member, callers, observer }: RangeParts,
+  context: CallContext,
+  bytes: Buffer,
+  keyEnd: number,
+  arrived: number,
+): boolean {
+  try {
+    const caller = callers.atOnce(context);
+    if (caller === undefined) return false;
+    member.authorizer.requireKeyRead(caller, keyTextOf(bytes, PLAIN_KEY_START, keyEnd));
+    return true;
+  } catch (error) {
+    observer.failed('Range', arrived, bytes, error);
+    throw error;
+  }
 }
 
 function decode(bytes: Buffer): RangeRequest {
