@@ -2,6 +2,7 @@ import type { Steps } from '../base/steps.js';
 import type { Entry, Snapshot } from '../raft/types.js';
 import type { SpaceGuard } from './alarm/space-guard.js';
 import { Applier } from './apply/applier.js';
+import { DecodedPuts } from './apply/decoded-puts.js';
 import { EntryApplier } from './apply/entry-applier.js';
 import { ApplyObserver } from './apply-observer.js';
 import type { MemberParts } from './member-parts.js';
@@ -31,6 +32,7 @@ export interface MemberStateMachineOptions {
 export class MemberStateMachine implements StateMachine {
   readonly #options: MemberStateMachineOptions;
   readonly #applier: EntryApplier;
+  readonly #decoded = new DecodedPuts();
   /** Number of entries until the next call of `#prefetch`. */
   #prefetched = 0;
 
@@ -51,17 +53,22 @@ export class MemberStateMachine implements StateMachine {
     });
   }
 
-  apply(entry: Entry): Steps<void> | undefined {
-    if (--this.#prefetched <= 0) this.#prefetch(entry);
-    return this.#applier.apply(entry);
+  prepare(entries: readonly Entry[], position: number): void {
+    if (this.#prefetched > 1) this.#prefetched--;
+    else if (position + 1 < entries.length) this.#prefetch(entries, position);
   }
 
-  /**
-   * If `entry` starts a series of puts from this member's clients, looks up all their keys at once.
-   */
-  #prefetch(entry: Entry): void {
+  apply(entry: Entry): Steps<void> | undefined {
+    return this.#applier.apply(entry, this.#decoded.take(entry));
+  }
+
+  /** If a series of puts starts at `position`, looks up all their keys at once. */
+  #prefetch(entries: readonly Entry[], position: number): void {
     const { parts, pending } = this.#options;
-    const puts = pending.upcoming(entry.data, 'put', MAX_PREFETCHED_PUTS);
+    const { data, index } = entries[position] as Entry;
+    if (index <= parts.consistentIndex.index) return;
+    let puts = pending.upcoming(data, 'put', MAX_PREFETCHED_PUTS);
+    if (puts.length === 0) puts = this.#decoded.decode(entries, position, MAX_PREFETCHED_PUTS);
     this.#prefetched = puts.length;
     if (puts.length < 2) return;
     const keys: Buffer[] = [];

@@ -52,7 +52,7 @@ export function encodeInternalRequest(
   kind: InternalRequestKind,
   request: Uint8Array,
 ): Buffer {
-  const username = header.username === '' ? EMPTY_BYTES : Buffer.from(header.username);
+  const username = usernameBytes(header.username);
   const headerSize =
     optionalBigintFieldSize(header.id) +
     optionalBytesFieldSize(username.length) +
@@ -70,6 +70,14 @@ export function encodeInternalRequest(
   offset = writeOptionalBytesField(buffer, offset, 2, username);
   writeOptionalNumberField(buffer, offset, 3, header.authRevision);
   return buffer;
+}
+
+let lastUser = { name: '', bytes: EMPTY_BYTES };
+
+/** Requests arrive in runs from one user, so the last result is kept. */
+function usernameBytes(name: string): Buffer {
+  if (name !== lastUser.name) lastUser = { name, bytes: Buffer.from(name) };
+  return lastUser.bytes;
 }
 
 /** Returns the combined size of a field's tag and length prefix. */
@@ -151,6 +159,11 @@ export function decodeInternalRaftRequest(bytes: Uint8Array): InternalRequest {
     }
   }
   return { id: legacyId === 0n ? (header?.id ?? 0n) : legacyId, header, kind, request };
+}
+
+/** Whether the first field of an encoded InternalRaftRequest is a put. */
+export function beginsWithPut(bytes: Uint8Array): boolean {
+  return bytes.length > 0 && bytes[0] === tagOf(FIELDS.put);
 }
 
 function decodeHeader(reader: BinaryReader): InternalRequestHeader {

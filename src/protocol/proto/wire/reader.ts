@@ -37,6 +37,7 @@ export class BinaryReader {
   /** The ArrayBuffer behind {@link buf}. It is set when the first bytes field is read. */
   #memory: ArrayBufferLike | undefined = undefined;
   #depth = 0;
+  /** The halves of the last varint. They are signed, because V8 allocates larger numbers. */
   #low = 0;
   #high = 0;
 
@@ -112,8 +113,13 @@ export class BinaryReader {
    * Reads the length of a submessage, bytes or string field. Checks that this much data is left.
    */
   lengthPrefix(): number {
-    this.#varint();
-    const length = this.#high * TWO_POW_32 + this.#low;
+    let length = this.buf[this.pos] ?? 0x80;
+    if (length < 0x80 && this.pos < this.len) {
+      this.pos += 1;
+    } else {
+      this.#varint();
+      length = this.#high === 0 && this.#low >= 0 ? this.#low : this.#unsigned();
+    }
     if (length > this.len - this.pos) throw this.fail('truncated field');
     return length;
   }
@@ -121,13 +127,13 @@ export class BinaryReader {
   /** Reads a varint and returns its low 32 bits as an unsigned number. */
   uint32(): number {
     this.#varint();
-    return this.#low;
+    return this.#low >>> 0;
   }
 
   /** Reads a varint and returns its low 32 bits as a signed number. */
   int32(): number {
     this.#varint();
-    return this.#low | 0;
+    return this.#low;
   }
 
   /**
@@ -164,14 +170,14 @@ export class BinaryReader {
    */
   int64Saturated(): number {
     this.#varint();
-    const value = (this.#high | 0) * TWO_POW_32 + this.#low;
+    const value = this.#signed();
     return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER));
   }
 
   /** Reads a uint64 as a number, clamped to {@link Number.MAX_SAFE_INTEGER}. */
   uint64Saturated(): number {
     this.#varint();
-    return Math.min(this.#high * TWO_POW_32 + this.#low, Number.MAX_SAFE_INTEGER);
+    return Math.min(this.#unsigned(), Number.MAX_SAFE_INTEGER);
   }
 
   /**
@@ -180,7 +186,7 @@ export class BinaryReader {
    */
   int64Safe(): number {
     this.#varint();
-    return this.#safe((this.#high | 0) * TWO_POW_32 + this.#low);
+    return this.#safe(this.#signed());
   }
 
   /**
@@ -189,7 +195,7 @@ export class BinaryReader {
    */
   uint64Safe(): number {
     this.#varint();
-    return this.#safe(this.#high * TWO_POW_32 + this.#low);
+    return this.#safe(this.#unsigned());
   }
 
   /** Reads a bytes field as a view of the input. */
@@ -216,6 +222,14 @@ export class BinaryReader {
     return this.bytes().toString('utf8');
   }
 
+  #signed(): number {
+    return this.#high * TWO_POW_32 + (this.#low >>> 0);
+  }
+
+  #unsigned(): number {
+    return (this.#high >>> 0) * TWO_POW_32 + (this.#low >>> 0);
+  }
+
   #safe(value: number): number {
     if (!Number.isSafeInteger(value)) throw this.fail('number beyond 2^53');
     return value;
@@ -226,7 +240,7 @@ export class BinaryReader {
     this.pos += bytes;
   }
 
-  /** Reads a varint of up to 64 bits into `low` and `high`, which are unsigned. */
+  /** Reads a varint of up to 64 bits into `low` and `high`. */
   #varint(): void {
     const buf = this.buf;
     const len = this.len;
@@ -247,8 +261,8 @@ export class BinaryReader {
       }
       if (byte < 0x80) {
         if (shift === 63 && byte > 1) break;
-        this.#low = low >>> 0;
-        this.#high = high >>> 0;
+        this.#low = low;
+        this.#high = high;
         this.pos = pos;
         return;
       }
