@@ -1,7 +1,10 @@
 /** A slot has 4 bytes for the hash, 4 unused bytes, and 8 bytes for the position. */
 const SLOT_BYTES = 16;
-/** Number of consecutive slots that can hold the entry for a given hash. */
-const WAYS = 8;
+/**
+ * Number of consecutive slots that can hold the entry for a given hash. Every slot begins such a
+ * window (linear probing), so the table has that many further slots at its end.
+ */
+const WAYS = 16;
 const FIRST_SLOTS = 1024;
 /** Growing beyond this number of slots would block the event loop for too long. */
 const MAX_SLOTS = 2 ** 21;
@@ -15,7 +18,7 @@ export class KeySlots {
   maxBytes: number = MAX_SLOTS * SLOT_BYTES;
   #count = FIRST_SLOTS;
   /** The hashes, at every fourth index. */
-  #hashes = new Int32Array((FIRST_SLOTS * SLOT_BYTES) / 4);
+  #hashes = newTable(FIRST_SLOTS);
   /** The positions in the same memory, at every second index; 0 in an empty slot. */
   #positions = new Float64Array(this.#hashes.buffer);
   #used = 0;
@@ -42,7 +45,11 @@ export class KeySlots {
   find(hash: number): number {
     const hashes = this.#hashes;
     const start = this.#startOf(hash);
-    for (let slot = start; slot < start + WAYS; slot++) if (hashes[4 * slot] === hash) return slot;
+    for (let slot = start; slot < start + WAYS; slot++) {
+      // Entries are replaced but never removed, so none follows an empty slot.
+      if (this.position(slot) === 0) break;
+      if (hashes[4 * slot] === hash) return slot;
+    }
     return -1;
   }
 
@@ -60,7 +67,7 @@ export class KeySlots {
     let chosen = this.find(hash);
     if (chosen === -1) {
       chosen = start;
-      for (let slot = start + 1; slot < start + WAYS; slot++) {
+      for (let slot = start + 1; slot < start + WAYS && this.position(chosen) !== 0; slot++) {
         if (this.position(slot) < this.position(chosen)) chosen = slot;
       }
     }
@@ -81,7 +88,7 @@ export class KeySlots {
   }
 
   #startOf(hash: number): number {
-    return (hash & (this.#count / WAYS - 1)) * WAYS;
+    return hash & (this.#count - 1);
   }
 
   /** Doubles the number of slots. */
@@ -90,12 +97,16 @@ export class KeySlots {
     const positions = this.#positions;
     const count = this.#count;
     this.#count = 2 * count;
-    this.#hashes = new Int32Array(2 * hashes.length);
+    this.#hashes = newTable(this.#count);
     this.#positions = new Float64Array(this.#hashes.buffer);
     this.#used = 0;
-    for (let slot = 0; slot < count; slot++) {
+    for (let slot = 0; slot < count + WAYS; slot++) {
       const position = positions[2 * slot + 1] as number;
       if (position !== 0) this.set(hashes[4 * slot] as number, position);
     }
   }
+}
+
+function newTable(slots: number): Int32Array {
+  return new Int32Array(((slots + WAYS) * SLOT_BYTES) / 4);
 }
