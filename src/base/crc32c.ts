@@ -98,14 +98,14 @@ export function crc32cRange(
       ((bytes[at + 2] as number) << 16) |
       ((bytes[at + 3] as number) << 24);
     crc =
-      (tables[0x700 + (crc & 0xff)] as number) ^
-      (tables[0x600 + ((crc >>> 8) & 0xff)] as number) ^
-      (tables[0x500 + ((crc >>> 16) & 0xff)] as number) ^
-      (tables[0x400 + (crc >>> 24)] as number) ^
-      (tables[0x300 + (bytes[at + 4] as number)] as number) ^
-      (tables[0x200 + (bytes[at + 5] as number)] as number) ^
+      (tables[bytes[at + 7] as number] as number) ^
       (tables[0x100 + (bytes[at + 6] as number)] as number) ^
-      (tables[bytes[at + 7] as number] as number);
+      (tables[0x200 + (bytes[at + 5] as number)] as number) ^
+      (tables[0x300 + (bytes[at + 4] as number)] as number) ^
+      (tables[0x400 + (crc >>> 24)] as number) ^
+      (tables[0x500 + ((crc >>> 16) & 0xff)] as number) ^
+      (tables[0x600 + ((crc >>> 8) & 0xff)] as number) ^
+      (tables[0x700 + (crc & 0xff)] as number);
   }
   for (; at < end; at++) {
     crc = (crc >>> 8) ^ (tables[(crc ^ (bytes[at] as number)) & 0xff] as number);
@@ -117,7 +117,15 @@ export function crc32cRange(
 export function crc32cOfText(text: string, seed: number): number {
   const tables = TABLES;
   let crc = ~seed;
-  for (let at = 0; at < text.length; at++) {
+  let at = 0;
+  for (const last = text.length - 4; at <= last; at += 4) {
+    crc =
+      (tables[0x300 + ((crc ^ text.charCodeAt(at)) & 0xff)] as number) ^
+      (tables[0x200 + (((crc >>> 8) ^ text.charCodeAt(at + 1)) & 0xff)] as number) ^
+      (tables[0x100 + (((crc >>> 16) ^ text.charCodeAt(at + 2)) & 0xff)] as number) ^
+      (tables[((crc >>> 24) ^ text.charCodeAt(at + 3)) & 0xff] as number);
+  }
+  for (; at < text.length; at++) {
     crc = (crc >>> 8) ^ (tables[(crc ^ text.charCodeAt(at)) & 0xff] as number);
   }
   return ~crc >>> 0;
@@ -135,23 +143,24 @@ function ofWords(view: DataView, start: number, end: number, register: number): 
     const b = view.getInt32(at + 4, true);
     const c = view.getInt32(at + 8, true);
     const d = view.getInt32(at + 12, true);
+    // The terms that depend on the last step come last, so that the others need not wait for it.
     crc =
-      (tables[0xf00 + (a & 0xff)] as number) ^
-      (tables[0xe00 + ((a >>> 8) & 0xff)] as number) ^
-      (tables[0xd00 + ((a >>> 16) & 0xff)] as number) ^
-      (tables[0xc00 + (a >>> 24)] as number) ^
-      (tables[0xb00 + (b & 0xff)] as number) ^
-      (tables[0xa00 + ((b >>> 8) & 0xff)] as number) ^
-      (tables[0x900 + ((b >>> 16) & 0xff)] as number) ^
-      (tables[0x800 + (b >>> 24)] as number) ^
-      (tables[0x700 + (c & 0xff)] as number) ^
-      (tables[0x600 + ((c >>> 8) & 0xff)] as number) ^
-      (tables[0x500 + ((c >>> 16) & 0xff)] as number) ^
-      (tables[0x400 + (c >>> 24)] as number) ^
-      (tables[0x300 + (d & 0xff)] as number) ^
-      (tables[0x200 + ((d >>> 8) & 0xff)] as number) ^
+      (tables[d >>> 24] as number) ^
       (tables[0x100 + ((d >>> 16) & 0xff)] as number) ^
-      (tables[d >>> 24] as number);
+      (tables[0x200 + ((d >>> 8) & 0xff)] as number) ^
+      (tables[0x300 + (d & 0xff)] as number) ^
+      (tables[0x400 + (c >>> 24)] as number) ^
+      (tables[0x500 + ((c >>> 16) & 0xff)] as number) ^
+      (tables[0x600 + ((c >>> 8) & 0xff)] as number) ^
+      (tables[0x700 + (c & 0xff)] as number) ^
+      (tables[0x800 + (b >>> 24)] as number) ^
+      (tables[0x900 + ((b >>> 16) & 0xff)] as number) ^
+      (tables[0xa00 + ((b >>> 8) & 0xff)] as number) ^
+      (tables[0xb00 + (b & 0xff)] as number) ^
+      (tables[0xc00 + (a >>> 24)] as number) ^
+      (tables[0xd00 + ((a >>> 16) & 0xff)] as number) ^
+      (tables[0xe00 + ((a >>> 8) & 0xff)] as number) ^
+      (tables[0xf00 + (a & 0xff)] as number);
   }
   return crc;
 }

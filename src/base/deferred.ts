@@ -19,14 +19,8 @@ export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
    * only once.
    */
   resolve(value: T | Promise<T>): void {
-    if (value instanceof Promise) {
-      value.then(
-        (result) => this.#fulfil(result),
-        (error: unknown) => this.reject(error),
-      );
-    } else {
-      this.#fulfil(value);
-    }
+    if (value instanceof Promise) this.#adopt(value);
+    else this.#fulfil(value);
   }
 
   reject(error: unknown): void {
@@ -35,8 +29,20 @@ export class Deferred<T> implements Receiver<T | Promise<T>>, PromiseLike<T> {
   }
 
   #fulfil(value: T): void {
-    if (this.#receiver === undefined) this.#deliver = (receiver) => passValue(receiver, value);
+    if (this.#receiver === undefined) this.#keep(value);
     else passValue(this.#takeReceiver(), value);
+  }
+
+  /** This method and the next are separate, because closures make a function allocate at every call. */
+  #keep(value: T): void {
+    this.#deliver = (receiver) => passValue(receiver, value);
+  }
+
+  #adopt(promise: Promise<T>): void {
+    promise.then(
+      (result) => this.#fulfil(result),
+      (error: unknown) => this.reject(error),
+    );
   }
 
   /**

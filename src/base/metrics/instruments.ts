@@ -101,24 +101,34 @@ export const DISK_SECONDS = exponentialBounds(0.001, 14);
  * The histograms of one metric, one for each combination of kind and success. A lookup does not
  * build label values, because it runs for every request and must be cheap.
  */
-export class OutcomeHistograms {
-  readonly #create: (kind: string, success: string) => HistogramInstrument;
-  readonly #succeeded = new Map<string, HistogramInstrument>();
-  readonly #failed = new Map<string, HistogramInstrument>();
+export class OutcomeHistograms<Kind> {
+  readonly #create: (kind: Kind, success: string) => HistogramInstrument;
+  readonly #succeeded = new Map<Kind, HistogramInstrument>();
+  readonly #failed = new Map<Kind, HistogramInstrument>();
+  /** Requests of one kind often follow each other. */
+  #lastKind: Kind | undefined;
+  #lastSucceeded: HistogramInstrument | undefined;
 
   /** @param create returns the instrument for a kind and a success label (`true` or `false`) */
-  constructor(create: (kind: string, success: string) => HistogramInstrument) {
+  constructor(create: (kind: Kind, success: string) => HistogramInstrument) {
     this.#create = create;
   }
 
-  observe(kind: string, seconds: number, succeeded: boolean): void {
+  observe(kind: Kind, seconds: number, succeeded: boolean): void {
+    const last = succeeded && kind === this.#lastKind ? this.#lastSucceeded : undefined;
+    (last ?? this.#find(kind, succeeded)).observe(seconds);
+  }
+
+  #find(kind: Kind, succeeded: boolean): HistogramInstrument {
     const known = succeeded ? this.#succeeded : this.#failed;
     let histogram = known.get(kind);
     if (histogram === undefined) {
       histogram = this.#create(kind, String(succeeded));
       known.set(kind, histogram);
     }
-    histogram.observe(seconds);
+    this.#lastKind = kind;
+    this.#lastSucceeded = succeeded ? histogram : undefined;
+    return histogram;
   }
 }
 

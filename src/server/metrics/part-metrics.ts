@@ -46,7 +46,9 @@ const OPERATION_NAMES: Readonly<Record<AppliedKind, string>> = {
 /** Returns the instruments that are updated by the parts of a member. */
 export function partMetrics(metrics: ServerMetrics): PartMetrics {
   const { applySeconds, proposalsFailed, leaderChanges, slowApplies } = metrics.server;
-  const applies = new OutcomeHistograms((kind, success) => applySeconds.with('v3', kind, success));
+  const applies = new OutcomeHistograms<AppliedKind>((kind, success) =>
+    applySeconds.with('v3', OPERATION_NAMES[kind], success),
+  );
   const requests = requestHistograms(metrics);
   return {
     wal: metrics.wal,
@@ -67,10 +69,8 @@ export function partMetrics(metrics: ServerMetrics): PartMetrics {
       snapshotApplies: metrics.server.snapshotApplyInProgress,
       slowReads: metrics.server.slowReadIndexes,
       failedReads: metrics.server.readIndexesFailed,
-      observeApply: (kind, seconds, succeeded) =>
-        applies.observe(OPERATION_NAMES[kind], seconds, succeeded),
-      observeRequest: (kind, seconds, succeeded) =>
-        requests.observe(OPERATION_NAMES[kind], seconds, succeeded),
+      observeApply: (kind, seconds, succeeded) => applies.observe(kind, seconds, succeeded),
+      observeRequest: (kind, seconds, succeeded) => requests.observe(kind, seconds, succeeded),
     },
   };
 }
@@ -110,8 +110,10 @@ function byOutcome(
   };
 }
 
-function requestHistograms({ server }: ServerMetrics): OutcomeHistograms {
-  return new OutcomeHistograms((kind, success) => server.requestSeconds.with(kind, success));
+function requestHistograms({ server }: ServerMetrics): OutcomeHistograms<AppliedKind> {
+  return new OutcomeHistograms((kind, success) =>
+    server.requestSeconds.with(OPERATION_NAMES[kind], success),
+  );
 }
 
 /** Returns the instruments for promotions of learners. */

@@ -6,8 +6,10 @@ import {
 } from '../framing/frames.js';
 import { ConnectionError } from './connection-error.js';
 
-/** Receives frames. The payload is `bytes` from `start` to `end`, valid only during the call. */
+/** Receives frames. The payload is `bytes` from `start` to `end`. */
 export interface FrameSink {
+  /** Whether payloads are used only during the call, so that their memory may be reused. */
+  readonly copiesPayloads?: boolean;
   /** Whether to continue. If false, the remaining frames are discarded. */
   readonly isReading: boolean;
   frame(
@@ -43,7 +45,8 @@ export class FrameSplitter {
   push(chunk: Buffer, maxFrames: number = Number.POSITIVE_INFINITY): Buffer | undefined {
     let frames = 0;
     let position = this.#prefaceBytes < CLIENT_PREFACE.length ? this.#preface(chunk) : 0;
-    if (this.#partial !== undefined) position = this.#complete(this.#partial, chunk, position);
+    const previous = this.#partial;
+    if (previous !== undefined) position = this.#complete(previous, chunk, position);
     while (this.#sink.isReading && chunk.length - position >= FRAME_HEADER_BYTES) {
       const end = position + FRAME_HEADER_BYTES + payloadBytes(chunk, position);
       if (end > chunk.length) break;
@@ -51,7 +54,7 @@ export class FrameSplitter {
       this.#deliver(chunk, position, end);
       position = end;
     }
-    if (position < chunk.length && this.#sink.isReading) this.#keep(chunk, position);
+    if (position < chunk.length && this.#sink.isReading) this.#keep(chunk, position, previous);
     return undefined;
   }
 
@@ -92,10 +95,12 @@ export class FrameSplitter {
     return position + count;
   }
 
-  #keep(chunk: Buffer, position: number): void {
+  /** @param spare the buffer of a delivered frame; the frames of a large message have one length */
+  #keep(chunk: Buffer, position: number, spare: Buffer | undefined): void {
     const hasHead = chunk.length - position >= FRAME_HEADER_BYTES;
     const bytes = FRAME_HEADER_BYTES + (hasHead ? payloadBytes(chunk, position) : 0);
-    this.#partial = Buffer.allocUnsafe(bytes);
+    const isReusable = spare?.length === bytes && this.#sink.copiesPayloads === true;
+    this.#partial = isReusable ? spare : Buffer.allocUnsafe(bytes);
     this.#filled = 0;
     this.#fill(this.#partial, chunk, position);
   }

@@ -56,6 +56,7 @@ export class Http2Connection implements FrameSink, CallConnection {
   readonly maxHeldBytes: number;
   readonly writer: ResponseWriter;
   readonly deadlines: DistantDeadlines;
+  readonly copiesPayloads = true;
   openCalls = 0;
   heldBytes = 0;
   readonly #core: TransportCore;
@@ -400,8 +401,7 @@ export class Http2Connection implements FrameSink, CallConnection {
     this.#control.reset(stream.id, code);
     this.#streams.delete(stream.id);
     stream.close();
-    // Count this reset too: a reset that the client provokes costs as much as a reset that it
-    // sends.
+    // A reset that the client provokes costs as much as a reset that it sends.
     this.#guard.reset(true);
   }
 
