@@ -1,11 +1,13 @@
 import { dirname } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { SyncFile } from '../../base/platform/files/sync-file.js';
 import { Writeback } from '../../base/platform/files/writeback.js';
 import { BackendOpenError, type RowBatch, type RowSource } from './backend.js';
 import { removeCleanStop } from './clean-stop.js';
 import { LmdbEnvironment } from './lmdb-environment.js';
-import { LOCK_SUFFIX } from './lmdb-page.js';
+import { LMDB_PAGE_BYTES, LOCK_SUFFIX } from './lmdb-page.js';
+import { LmdbTrees } from './lmdb-trees.js';
 import { RowOrderCheck, snapshotRows } from './row-source.js';
 
 const BUILDING_SUFFIX = '.new';
@@ -79,23 +81,38 @@ export async function buildLmdbFile(fs: Fs, path: string, source: RowSource): Pr
 
 /**
  * Copies the newest commit to a new file without free pages, and syncs it. LMDB refuses that if its
- * list of free pages does not match the file. The rows may still be sound, so they are then read,
- * which verifies them, and written anew.
+ * list of free pages does not match the file, and it would copy wrong statistics. The rows may still
+ * be sound, so they are then read, which verifies them, and written anew.
  */
 export async function compactLmdbFile(
   fs: Fs,
   source: LmdbEnvironment,
   path: string,
 ): Promise<void> {
+  let isCopied = false;
   try {
     await source.copyCompacted(path);
+    isCopied = !source.hasChecksums || hasRightPageCounts(path);
   } catch (error) {
     if (!source.hasChecksums || !errorMessage(error).startsWith('MDB_')) throw error;
+  }
+  if (!isCopied) {
     const snapshot = source.snapshot();
     await buildLmdbFile(fs, path, snapshotRows(snapshot)).finally(() => snapshot.close());
     await removeLmdbLock(fs, path);
   }
   await syncFile(fs, path);
+}
+
+/** Whether the statistics of a file without free pages add up to its size. */
+export function hasRightPageCounts(path: string): boolean {
+  const file = SyncFile.open(path);
+  try {
+    const trees = new LmdbTrees(file);
+    return trees.countedPages * LMDB_PAGE_BYTES === trees.size().allocated;
+  } finally {
+    file.close();
+  }
 }
 
 /**

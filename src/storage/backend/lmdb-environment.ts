@@ -231,6 +231,7 @@ export class LmdbEnvironment {
 
   /** `feed` must not throw, because lmdb-js would then commit the rows it has received so far. */
   async #transact(feed: () => void): Promise<void> {
+    this.#trees.requireSameEnd();
     // Other programs that use LMDB may have been killed while they read.
     this.#root.readerCheck();
     if (!this.#listsFreePages) await this.#beginFreeList();

@@ -79,14 +79,31 @@ export class LmdbTrees {
     return this.tables.trees.get(bucket) ?? EMPTY_TREE;
   }
 
-  /** Returns the size of the file's pages. */
-  size(): BackendSize {
-    const { lastPage, tables, freePages } = this.#meta;
+  /** The number of pages in use, by LMDB's statistics. No checksum covers them. */
+  get countedPages(): number {
+    const { tables, freePages } = this.#meta;
     let used = META_PAGES;
     for (const tree of [tables, freePages, ...this.tables.trees.values()]) {
       used += tree.branchPages + tree.leafPages + tree.overflowPages;
     }
-    return { allocated: (lastPage + 1) * LMDB_PAGE_BYTES, inUse: used * LMDB_PAGE_BYTES };
+    return used;
+  }
+
+  /** Returns the size of the file's pages. */
+  size(): BackendSize {
+    const allocated = (this.#meta.lastPage + 1) * LMDB_PAGE_BYTES;
+    return { allocated, inUse: Math.min(allocated, this.countedPages * LMDB_PAGE_BYTES) };
+  }
+
+  /**
+   * Checks, before the next commit, that the meta page still has the same last page. LMDB would grow
+   * the file from there, and the quota would count all pages.
+   */
+  requireSameEnd(): void {
+    const { transaction, lastPage } = this.#meta;
+    const page = this.#page(transaction % META_PAGES);
+    const found = decodeLmdbMeta(page).lastPage;
+    if (found !== lastPage) throw lmdbError(page, 0, `its last page is ${found}, not ${lastPage}`);
   }
 
   /**

@@ -130,7 +130,7 @@ export class SizeMeter {
     this.#addedExcess = 0;
     // Each leaf page that was freed may have taken a page of gaps with it.
     this.#gaps = Math.max(0, Math.min(this.#gaps, leaves * LMDB_PAGE_BYTES - this.#packedBytes));
-    const excess = this.#excess + this.#gaps;
+    const excess = Math.min(this.#excess + this.#gaps, inUse);
     // Assume that the free pages of a newly opened file held the same kind of values.
     const ofFreePages = isFirst ? this.#excess * (allocated / inUse - 1) : 0;
     const most = excess + allocated - inUse;

@@ -13,6 +13,7 @@ import {
   LmdbBackend,
   type LmdbBackendOptions,
 } from '../../../src/storage/backend/lmdb.js';
+import { hasRightPageCounts } from '../../../src/storage/backend/lmdb-builder.js';
 import { allocateValue } from '../../../src/storage/backend/row-checksum.js';
 import { SCRUB_REST_MILLIS, SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
@@ -339,5 +340,40 @@ describe('values with pages of their own', () => {
     for (const _ of view.visit?.('key', visit, false) ?? []);
     expect(visited).toEqual(expected);
     expect(kept.map(([key, value]) => crc32c(value, crc32c(key)))).toEqual(expected);
+  });
+});
+
+describe("LMDB's numbers of pages", () => {
+  /** Offsets in a table's record: the numbers of branch, leaf and overflow pages. */
+  const FIELDS = [8, 16, 24];
+
+  it.each(FIELDS.flatMap((field) => [field, field + 2, field + 6]))(
+    'do not use up the quota if byte %d of a table is wrong, and a defragmentation corrects them',
+    async (byte) => {
+      const first = await filled();
+      await first.backend.defragment();
+      const { allocated } = first.backend.size();
+      await first.backend.close();
+      expect(hasRightPageCounts(first.path)).toBe(true);
+      first.change('key\0', (file, at) => flip(file, at + 'key\0'.length + byte));
+      expect(hasRightPageCounts(first.path)).toBe(false);
+      const { backend } = await openIn(first.directory);
+      expect(backend.size().allocated).toBeLessThanOrEqual(allocated + PAGE);
+      expect(backend.size().inUse).toBeLessThanOrEqual(allocated + PAGE);
+      await backend.defragment();
+      // The rebuilt file has free pages, which a plain copy then drops.
+      await backend.defragment();
+      expect(hasRightPageCounts(first.path)).toBe(true);
+      expect([...backend.range('key', rowKey(0))]).toHaveLength(199);
+    },
+  );
+
+  it('stop the commits if the number of the last page changes in an open file', async () => {
+    const { backend, change } = await filled();
+    const before = backend.size();
+    change('', (file) => [146, PAGE + 146].map((at) => flip(file, at)));
+    put(backend, 'k', 'v', 'meta');
+    expect(damageIn(await backend.commit().catch((error) => error))?.message).toMatch(/last page/);
+    expect(backend.size()).toEqual(before);
   });
 });
