@@ -14,6 +14,11 @@ const ENTRIES_WHEN_ALONE = 100;
  */
 const MAX_BYTES_WHEN_ALONE = 16 * 1024 * 1024;
 /**
+ * The same limit once the log has lost its first entry, so that a new member needs a snapshot
+ * anyway. Large entries then die young, which saves full garbage collections.
+ */
+const MAX_PARTIAL_BYTES_WHEN_ALONE = 1024 * 1024;
+/**
  * Maximum number of log bytes to keep for a member that is receiving a snapshot. A transfer may
  * take hours, and the leader must not run out of memory meanwhile. Beyond this limit the log is
  * compacted, and the member needs another snapshot.
@@ -53,7 +58,8 @@ export class LogCompactor {
   onApplied(index: number): void {
     const { storage, snapshotCatchUpEntries, confState } = this.#options;
     const { catchUpBytes = Number.POSITIVE_INFINITY } = this.#options;
-    const isTooLarge = storage.bytes > (this.#isAlone() ? MAX_BYTES_WHEN_ALONE : catchUpBytes);
+    const whenAlone = storage.firstIndex() > 1 ? MAX_PARTIAL_BYTES_WHEN_ALONE : MAX_BYTES_WHEN_ALONE;
+    const isTooLarge = storage.bytes > (this.#isAlone() ? whenAlone : catchUpBytes);
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;
     const latest = index - snapshotCatchUpEntries;

@@ -52,7 +52,7 @@ describe('the log in memory', () => {
     expect(storage.firstIndex()).toBe(18);
     expect(storage.term(17)).toBe(1);
     apply(300);
-    expect(storage.bytes).toBeLessThanOrEqual(16 * DATA.length);
+    expect(storage.bytes).toBeLessThanOrEqual(DATA.length);
   });
 
   it('keeps as many of the newest large entries for other members as its memory allows', () => {
