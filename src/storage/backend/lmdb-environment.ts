@@ -17,7 +17,7 @@ import { LmdbFeeder, type PartDigest } from './lmdb-feeder.js';
 import { requireRoomToGrow } from './lmdb-map.js';
 import { type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
-import { LmdbTrees } from './lmdb-trees.js';
+import { LmdbTrees, type ReadBuffers } from './lmdb-trees.js';
 import { copyBytes, type LmdbTables, type LmdbValue, LmdbView } from './lmdb-view.js';
 import { commitFailure, leaveToBatch } from './lmdb-writes.js';
 import { Digest, type Digests } from './row-checksum.js';
@@ -295,13 +295,13 @@ export class LmdbEnvironment {
    *
    * @throws BackendDamageError if that commit does not have the rows that were written
    */
-  readPages(): LmdbRowPages {
-    return new LmdbRowPages(this.#newestTrees(), this.#feeder.newestKey);
+  readPages(buffers?: ReadBuffers): LmdbRowPages {
+    return new LmdbRowPages(this.#newestTrees(buffers), this.#feeder.newestKey);
   }
 
-  #newestTrees(): LmdbTrees {
+  #newestTrees(buffers?: ReadBuffers): LmdbTrees {
     const { digests } = this.#feeder;
-    const trees = new LmdbTrees(this.#file);
+    const trees = new LmdbTrees(this.#file, buffers);
     const stored = trees.tables.digests;
     const wrong = digests && BUCKETS.find((bucket) => !stored?.[bucket].equals(digests[bucket]));
     if (wrong === undefined) return trees;

@@ -42,6 +42,15 @@ interface BoundedBranch {
 }
 
 /**
+ * The buffers of an {@link LmdbTrees}. A series of readers may share them, if each one is no longer
+ * used when the next is created.
+ */
+export class ReadBuffers {
+  readonly windows: Buffer[] = [];
+  row: Buffer | undefined;
+}
+
+/**
  * Reads the trees of one commit of an open LMDB file without LMDB, and checks each page that it
  * reads. A read transaction must hold the commit, so that LMDB does not overwrite its pages. Like
  * LMDB's own reads, these reads block on disk I/O. The methods throw LmdbFileError.
@@ -52,13 +61,15 @@ export class LmdbTrees {
   readonly #meta: LmdbMeta;
   /** The cached windows, keyed by their number in the file, oldest first. */
   readonly #windows = new Map<number, Buffer>();
+  #readWindows = 0;
   readonly #branches = new Map<number, LmdbBranchNode[]>();
   /** The page after the last leaf or value that was read. */
   #nextPage = Number.NEGATIVE_INFINITY;
-  #reused: Buffer | undefined;
+  readonly #buffers: ReadBuffers;
 
   /** Reads the newest commit. No commit may be in progress. */
-  constructor(file: SyncFile) {
+  constructor(file: SyncFile, buffers: ReadBuffers = new ReadBuffers()) {
+    this.#buffers = buffers;
     this.#file = file;
     const metaOf = (number: number) => decodeLmdbMeta(this.#page(number));
     this.#meta = newestMeta(file.path, metaOf(0), metaOf(1));
@@ -174,8 +185,8 @@ export class LmdbTrees {
 
   #rowMemory(length: number, isKept: boolean): Buffer {
     if (isKept || length > MAX_REUSED_BYTES) return Buffer.allocUnsafe(length);
-    this.#reused ??= Buffer.allocUnsafeSlow(MAX_REUSED_BYTES);
-    return this.#reused;
+    this.#buffers.row ??= Buffer.allocUnsafeSlow(MAX_REUSED_BYTES);
+    return this.#buffers.row;
   }
 
   /** Copies `length` bytes from the start of a page. Returns fewer if the file ends before. */
@@ -269,6 +280,7 @@ export class LmdbTrees {
     if (known !== undefined || !isNear) return known;
     const window = this.#read(this.#freeBuffer(), number * WINDOW_BYTES);
     this.#windows.set(number, window);
+    this.#readWindows++;
     return window;
   }
 
@@ -286,13 +298,12 @@ export class LmdbTrees {
    * collection the largest cost.
    */
   #freeBuffer(): Buffer {
-    const [oldest] = this.#windows;
-    if (oldest === undefined || this.#windows.size < MAX_WINDOWS) {
-      return Buffer.allocUnsafeSlow(WINDOW_BYTES);
-    }
-    this.#windows.delete(oldest[0]);
-    // Return the whole buffer: the last window of the file is a view of only part of it.
-    return Buffer.from(oldest[1].buffer);
+    const [oldest = 0] = this.#windows.keys();
+    if (this.#windows.size === MAX_WINDOWS) this.#windows.delete(oldest);
+    const { windows } = this.#buffers;
+    const index = this.#readWindows % MAX_WINDOWS;
+    windows[index] ??= Buffer.allocUnsafeSlow(WINDOW_BYTES);
+    return windows[index];
   }
 }
 

@@ -2,6 +2,7 @@ import { keyBytes } from '../../base/bytes.js';
 import { BUCKETS, type Bucket } from './backend.js';
 import type { LmdbEnvironment } from './lmdb-environment.js';
 import type { PartDigest } from './lmdb-feeder.js';
+import { ReadBuffers } from './lmdb-trees.js';
 import { Digest } from './row-checksum.js';
 
 /** Time between two steps, in ms. */
@@ -27,6 +28,8 @@ export class Scrub {
   #environment: LmdbEnvironment | undefined;
   #part = beginning(BUCKETS[0]);
   #steps = 0;
+  /** An idle member rarely collects garbage, so new buffers for each step would pile up. */
+  readonly #buffers = new ReadBuffers();
 
   /** @param onPass called when a pass has found no damage */
   constructor(onPass: () => void) {
@@ -42,7 +45,7 @@ export class Scrub {
     if (environment !== this.#environment) this.#part = beginning(BUCKETS[0]);
     this.#environment = environment;
     this.#steps++;
-    const pages = environment.readPages();
+    const pages = environment.readPages(this.#buffers);
     let budget = STEP_BYTES;
     const spend = (rowBytes: number): boolean => {
       budget -= Math.max(LEAST_ROW_BYTES, rowBytes);
