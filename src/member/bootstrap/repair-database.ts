@@ -120,11 +120,15 @@ async function unrepairable(
   { fs, directories }: OpenMemberOptions,
   cause: unknown,
 ): Promise<unknown> {
-  if (cause instanceof DatabaseBehindError) return cause;
   const first = errorMessage(cause);
+  const advice =
+    'There is no other member to repair the database from. Restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"';
+  if (cause instanceof DatabaseBehindError) {
+    return new DatabaseBehindError(`${first}: it was lost, or replaced by an older one. ${advice}`);
+  }
   const more = (await listDamage(fs, directories.snap)).filter((fault) => !first.includes(fault));
   return new DataDirectoryError(
-    `${[first, ...more].join('; ')}. There is no other member to repair the database from. Restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"; "etcdkit db verify ${directories.data}" shows what is still readable`,
+    `${[first, ...more].join('; ')}. ${advice}; "etcdkit db verify ${directories.data}" shows what is still readable`,
     { cause },
   );
 }

@@ -58,7 +58,8 @@ export class LogCompactor {
   onApplied(index: number): void {
     const { storage, snapshotCatchUpEntries, confState } = this.#options;
     const { catchUpBytes = Number.POSITIVE_INFINITY } = this.#options;
-    const whenAlone = storage.firstIndex() > 1 ? MAX_PARTIAL_BYTES_WHEN_ALONE : MAX_BYTES_WHEN_ALONE;
+    const whenAlone =
+      storage.firstIndex() > 1 ? MAX_PARTIAL_BYTES_WHEN_ALONE : MAX_BYTES_WHEN_ALONE;
     const isTooLarge = storage.bytes > (this.#isAlone() ? whenAlone : catchUpBytes);
     if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
     this.#cutAt = index;

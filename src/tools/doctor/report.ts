@@ -59,7 +59,9 @@ function healthyLines(facts: Facts): readonly Line[] {
   if (servers.length === 0) return [];
   const versions = new Set(servers.map(({ status }) => status?.version));
   const sizes = servers.map(({ status }) => status?.databaseBytes ?? 0);
-  const members = servers.length === 1 ? '1 member' : `${servers.length} members`;
+  const asked = servers.length === 1 ? '1 member' : `${servers.length} members`;
+  const isUnlisted = facts.omissions.some((text) => text.startsWith('list of members'));
+  const members = isUnlisted ? `${asked} of an unknown number` : asked;
   const database = humanizeBytes(Math.max(...sizes));
   return [
     {

@@ -5,6 +5,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import {
   type Database,
   DatabaseChangedError,
+  databasePath,
   isDatabaseDamage,
   openDatabase,
   type Row,
@@ -18,6 +19,7 @@ import {
   SnapshotChecksumError,
   verifyTrailingHash,
 } from '../offline/database/snapshot-checksum.js';
+import { outdatedPhrase } from '../offline/members/outdated-database.js';
 import { salvageDatabase } from './salvage.js';
 import type { SourceDamage } from './source.js';
 
@@ -51,7 +53,12 @@ export class ReadableDatabase {
   /** @throws the errors of `openDatabase`, unless some rows can still be read */
   static async open(fs: Fs, path: string, temporary: string): Promise<ReadableDatabase> {
     try {
-      return new ReadableDatabase(fs, temporary, await openDatabase(fs, path));
+      const file = await databasePath(fs, path);
+      const outdated = await outdatedPhrase(fs, file);
+      const opened = new ReadableDatabase(fs, temporary, await openDatabase(fs, file));
+      if (outdated !== undefined)
+        opened.damage.push({ file, offset: undefined, reason: `it ${outdated}` });
+      return opened;
     } catch (error) {
       if (!isDatabaseDamage(error)) throw error;
       const salvaged = await ReadableDatabase.#openSalvaged(fs, error.file, temporary);

@@ -8,6 +8,7 @@ import { MAX_REPAIRS, REPAIRS, recentRepairs } from '../../../member/repair/dama
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   type Database,
+  DatabaseNotFoundError,
   databasePath,
   findBucket,
   readDatabase,
@@ -15,6 +16,7 @@ import {
 import { damagePhrase } from '../../offline/database/verify-file.js';
 import { type LogVerdict, verifyLog } from '../../offline/logs/verify-log.js';
 import { isMemberFileError } from '../../offline/members/member-file-error.js';
+import { outdatedPhrase } from '../../offline/members/outdated-database.js';
 import type { AlarmKind, DirectoryFacts, MemberFacts } from '../facts.js';
 import { hex } from './examined-server.js';
 import { knownMembers } from './known-members.js';
@@ -34,7 +36,8 @@ export async function examineDirectory(
   const isOwn =
     typeof file === 'string'
       ? file.endsWith('.lmdb')
-      : (await fs.stat(join(snap, REPAIRS))) !== undefined;
+      : ((await fs.stat(join(snap, REPAIRS))) ?? (await fs.stat(join(snap, 'db.lmdb-lock')))) !==
+        undefined;
   const hasMember = (await fs.stat(member)) !== undefined;
   const isInUse =
     (hasMember && (await isDirectoryLocked(member))) ||
@@ -84,10 +87,11 @@ export async function examineDirectory(
   };
 }
 
-/** Whether the database is empty, and a start would fill it from the log. */
+/** Whether the database is missing or empty, and a start would fill it from the log. */
 async function isRebuilt(fs: Fs, file: string | Error, log: LogVerdict | Error): Promise<boolean> {
-  if (file instanceof Error || log instanceof Error) return false;
+  if (log instanceof Error) return false;
   const isWhole = log.snapshots?.length === 0 && log.extent.firstIndex === 1;
+  if (file instanceof Error) return isWhole && file.cause instanceof DatabaseNotFoundError;
   return isWhole && (await fs.stat(file))?.size === 0;
 }
 
@@ -112,7 +116,7 @@ async function readState(
   onProgress: Progress | undefined,
 ): Promise<MemberState | Error> {
   return attempt(async () => {
-    const damage = await damagePhrase(fs, file, onProgress);
+    const damage = (await damagePhrase(fs, file, onProgress)) ?? (await outdatedPhrase(fs, file));
     if (damage !== undefined) return new Error(`the database ${file} ${damage}`);
     return readDatabase(fs, file, async (database) => ({
       members: (await rows(database, 'members')).map(([, value]) =>

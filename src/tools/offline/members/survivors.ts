@@ -1,10 +1,11 @@
 import { errorMessage } from '../../../base/errors.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { type Database, findBucket, readDatabase } from '../database/database.js';
+import { type Database, databasePath, findBucket, readDatabase } from '../database/database.js';
 import { decodeRow } from '../database/decode-row.js';
 import { damagePhrase } from '../database/verify-file.js';
 import { type LogVerdict, verifyLog } from '../logs/verify-log.js';
 import { isMemberFileError } from './member-file-error.js';
+import { outdatedPhrase } from './outdated-database.js';
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
@@ -55,7 +56,9 @@ export async function examineSurvivor(
     readDatabase(fs, dataDirectory, (opened) => databaseFacts(opened, member)),
   );
   const checked = await reading(async () => ({
-    damage: await damagePhrase(fs, dataDirectory, onProgress),
+    damage:
+      (await damagePhrase(fs, dataDirectory, onProgress)) ??
+      (await outdatedPhrase(fs, await databasePath(fs, dataDirectory))),
   }));
   const facts =
     typeof database === 'string'

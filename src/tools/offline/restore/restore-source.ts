@@ -1,13 +1,8 @@
 import { basename, dirname, join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
-import {
-  type Database,
-  databasePath,
-  findBucket,
-  isLmdbFile,
-  openDatabase,
-} from '../database/database.js';
+import { appliedIndexOf } from '../database/applied-index.js';
+import { type Database, databasePath, findBucket, isLmdbFile } from '../database/database.js';
 import { RestoreError } from './restore-target.js';
 
 /** The file to restore from. */
@@ -18,7 +13,6 @@ export interface RestoreSource {
 }
 
 const OWN_DATABASE = 'db.lmdb';
-const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
 /**
  * Finds the file that a path refers to. The path may name a snapshot, a member's database, or a
@@ -40,23 +34,12 @@ export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource
 async function requireCurrent(fs: Fs, path: string): Promise<void> {
   const own = join(dirname(path), OWN_DATABASE);
   if ((await fs.stat(own)) === undefined) return;
-  if ((await appliedIndex(fs, own)) <= (await appliedIndex(fs, path))) return;
+  if ((await appliedIndexOf(fs, own)) <= (await appliedIndexOf(fs, path))) return;
   throw new RestoreError(
     `${path} is out of date: etcdkit has taken this member over, and keeps its data in ${own}`,
     undefined,
     `restore from ${own}`,
   );
-}
-
-/** Returns the applied index of a database. */
-async function appliedIndex(fs: Fs, path: string): Promise<bigint> {
-  const database = await openDatabase(fs, path);
-  try {
-    const value = await (await findBucket(database, 'meta'))?.get(CONSISTENT_INDEX);
-    return value?.length === 8 ? value.readBigUInt64BE() : 0n;
-  } finally {
-    await database.close();
-  }
 }
 
 /**

@@ -1,0 +1,15 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { findBucket, openDatabase } from './database.js';
+
+const CONSISTENT_INDEX = Buffer.from('consistent_index');
+
+/** Returns the applied index of a database. */
+export async function appliedIndexOf(fs: Fs, path: string): Promise<bigint> {
+  const database = await openDatabase(fs, path);
+  try {
+    const value = await (await findBucket(database, 'meta'))?.get(CONSISTENT_INDEX);
+    return value?.length === 8 ? value.readBigUInt64BE() : 0n;
+  } finally {
+    await database.close();
+  }
+}
