@@ -32,12 +32,11 @@ export async function examineDirectory(
   const member = join(path, 'member');
   const file = await attempt(() => databasePath(fs, path));
   const snap = join(member, 'snap');
+  const has = async (name: string) => (await fs.stat(join(snap, name))) !== undefined;
   // A repair that was interrupted leaves no database.
+  const isInRepair = file instanceof Error && (await has(REPAIRS));
   const isOwn =
-    typeof file === 'string'
-      ? file.endsWith('.lmdb')
-      : ((await fs.stat(join(snap, REPAIRS))) ?? (await fs.stat(join(snap, 'db.lmdb-lock')))) !==
-        undefined;
+    typeof file === 'string' ? file.endsWith('.lmdb') : isInRepair || (await has('db.lmdb-lock'));
   const hasMember = (await fs.stat(member)) !== undefined;
   const isInUse =
     (hasMember && (await isDirectoryLocked(member))) ||
@@ -60,7 +59,8 @@ export async function examineDirectory(
 
   const log = await attempt(() => verifyLog(fs, path, onProgress));
   const database = file instanceof Error ? file : await readState(fs, file, onProgress);
-  const isDamaged = database instanceof Error && !(isOwn && (await isRebuilt(fs, file, log)));
+  const isDamaged =
+    database instanceof Error && !(isOwn && !isInRepair && (await isRebuilt(fs, file, log)));
   const damage = [...logDamage(log), ...(isDamaged ? [database.message] : [])];
   if (log instanceof Error) return { ...base, ...nothing, damage };
   const { memberId, clusterId } = log.identity;
