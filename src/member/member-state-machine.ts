@@ -1,4 +1,5 @@
 import type { Steps } from '../base/steps.js';
+import { beginsWithPut } from '../protocol/proto/hot/internal-request.js';
 import type { Entry, Snapshot } from '../raft/types.js';
 import type { SpaceGuard } from './alarm/space-guard.js';
 import { Applier } from './apply/applier.js';
@@ -66,7 +67,7 @@ export class MemberStateMachine implements StateMachine {
   #prefetch(entries: readonly Entry[], position: number): void {
     const { parts, pending } = this.#options;
     const { data, index } = entries[position] as Entry;
-    if (index <= parts.consistentIndex.index) return;
+    if (index <= parts.consistentIndex.index || !beginsWithPut(data)) return;
     let puts = pending.upcoming(data, 'put', MAX_PREFETCHED_PUTS);
     if (puts.length === 0) puts = this.#decoded.decode(entries, position, MAX_PREFETCHED_PUTS);
     this.#prefetched = puts.length;

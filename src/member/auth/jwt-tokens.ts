@@ -96,9 +96,10 @@ export class JwtTokens implements TokenProvider {
   /** Returns the user of a token, or the reason why the token is invalid. */
   #examine(token: string): Caller | string {
     if (token.length > MAX_TOKEN_LENGTH) return 'token is too long';
-    const claims = this.#verified.get(token) ?? this.#signedClaims(token);
+    const known = this.#verified.get(token);
+    const claims = known ?? this.#signedClaims(token);
     if (typeof claims === 'string') return claims;
-    this.#verified.set(token, claims);
+    if (known === undefined) this.#verified.set(token, claims);
     if (this.#verified.size > MAX_VERIFIED_TOKENS) {
       const [oldest = ''] = this.#verified.keys();
       this.#verified.delete(oldest);
