@@ -19,6 +19,7 @@ import type { Segment } from '../../tools/backup/segments/segment.js';
 import { listSegments, SegmentDamage } from '../../tools/backup/segments/segment-store.js';
 import type { BackupStore } from '../../tools/backup/store.js';
 import { unpackBackup } from '../../tools/backup/unpack.js';
+import { refuseUnusedDatabase } from '../../tools/offline/database/unused-database.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import type { Progress } from '../reading.js';
 import { type BackupTarget, backupTargets } from './backup-location.js';
@@ -76,7 +77,9 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
     requireLatest(location, readsRevisions ? { timeMillis: state.timeMillis } : state);
   }
   if (latestManifest === undefined || (isLatest(state) && latestManifest instanceof Error)) {
-    return { ...NO_MANIFEST, path: await unpack(latest, options) };
+    const path = await unpack(latest, options);
+    await refuseUnusedDatabase(nodeFs, path, location);
+    return { ...NO_MANIFEST, path };
   }
   const chains =
     latest.isNamed === true && isLatest(state)

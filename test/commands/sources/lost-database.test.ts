@@ -1,11 +1,13 @@
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
+import BackupRestore from '../../../src/commands/backup/restore.js';
 import Diff from '../../../src/commands/diff.js';
 import Doctor from '../../../src/commands/doctor.js';
 import Export from '../../../src/commands/export.js';
 import PickSurvivor from '../../../src/commands/pick-survivor.js';
+import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import { startEtcd } from '../../../src/testing.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -54,4 +56,25 @@ it('a missing database needs no backup if the log has all entries', async () => 
   const found = await client.get('/k/99').finally(() => client.close());
   await etcd.stop();
   expect(found?.value.toString()).toBe('x');
+});
+
+it('the empty database that a failed start leaves is not restored, even from a copy', async () => {
+  const root = await tempDir();
+  const [directory, copy] = [join(root, 'd'), join(root, 'copy.db')];
+  await write(directory, 10);
+  await rm(databaseOf(directory));
+  await expect(startEtcd({ storage: { directory } })).rejects.toThrow('Restore a backup');
+  await cp(databaseOf(directory), copy);
+  const target = await startEtcd();
+  onTestFinished(() => target.stop());
+  const client = new Client({ endpoints: [target.endpoint] });
+  onTestFinished(() => client.close());
+  await client.put('healthy', '1');
+  const refused = { exitCode: 1, stderr: expect.stringContaining('holds no state') };
+  const into = [`--into=${target.endpoint}`, '--all-keys', '--overwrite', '--delete-created'];
+  const anew = [`--data-dir=${join(root, 'new')}`, '--skip-hash-check'];
+  expect(await runCommand(BackupRestore, [copy, ...into])).toMatchObject(refused);
+  expect(await runCommand(BackupRestore, [copy, ...anew])).toMatchObject(refused);
+  expect(await runCommand(SnapshotRestore, [directory, ...anew])).toMatchObject(refused);
+  expect((await client.get('healthy'))?.value.toString()).toBe('1');
 });

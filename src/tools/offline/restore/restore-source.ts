@@ -3,6 +3,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { appliedIndexOf } from '../database/applied-index.js';
 import { type Database, databasePath, findBucket, isLmdbFile } from '../database/database.js';
+import { refuseUnusedDatabase } from '../database/unused-database.js';
 import { RestoreError } from './restore-target.js';
 
 /** The file to restore from. */
@@ -24,6 +25,7 @@ export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource
   const found = await databasePath(fs, path);
   const isLmdb = await isLmdbFile(fs, found);
   if (!isLmdb && basename(found) === 'db') await requireCurrent(fs, found);
+  await refuseUnusedDatabase(fs, found);
   return { path: found, isLmdb };
 }
 

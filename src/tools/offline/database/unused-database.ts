@@ -1,0 +1,40 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import {
+  type Database,
+  DatabaseNotFoundError,
+  isDatabaseDamage,
+  isLmdbFile,
+  openDatabase,
+} from './database.js';
+
+/**
+ * Refuses an etcdkit database without any row, which a failed start leaves in place of a lost one.
+ * The database of a cluster without keys still has rows, such as its members.
+ * @param name the user's name for the file
+ * @throws DatabaseNotFoundError, ErrnoException
+ */
+export async function refuseUnusedDatabase(
+  fs: Fs,
+  file: string,
+  name: string = file,
+): Promise<void> {
+  try {
+    if (!(await isLmdbFile(fs, file))) return;
+    const database = await openDatabase(fs, file);
+    if (await hasRows(database).finally(() => database.close())) return;
+  } catch (error) {
+    // The caller reads the file next, and reports the damage with its own advice.
+    if (isDatabaseDamage(error)) return;
+    throw error;
+  }
+  throw new DatabaseNotFoundError(
+    `${name} holds no state: no member has written to it. A start creates such a file if the database was lost`,
+  );
+}
+
+async function hasRows(database: Database): Promise<boolean> {
+  for await (const bucket of database.buckets()) {
+    for await (const rows of bucket.rows()) if (rows.length > 0) return true;
+  }
+  return false;
+}
