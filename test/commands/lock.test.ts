@@ -58,12 +58,12 @@ it('warns if the lease is lost while the program runs', async () => {
     done,
     until: printed,
   } = start('lock', 'lost', '--ttl=3', ...shell('echo begins; sleep 3; exit 4'));
-  await printed('begins');
-  for (const { ID } of (await client.lease.list()).leases) await client.lease.revoke(ID);
   let errors = '';
   child.stderr.on('data', (chunk: Buffer) => {
     errors += chunk;
   });
+  await printed('begins');
+  for (const { ID } of (await client.lease.list()).leases) await client.lease.revoke(ID);
   await until('it warns', () => errors.includes('Warning: the lock is lost'));
   const { stderr, exitCode } = await done;
   expect(stderr).toMatch(/still running\.\nError: exit status 4\n$/);

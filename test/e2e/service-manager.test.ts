@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { datagramSocket } from '../support/datagram-socket.js';
 import { spawnEtcd } from '../support/etcd-process.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -32,13 +32,14 @@ describe('a server started by systemd', () => {
     const server = spawnEtcd(join(directory, 'data'), [], undefined, {
       NOTIFY_SOCKET: join(directory, 'nobody'),
     });
-    expect(await server.ready).toBe('serving');
-    const warned = new Promise<void>((resolve) => {
-      server.child.stderr.on('data', (chunk: Buffer) => {
-        if (chunk.includes('failed to notify init daemon')) resolve();
-      });
+    onTestFinished(async () => void (await server.kill('SIGKILL')));
+    // The warning can arrive together with the line that says the server is ready.
+    let log = '';
+    server.child.stderr.on('data', (chunk: Buffer) => {
+      log += chunk;
     });
-    await warned;
+    expect(await server.ready).toBe('serving');
+    await expect.poll(() => log, { timeout: 30_000 }).toContain('failed to notify init daemon');
     expect((await server.kill('SIGTERM')).code).toBe('SIGTERM');
   });
 });
