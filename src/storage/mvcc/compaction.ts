@@ -87,6 +87,8 @@ export class CompactionQueue {
   #finishedRevision = -1;
   /** Number of steps that may still follow in this turn of the event loop. */
   #spareSteps = 0;
+  /** The last commit that {@link #hurry} asked for. */
+  #committing: Promise<void> | undefined;
   #isStopped = false;
   #timer: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -226,7 +228,7 @@ export class CompactionQueue {
         await this.#nextStep();
         continue;
       }
-      left = batchLimit * (await this.#endBatch());
+      left = batchLimit * (await (this.#mustHurry(job) ? this.#hurry() : this.#endBatch()));
     }
   }
 
@@ -273,6 +275,25 @@ export class CompactionQueue {
     await this.#pause((wake) => clock.defer(wake));
     const earned = Math.floor((clock.monotonicMillis() - yielded) / OTHER_WORK_MILLIS);
     this.#spareSteps = Math.min(earned, MAX_TURN_STEPS) - 1;
+  }
+
+  /**
+   * Whether compactions are falling behind: the next one is waiting already. Pauses that the
+   * operator has made longer still hold.
+   */
+  #mustHurry(job: CompactionJob): boolean {
+    const { compactionSleepMillis = 0 } = this.#context;
+    const isBehind = (this.#newestReady ?? job).revision > job.revision;
+    return isBehind && compactionSleepMillis <= DEFAULT_COMPACTION_SLEEP_MILLIS;
+  }
+
+  /** Like {@link #endBatch}, but the next batch is made while this one is committed. */
+  async #hurry(): Promise<number> {
+    await this.#committing;
+    this.#requireRunning();
+    this.#committing = this.#context.state.backend.commit().catch((error) => this.#fail(error));
+    await this.#nextStep();
+    return MAX_BATCH_FACTOR;
   }
 
   /** Commits and sleeps. Returns the size of the next batch, as a multiple of the limit. */

@@ -311,3 +311,42 @@ describe('compactions that wait for another one', () => {
     expect(finished).toEqual([10, 15, 35]);
   });
 });
+
+describe('a compaction that the next one is waiting for', () => {
+  async function piledUp(options: Parameters<typeof openClosingStore>[0]) {
+    const { store, backend } = await openClosingStore({ compactionBatchLimit: 10, ...options });
+    for (let row = 0; row < 1000; row++) put(store, 'key', 'value');
+    return { store, backend, done: Promise.all([store.compact(996), store.compact(1001)]) };
+  }
+
+  it.each([
+    [10, 0],
+    [11, 99],
+  ])('with an interval of %d ms sleeps %d times', async (compactionSleepMillis, expected) => {
+    let pauses = 0;
+    const setTimer: Clock['setTimer'] = (millis, callback) => {
+      pauses++;
+      return eagerClock.setTimer(millis, callback);
+    };
+    const clock = { ...eagerClock, monotonicMillis: () => 0, setTimer };
+    const { store, done } = await piledUp({ clock, compactionSleepMillis });
+    await done;
+    expect(pauses).toBe(expected);
+    expect([...store.changesFrom(1)]).toHaveLength(1);
+  });
+
+  it('gets one batch ahead of a slow commit, and stops if that commit fails', async () => {
+    const failures: Error[] = [];
+    const { store, backend, done } = await piledUp({ onFatal: (error) => failures.push(error) });
+    let fail = (_error: Error) => {};
+    backend.commit = () =>
+      new Promise((_, reject) => {
+        fail = reject;
+      });
+    for (let turn = 0; turn < 200; turn++) await nextTurn();
+    expect([...store.changesFrom(1)]).toHaveLength(1000 - 10 - 10 * MAX_BATCH_FACTOR);
+    fail(new Error('disk on fire'));
+    await expect(done).rejects.toThrow(etcdError('Stopped'));
+    expect(failures.map(({ message }) => message)).toEqual(['disk on fire']);
+  });
+});
