@@ -10,6 +10,10 @@ export const THREAD_FROM_BYTES = 64 * 1024 * 1024;
 /** The data reaches the thread through a ring of this many slots in shared memory. */
 const SLOTS = 4;
 const SLOT_BYTES = 512 * 1024;
+/** Processors reach this speed only with SHA instructions. */
+const FAST_BYTES_PER_MILLI = 900_000;
+const SAMPLES = 4;
+const SAMPLE_BYTES = 64 * 1024;
 
 /** Asks the thread to hash a part of the shared memory. It answers each question, in order. */
 export interface Sha256Question {
@@ -52,13 +56,36 @@ export async function openSha256(
   return { update: (bytes) => void hash.update(bytes), digest: () => hash.digest(), close() {} };
 }
 
+/**
+ * Whether a thread makes a snapshot faster. With SHA instructions and two cores it does not: copying
+ * the data and waking the thread cost as much as the hash.
+ */
+export function gainsFromThread(
+  cores: number = availableParallelism(),
+  measure: () => number = bytesPerMilli,
+): boolean {
+  return cores > 2 || measure() < FAST_BYTES_PER_MILLI;
+}
+
+/** Returns the best of a few samples, because the process may be interrupted. */
+function bytesPerMilli(): number {
+  const sample = Buffer.alloc(SAMPLE_BYTES);
+  const hash = createHash('sha256');
+  const rates = Array.from({ length: SAMPLES }, () => {
+    const started = performance.now();
+    hash.update(sample);
+    return SAMPLE_BYTES / (performance.now() - started);
+  });
+  return Math.max(...rates);
+}
+
 function hasRoomForThread(): boolean {
   // V8 ends the process if it cannot reserve the address space for a thread.
   return !hasThread && availableParallelism() > 1 && addressSpaceLimit() === undefined;
 }
 
 export class Sha256Thread implements Sha256 {
-  readonly #memory = new Uint8Array(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
+  readonly #memory = Buffer.from(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
   readonly #worker: Worker;
   /** The offset of the slot that is being filled, and the bytes in it. */
   #offset = 0;
@@ -96,7 +123,9 @@ export class Sha256Thread implements Sha256 {
   async update(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
       const part = bytes.subarray(at, at + SLOT_BYTES - this.#length);
-      this.#memory.set(part, this.#offset + this.#length);
+      const start = this.#offset + this.#length;
+      // `set` copies into shared memory word by word, which takes several times as long.
+      this.#memory.fill(part, start, start + part.length);
       this.#length += part.length;
       at += part.length;
       if (this.#length < SLOT_BYTES) continue;

@@ -11,7 +11,7 @@ import { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { fieldOf } from '../../protocol/proto/message-table.js';
 import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
 import { drained } from './methods.js';
-import { openSha256, type Sha256 } from './sha256.js';
+import { gainsFromThread, openSha256, type Sha256 } from './sha256.js';
 
 /** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
 const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;
@@ -43,7 +43,7 @@ export async function sendSnapshot(
     const facts = { 'total-bytes': image.bytes, size: humanizeBytes(image.bytes) };
     const version = { 'storage-version': storageVersion(image) };
     logger.info('sending database snapshot to client', { ...facts, ...version });
-    hash = await openSha256(image.bytes, hashProgram, logger);
+    hash = await openSha256(image.bytes, gainsFromThread() ? hashProgram : undefined, logger);
     if (!(await sendImage(image, hash, stream, closed.signal))) return;
     const took = formatGoMillis(parts.clock.monotonicMillis() - started);
     logger.info('successfully sent database snapshot to client', { ...facts, took, ...version });

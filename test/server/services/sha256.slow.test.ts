@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import {
+  gainsFromThread,
   openSha256,
   Sha256Thread,
   THREAD_FROM_BYTES,
@@ -47,6 +48,14 @@ describe('the hash of a snapshot', () => {
     expect(await open(THREAD_FROM_BYTES)).not.toBeInstanceOf(Sha256Thread);
     await first.close();
     expect((await open(THREAD_FROM_BYTES)) instanceof Sha256Thread).toBe(hasCores);
+  });
+
+  it.each([
+    [2, 400_000, true],
+    [2, 1_500_000, false],
+    [4, 1_500_000, true],
+  ])('with %d cores and %d bytes per ms gains from a thread: %s', (cores, speed, gains) => {
+    expect(gainsFromThread(cores, () => speed)).toBe(gains);
   });
 
   it('is computed on the main thread, with a warning, if the thread cannot start', async () => {
