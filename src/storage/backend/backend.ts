@@ -27,6 +27,9 @@ export type Bucket = (typeof BUCKETS)[number];
  */
 export const MAX_KEY_BYTES = 1978;
 
+/** See {@link Backend.readTogether}. A longer row gains little from sharing a CRC with others. */
+export const MAX_BORROWED_BYTES = 2048;
+
 /** Whether the backend can store a key of this length. */
 export function isStorableKey(key: Uint8Array | KeyText): boolean {
   return key.length > 0 && key.length <= MAX_KEY_BYTES;
@@ -123,6 +126,8 @@ export interface BackendSnapshot {
    *   bytes of the value may then be missing.
    */
   visit?(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Iterable<void> | undefined;
+  /** Whether `continueCrc` may be used on the rows that {@link visit} shows with their values. */
+  readonly hasChecksums?: boolean;
   close(): void;
 }
 
@@ -153,7 +158,8 @@ export interface Backend {
   /**
    * Returns the result of `read`, which calls {@link get} many times. Their rows are verified
    * together afterwards, which is faster. `read` may therefore use only the lengths of the values.
-   * It must have no effects, because it is called again to find a damaged row.
+   * It must have no effects, because it is called again to find a damaged row. The next call may
+   * overwrite the values of up to {@link MAX_BORROWED_BYTES}.
    */
   readTogether<Result>(read: () => Result): Result;
   /**

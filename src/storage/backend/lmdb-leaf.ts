@@ -21,6 +21,10 @@ export interface KeyBounds {
   readonly below: Buffer | undefined;
 }
 
+/** The page whose order is being checked. Copying it takes less time than creating a DataView. */
+const pageCopy = new Uint8Array(LMDB_PAGE_BYTES);
+const words = dataViewOf(pageCopy);
+
 /** A position in a leaf page of a bucket. Creates no objects for the rows. */
 export class LeafCursor {
   page: LmdbPage;
@@ -55,12 +59,12 @@ export class LeafCursor {
     this.rows = lower / 2;
     this.isLast = below === undefined;
     if (this.rows === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
-    const words = dataViewOf(bytes);
+    writeBytes(pageCopy, 0, bytes);
     let unused = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES - upper;
     for (let row = 0; row < this.rows; row++) {
       const { keyAt, valueAt } = this;
       this.moveTo(row);
-      if (row > 0 && !follows(words, this.keyAt, this.valueAt, keyAt, valueAt)) {
+      if (row > 0 && !follows(this.keyAt, this.valueAt, keyAt, valueAt)) {
         throw lmdbError(page, this.keyAt, `page ${number} has rows out of order`);
       }
       if (this.large !== undefined) this.hasLarge = true;
@@ -152,14 +156,8 @@ export class LeafCursor {
   }
 }
 
-/** Whether one key of a page sorts after another. Neighbours share most of their bytes. */
-function follows(
-  words: DataView,
-  start: number,
-  end: number,
-  otherStart: number,
-  otherEnd: number,
-): boolean {
+/** Whether one key of {@link pageCopy} sorts after another. Neighbours share most of their bytes. */
+function follows(start: number, end: number, otherStart: number, otherEnd: number): boolean {
   const shared = Math.min(end - start, otherEnd - otherStart);
   let at = 0;
   for (; at + 4 <= shared; at += 4) {

@@ -32,6 +32,8 @@ export type LmdbTables = Readonly<Record<Bucket, LmdbTable>>;
 
 /** Shorter values are verified in lmdb-js's buffer, longer ones in their copy; each is faster. */
 const LONG_VALUE_BYTES = 384;
+/** Number of views of that buffer, with different lengths, that are kept. */
+const KEPT_PREFIXES = 64;
 
 /** All views share the batch, so that a view that lasts for one commit needs no chunk of its own. */
 const batch = new RowBatch();
@@ -62,21 +64,26 @@ export class LmdbView implements BackendSnapshot {
     this.#ahead = new LmdbReadAhead(parts.pages);
   }
 
+  get hasChecksums(): boolean {
+    return this.#parts.pages.checksumBytes > 0;
+  }
+
   get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
     if (!isStorableKey(key)) return undefined;
     const near = bucket === 'key' ? this.#readAhead(key) : undefined;
     if (near !== undefined) return near;
     const stored = this.#stored(bucket, key);
     if (stored === undefined) return this.#confirmAbsence(bucket, key);
-    if (this.#parts.pages.checksumBytes === 0) return copyBytes(stored);
+    if (!this.hasChecksums) return copyBytes(stored);
     const storedBytes = stored.length;
-    const { memory, offset, bytes, words } = viewsOf(stored);
+    const views = viewsOf(stored);
     if (this.#isBatching && bucket === 'key' && RowBatch.accepts(key.length, storedBytes)) {
-      return batch.add(key, new BufferView(memory, offset, storedBytes));
+      return batch.add(key, views.prefix(storedBytes));
     }
     const length = Math.max(0, storedBytes - CHECKSUM_BYTES);
     const value = Buffer.allocUnsafe(length);
-    writeBytes(value, 0, new BufferView(memory, offset, length));
+    writeBytes(value, 0, views.prefix(length));
+    const { bytes, words } = views;
     const seed = keyChecksum(bucket, key);
     const checksum =
       length < LONG_VALUE_BYTES
@@ -197,6 +204,7 @@ class SharedViews {
   readonly offset: number;
   readonly bytes: Buffer;
   readonly words: DataView;
+  readonly #prefixes = new Array<Buffer | undefined>(KEPT_PREFIXES).fill(undefined);
 
   constructor(shared: Uint8Array) {
     this.shared = shared;
@@ -204,6 +212,15 @@ class SharedViews {
     this.offset = shared.byteOffset;
     this.bytes = new BufferView(this.memory, this.offset, shared.byteLength);
     this.words = dataViewOf(this.bytes);
+  }
+
+  /** Returns the first bytes. Creating a view takes longer than copying a short value. */
+  prefix(length: number): Buffer {
+    const known = this.#prefixes[length % KEPT_PREFIXES];
+    if (known?.length === length) return known;
+    const view = new BufferView(this.memory, this.offset, length);
+    this.#prefixes[length % KEPT_PREFIXES] = view;
+    return view;
   }
 }
 

@@ -1,11 +1,10 @@
 import { BufferView, dataViewOf, EMPTY_BYTES, writeBytes } from '../../base/bytes.js';
 import { crc32cRange } from '../../base/crc32c.js';
+import { MAX_BORROWED_BYTES } from './backend.js';
 import { CHECKSUM_BYTES, seedOf, ZERO_REGISTER } from './row-checksum.js';
 
 /** Rows are copied into chunks of this many bytes. */
-const CHUNK_BYTES = 64 * 1024;
-/** A longer row gains little from sharing a CRC with others. */
-const MAX_ROW_BYTES = 2048;
+const CHUNK_BYTES = 128 * 1024;
 /** The seed is added to the first word of the key. */
 const MIN_KEY_BYTES = 4;
 
@@ -17,15 +16,14 @@ export class RowBatch {
   #chunk: Buffer = EMPTY_BYTES;
   #memory: ArrayBufferLike = EMPTY_BYTES.buffer;
   #words = dataViewOf(EMPTY_BYTES);
-  /** The rows in `#chunk[#start, #end)` are not verified yet. */
-  #start = 0;
+  /** The rows in `#chunk[0, #end)` are not verified yet. */
   #end = 0;
   /** Whether the rows of this batch in earlier chunks were sound. */
   #wasSound = true;
 
   static accepts(keyBytes: number, storedBytes: number): boolean {
     const isWhole = keyBytes >= MIN_KEY_BYTES && storedBytes >= CHECKSUM_BYTES;
-    return isWhole && keyBytes + storedBytes <= MAX_ROW_BYTES;
+    return isWhole && keyBytes + storedBytes <= MAX_BORROWED_BYTES;
   }
 
   /** Returns a copy of the value. It must not be used unless {@link finish} returns true. */
@@ -41,11 +39,11 @@ export class RowBatch {
     return new BufferView(this.#memory, valueAt, checksumAt - valueAt);
   }
 
-  /** Returns whether all rows since the last call match their checksums. */
+  /** Returns whether all rows since the last call are sound. Later rows may overwrite them. */
   finish(): boolean {
-    const register = crc32cRange(this.#chunk, this.#start, this.#end, ZERO_REGISTER, this.#words);
+    const register = crc32cRange(this.#chunk, 0, this.#end, ZERO_REGISTER, this.#words);
     const isSound = this.#wasSound && register === ZERO_REGISTER;
-    this.#start = this.#end;
+    this.#end = 0;
     this.#wasSound = true;
     return isSound;
   }
@@ -55,7 +53,5 @@ export class RowBatch {
     this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     this.#memory = this.#chunk.buffer;
     this.#words = dataViewOf(this.#chunk);
-    this.#start = 0;
-    this.#end = 0;
   }
 }

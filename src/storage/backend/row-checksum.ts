@@ -1,5 +1,6 @@
 import { type KeyText, writeBytes } from '../../base/bytes.js';
 import { crc32c, crc32cOfText, crc32cRange } from '../../base/crc32c.js';
+import { reseedCrc32c } from '../../base/crc32c-shift.js';
 import { type Bucket, mapBuckets, ofBucket } from './backend.js';
 
 /*
@@ -45,6 +46,20 @@ export function checksumAt(bytes: Uint8Array, at: number): number {
     ((bytes[at + 2] as number) << 16) |
     ((bytes[at + 3] as number) << 24)
   );
+}
+
+/**
+ * Continues a CRC-32C over a verified row of the bucket `key` (see `RowVisitor`). It reads only the
+ * checksum that follows the row.
+ */
+export function continueCrc(
+  crc: number,
+  source: Buffer,
+  keyAt: number,
+  valueAt: number,
+  end: number,
+): number {
+  return reseedCrc32c(checksumAt(source, end), end - keyAt, seedOf('key', valueAt - keyAt), crc);
 }
 
 /** Writes the checksum of `bytes[start, end)` to `end`. `seed` is from {@link keyChecksum}. */

@@ -58,7 +58,7 @@ export async function hashKeyValues(
     hasher.addPlaced(source, keyAt, valueAt, valueEnd);
     turn.count(valueEnd - keyAt);
   };
-  const pages = snapshot.visit?.('key', visit, false);
+  const pages = snapshot.hasChecksums ? snapshot.visit?.('key', visit, false) : undefined;
   if (pages === undefined) {
     await visitRows(snapshot.range('key', LOWEST_KEY, end), clock, (key, value) =>
       hasher.add(key, value),

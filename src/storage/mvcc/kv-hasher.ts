@@ -1,5 +1,5 @@
-import { dataViewOf, EMPTY_BYTES } from '../../base/bytes.js';
-import { crc32c, crc32cRange } from '../../base/crc32c.js';
+import { crc32c } from '../../base/crc32c.js';
+import { continueCrc } from '../backend/row-checksum.js';
 import { isTombstoneKey, mainRevisionOf } from './revision-key.js';
 
 /** The hash of the bucket `key`, as the HashKV RPC returns it. */
@@ -26,9 +26,6 @@ export class KeyValueHasher {
   readonly #revision: number;
   readonly #keep: KeepRow | undefined;
   #crc = SEED;
-  /** The buffer of the last placed row, and a view that makes its CRC faster. */
-  #source = EMPTY_BYTES;
-  #view = dataViewOf(EMPTY_BYTES);
 
   /**
    * @param keep decides which of the rows at or below the compacted revision are hashed. Undefined
@@ -49,16 +46,14 @@ export class KeyValueHasher {
     this.#crc = crc32c(value, crc32c(key, this.#crc));
   }
 
-  /** Like {@link add}, for a row that is not copied; see `RowVisitor`. */
+  /** Like {@link add}, for a visited row of a snapshot that has checksums; see `RowVisitor`. */
   addPlaced(source: Buffer, keyAt: number, valueAt: number, end: number): void {
     const main = mainRevisionOf(source, keyAt);
     if (main > this.#revision) return;
     const isOld = main <= this.#compactRevision;
     if (isOld && !this.#isKept(source.subarray(keyAt, valueAt), source.subarray(valueAt, end)))
       return;
-    if (source !== this.#source) this.#view = dataViewOf(source);
-    this.#source = source;
-    this.#crc = crc32cRange(source, keyAt, end, this.#crc, this.#view);
+    this.#crc = continueCrc(this.#crc, source, keyAt, valueAt, end);
   }
 
   /** Whether a row at or below the compacted revision is hashed. */

@@ -1,4 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
+import { MAX_BORROWED_BYTES } from '../backend/backend.js';
+import { FetchedRows } from './fetched-rows.js';
 import { VisibleRevision } from './key-history.js';
 import type { RowFetcher } from './key-index.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';
@@ -51,6 +53,7 @@ export class RowScan {
   readonly #atRevision: number;
   readonly #rows: RowFetcher;
   readonly #sink: RowSink;
+  readonly #uncached: FetchedRows;
   readonly #found = new VisibleRevision();
   /** The leaf that is being read, if no scan has read it before. */
   #newLeaf: TreeLeaf<KeyRecord> | undefined;
@@ -85,6 +88,7 @@ export class RowScan {
     this.#atRevision = atRevision;
     this.#rows = rows;
     this.#sink = sink;
+    this.#uncached = new FetchedRows((fields, count) => sink.addFields(fields, count));
   }
 
   /** Reads rows until one of the limits is reached. The limits apply to this step only. */
@@ -112,6 +116,7 @@ export class RowScan {
       this.next = leaf.keys[reached];
       return false;
     });
+    this.#uncached.endRun();
     this.#endRun();
   }
 
@@ -161,6 +166,7 @@ export class RowScan {
   #addCached(position: number): void {
     const end = this.#cache.endOf(position);
     if (position !== this.#runEnd) {
+      this.#uncached.endRun();
       this.#endRun();
       this.#runStart = position;
     }
@@ -173,10 +179,10 @@ export class RowScan {
   /** Reads consecutive entries that the cache lacks. Returns the first unread entry. */
   #load(leaf: TreeLeaf<KeyRecord>, from: number, to: number): number {
     let entry = from;
-    for (const keyValue of this.#state.backend.readTogether(() => this.#fetch(leaf, from, to))) {
-      if (this.#isFull()) break;
-      if (keyValue !== undefined) this.#addFetched(leaf, entry, keyValue);
-      entry++;
+    const keyValues = this.#state.backend.readTogether(() => this.#fetch(leaf, from, to));
+    for (const end = from + keyValues.length; entry < end && !this.#isFull(); entry++) {
+      const keyValue = keyValues[entry - from];
+      if (keyValue !== undefined) this.#addFetched(leaf, entry, keyValue, end - entry);
     }
     return entry;
   }
@@ -201,7 +207,7 @@ export class RowScan {
     return keyValues;
   }
 
-  #addFetched(leaf: TreeLeaf<KeyRecord>, entry: number, keyValue: Buffer): void {
+  #addFetched(leaf: TreeLeaf<KeyRecord>, entry: number, keyValue: Buffer, left: number): void {
     this.fetched++;
     // As with single keys, rows are cached only when their leaf is read for the second time.
     const mayAdd = leaf !== this.#newLeaf && this.#isNewest(leaf, entry);
@@ -212,7 +218,12 @@ export class RowScan {
       return;
     }
     this.#endRun();
-    this.#sink.addKeyValue(keyValue);
+    if (keyValue.length <= MAX_BORROWED_BYTES) {
+      this.#uncached.add(keyValue, left);
+    } else {
+      this.#uncached.endRun();
+      this.#sink.addKeyValue(keyValue);
+    }
     this.rows++;
     this.bytes += keyValue.length;
   }

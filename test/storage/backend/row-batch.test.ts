@@ -76,7 +76,11 @@ it('a scan passes no damaged row on, and names it', async () => {
     store.reader.scan('key-', 'key.', store.currentRevision, sink).step(limits);
     return seen;
   };
-  expect(scan([])).toHaveLength(50);
+  expect(
+    scan([])
+      .join()
+      .match(/balance-\d+=1000/g),
+  ).toHaveLength(50);
 
   const path = join(directory, LMDB_FILE_NAME);
   const file = readFileSync(path);

@@ -1,6 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { encodeRangeResponse } from '../../../src/protocol/proto/hot/range.js';
+import { RangeBuilder } from '../../../src/protocol/proto/hot/range-builder.js';
 import type { Backend } from '../../../src/storage/backend/backend.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
@@ -72,5 +74,34 @@ it('the store behaves the same in LMDB and in memory, with compactions and resta
   for (const store of [memory, lmdb]) {
     await store.close();
   }
+  await backend.close();
+});
+
+it('scans and hashes rows of every length as in memory, whether they are cached or not', async () => {
+  const backend = await LmdbBackend.open({ directory: await tempDir(), clock: nodeClock });
+  const [lmdb, memory] = [await openStore(backend), await openStore(new MemoryBackend())];
+  const lengths = [...Array.from({ length: 2200 }, (_, length) => length), 20_000, 300_000];
+  const keyOf = (at: number) => `k${(at * 7919) % 10_000}`;
+  const scanned = (store: MvccStore): Buffer => {
+    const builder = new RangeBuilder();
+    const scan = store.reader.scan('k', 'l', store.currentRevision, builder);
+    while (scan.next !== undefined)
+      scan.step({ visited: 900, fetched: 700, rows: 800, bytes: 1e6 });
+    const response = builder.finish(Buffer.of(), false, 0);
+    return Buffer.concat('pieces' in response ? response.pieces : [response]);
+  };
+  for (const every of [1, 1000, 7, 2]) {
+    for (const store of [lmdb, memory]) {
+      for (const [at, length] of lengths.entries()) {
+        if (at % every === 0) put(store, keyOf(at), ''.padEnd(length, `${at}/${every} `));
+      }
+    }
+    await backend.commit();
+    const { reader, currentRevision } = memory;
+    const rows = reader.select('k', 'l', currentRevision, 0).map((entry) => reader.fetch(entry));
+    expect(scanned(lmdb).equals(encodeRangeResponse(Buffer.of(), rows, false, 0))).toBe(true);
+    expect(await lmdb.hashKeyValues(0)).toEqual(await memory.hashKeyValues(0));
+  }
+  await lmdb.close();
   await backend.close();
 });
