@@ -66,6 +66,8 @@ export class KeyBatch {
   readonly #distinct = new DistinctEstimate();
   /** The positions of the keys in the current order. */
   #order = new Uint32Array(0);
+  /** One bit for each index of the sorted order; see {@link repeatsAt}. */
+  #repeats = new Uint8Array(0);
   /**
    * The 64-bit numbers by which a group is sorted. `#halves` views the same memory as 32-bit
    * halves, with the lower half first.
@@ -126,7 +128,16 @@ export class KeyBatch {
     this.touched = sum;
   }
 
-  areEqual(one: number, other: number): boolean {
+  /** Whether the key at an index of the sorted order equals the one before it. */
+  repeatsAt(index: number): boolean {
+    return ((this.#repeats[index >>> 3] as number) & (1 << (index & 7))) !== 0;
+  }
+
+  #markRepeats(from: number, to: number): void {
+    for (let at = from; at < to; at++) (this.#repeats[at >>> 3] as number) |= 1 << (at & 7);
+  }
+
+  #areEqual(one: number, other: number): boolean {
     let at = this.#ends[one] as number;
     let otherAt = this.#ends[other] as number;
     const start = this.#startOf(one);
@@ -145,6 +156,7 @@ export class KeyBatch {
     const count = this.#count;
     const order = new Uint32Array(count);
     this.#order = order;
+    this.#repeats = new Uint8Array(Math.ceil(count / 8));
     yield* inParts(0, count, (from, to) => {
       for (let position = from; position < to; position++) order[position] = position;
     });
@@ -223,6 +235,7 @@ export class KeyBatch {
     const places = new Uint32Array(258);
     yield* inParts(0, to - from, (start, end) => {
       for (let index = start; index < end; index++) {
+        if (index % TOUCHED_KEYS === 0) this.touch(order, from + index, to);
         const position = order[from + index] as number;
         const digit = this.#digit(position, depth);
         positions[index] = position;
@@ -230,6 +243,8 @@ export class KeyBatch {
         (places[digit + 1] as number)++;
       }
     });
+    const ended = from + (places[1] as number);
+    yield* inParts(from + 1, ended, (start, end) => this.#markRepeats(start, end));
     places[0] = from;
     for (let digit = 1; digit < places.length; digit++) {
       const size = places[digit] as number;
@@ -280,6 +295,8 @@ export class KeyBatch {
         const group = { from: start, to: start + size, depth: depth + WORD_BYTES };
         if (size > FEW_KEYS) groups.push(group);
         else this.#sortFew(group);
+      } else {
+        this.#markRepeats(from + first + 1, from + index + 1);
       }
       first = index + 1;
     }
@@ -312,6 +329,10 @@ export class KeyBatch {
         place--;
       }
       order[place] = moved;
+    }
+    for (let index = from + 1; index < to; index++) {
+      const isRepeat = this.#areEqual(order[index - 1] as number, order[index] as number);
+      if (isRepeat) this.#markRepeats(index, index + 1);
     }
   }
 

@@ -92,8 +92,8 @@ export class RestoredRows {
     };
   }
 
-  areEqual(one: number, other: number): boolean {
-    return this.#batch.areEqual(one, other);
+  repeatsAt(index: number): boolean {
+    return this.#batch.repeatsAt(index);
   }
 
   /**
@@ -122,7 +122,7 @@ export class RestoredRows {
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
       // Most rows of such a batch repeat a key. The index need not search for the same string.
-      if (at === 0 || !this.areEqual(order[at - 1] as number, position)) key = this.keyAt(position);
+      if (!this.repeatsAt(at)) key = this.keyAt(position);
       const row = this.rowAt(position);
       if (!index.restore(key, row)) onIgnored(row);
       const lease = this.#leases.get(position);
@@ -134,8 +134,12 @@ export class RestoredRows {
 
   /** Like {@link KeyBatch.touch}, for the rows from `order[from]` on. */
   touch(order: Uint32Array, from: number): void {
+    this.#batch.touch(order, from, order.length);
+    this.#touchRevisions(order, from);
+  }
+
+  #touchRevisions(order: Uint32Array, from: number): void {
     const to = Math.min(order.length, from + TOUCHED_KEYS);
-    this.#batch.touch(order, from, to);
     let sum = 0;
     for (let at = from; at < to; at++) sum ^= this.#mains.get(order[at] as number, 0);
     this.#batch.touched = sum;
@@ -152,8 +156,8 @@ export class RestoredRows {
     let hasLease = false;
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
-      if (at % TOUCHED_KEYS === 0) this.touch(order, at);
-      const isSameKey = at > 0 && this.areEqual(order[at - 1] as number, position);
+      if (at % TOUCHED_KEYS === 0) this.#touchRevisions(order, at);
+      const isSameKey = this.repeatsAt(at);
       const { main, isTombstone } = this.rowAt(position);
       if (!isSameKey) {
         if (leaf.length === NODE_CAPACITY) {
@@ -234,19 +238,16 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
     const rows = this.#rows;
     this.#entries ??= { keys: [], values: [] };
     const { keys, values } = this.#entries;
-    const repeatsKeys = this.#end - this.#start > this.length;
-    let before = keys.length === 0 ? undefined : this.#order[this.#converted - 1];
     for (let at = this.#converted; at < this.#end; at++) {
       const position = this.#order[at] as number;
       if ((at - this.#converted) % TOUCHED_KEYS === 0) rows.touch(this.#order, at);
       const row = rows.rowAt(position);
-      if (repeatsKeys && before !== undefined && rows.areEqual(before, position)) {
+      if (rows.repeatsAt(at)) {
         values.push(withStoredRow(values.pop(), row));
       } else {
         keys.push(rows.keyAt(position));
         values.push(withStoredRow(undefined, row));
       }
-      before = position;
     }
     this.#converted = this.#end;
     return this.#entries;

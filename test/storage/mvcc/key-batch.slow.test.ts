@@ -16,6 +16,8 @@ function checkOrder(keys: readonly string[]): void {
     .sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : a.position - b.position));
   expect(order).toEqual(expected.map(({ position }) => position));
   expect(order.map((position) => batch.keyAt(position))).toEqual(expected.map(({ key }) => key));
+  const repeats = expected.map(({ key }, index) => key === expected[index - 1]?.key);
+  expect(order.map((_, index) => batch.repeatsAt(index))).toEqual(repeats);
 }
 
 it('sorts keys by their bytes, and equal keys by their positions', () => {
