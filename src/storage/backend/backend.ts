@@ -123,7 +123,7 @@ export interface BackendSnapshot {
    * Returns undefined if the backend does not support this.
    *
    * @param lengthsOnly whether `visit` needs only the length of each value, `end - valueAt`. The
-   *   bytes of the value may then be missing.
+   *   bytes of the value may then be missing, and damaged rows may go unnoticed.
    */
   visit?(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Iterable<void> | undefined;
   /** Whether `continueCrc` may be used on the rows that {@link visit} shows with their values. */

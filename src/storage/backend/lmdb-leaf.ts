@@ -39,7 +39,7 @@ export class LeafCursor {
   /** Set if the value has pages of its own. */
   large: OverflowValue | undefined;
   /** Whether any row's value has pages of its own. */
-  readonly hasLarge: boolean = false;
+  hasLarge = false;
   /** Whether the rows with values in this page match their checksums; undefined until known. */
   isSound: boolean | undefined = undefined;
   /** The memory that contains the page once it is detached, and the page's offset in it. */
@@ -47,35 +47,41 @@ export class LeafCursor {
   #copyAt = 0;
 
   /**
-   * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
-   * then hidden or listed twice.
-   *
+   * @param checksRows false leaves out the checks of the page as a whole, and {@link hasLarge}
    * @throws LmdbFileError
    */
-  constructor(page: LmdbPage, { from, below }: KeyBounds) {
+  constructor(page: LmdbPage, bounds: KeyBounds, checksRows = true) {
     const { lower, upper } = boundsOf(page);
-    const { bytes, number } = page;
     this.page = page;
-    this.rows = lower / 2;
-    this.isLast = below === undefined;
-    if (this.rows === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
-    writeBytes(pageCopy, 0, bytes);
+    this.rows = lower >> 1;
+    this.isLast = bounds.below === undefined;
+    if (this.rows === 0) throw lmdbError(page, 0, `leaf ${page.number} is empty`);
+    if (checksRows) this.#checkRows(upper, bounds);
+  }
+
+  /**
+   * Checks that the rows fill the page, and that their keys ascend within the bounds. No row is
+   * then hidden or listed twice.
+   */
+  #checkRows(upper: number, { from, below }: KeyBounds): void {
+    const { page } = this;
+    writeBytes(pageCopy, 0, page.bytes);
     let unused = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES - upper;
     for (let row = 0; row < this.rows; row++) {
       const { keyAt, valueAt } = this;
       this.moveTo(row);
       if (row > 0 && !follows(this.keyAt, this.valueAt, keyAt, valueAt)) {
-        throw lmdbError(page, this.keyAt, `page ${number} has rows out of order`);
+        throw lmdbError(page, this.keyAt, `page ${page.number} has rows out of order`);
       }
       if (this.large !== undefined) this.hasLarge = true;
       // Rows begin at even offsets.
       unused -= (NODE_HEADER_BYTES + this.end - this.keyAt + 1) & ~1;
     }
-    if (unused !== 0) throw lmdbError(page, 20, `the rows of page ${number} do not fill it`);
+    if (unused !== 0) throw lmdbError(page, 20, `the rows of page ${page.number} do not fill it`);
     const isHigh = below !== undefined && this.compareKey(below) >= 0;
     this.moveTo(0);
     if (isHigh || (from !== undefined && this.compareKey(from) < 0)) {
-      throw lmdbError(page, 0, `page ${number} has keys of another subtree`);
+      throw lmdbError(page, 0, `page ${page.number} has keys of another subtree`);
     }
   }
 

@@ -184,7 +184,8 @@ export function newestMeta(file: string, first: LmdbMeta, second: LmdbMeta): Lmd
 /** Checks the header of a page of a tree. `last` is the number of the last transaction. */
 export function requireTreePage(page: LmdbPage, name: 'branch' | 'leaf', last: number): void {
   const kind = flagsOf(page.bytes) & LAYOUT_FLAGS;
-  if (pageNumberOf(page.bytes) !== page.number || kind !== LmdbPageKind[name]) {
+  const expected = name === 'leaf' ? LmdbPageKind.leaf : LmdbPageKind.branch;
+  if (pageNumberOf(page.bytes) !== page.number || kind !== expected) {
     throw lmdbError(page, 0, `page ${page.number} is not a ${name} page`);
   }
   requireNotNewer(page, last);

@@ -78,12 +78,12 @@ export class LmdbRowPages {
    * Calls `visit` for the rows of a bucket in key order, one leaf page per step, or a part of it if
    * its values are large.
    *
-   * @param lengthsOnly if true, values are neither read nor verified, and `end` is where the value
-   *   would end
+   * @param lengthsOnly if true, values are not read, nothing about the rows is verified, and `end`
+   *   is where the value would end
    */
   *visit(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Generator<void, void> {
     const seen = new Digest();
-    for (const leaf of this.#trees.leaves(this.#trees.table(bucket))) {
+    for (const leaf of this.#trees.leaves(this.#trees.table(bucket), undefined, !lengthsOnly)) {
       for (let row = 0; row < leaf.rows; ) {
         row = lengthsOnly
           ? this.#showLengths(leaf, visit)

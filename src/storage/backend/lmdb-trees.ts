@@ -122,17 +122,23 @@ export class LmdbTrees {
    *
    * With `start`, it skips leaves, but never the one with the last key below `start`. A damaged key
    * in a branch page thus cannot hide rows: it contradicts a leaf that is read.
+   *
+   * @param checksRows see {@link LeafCursor}
    */
-  *leaves({ root, depth }: LmdbTree, start?: Uint8Array): Generator<LeafCursor, void> {
+  *leaves(
+    { root, depth }: LmdbTree,
+    start?: Uint8Array,
+    checksRows = true,
+  ): Generator<LeafCursor, void> {
     if (root === undefined) return;
     if (depth <= 1) {
-      yield this.#leaf(root, UNBOUNDED);
+      yield this.#leaf(root, UNBOUNDED, checksRows);
       return;
     }
     for (const { children, bounds } of this.#lowestBranches(root, depth, UNBOUNDED, start)) {
       for (let index = firstChild(children, bounds, start); index < children.length; index++) {
         const { child } = children[index] as LmdbBranchNode;
-        yield this.#leaf(child, childBounds(children, index, bounds));
+        yield this.#leaf(child, childBounds(children, index, bounds), checksRows);
       }
     }
   }
@@ -219,9 +225,10 @@ export class LmdbTrees {
     }
   }
 
-  #leaf(number: number, bounds: KeyBounds): LeafCursor {
+  #leaf(number: number, bounds: KeyBounds, checksRows: boolean): LeafCursor {
     // Without a branch above it, the leaf has no neighbours.
-    const leaf = new LeafCursor(this.#treePage(number, 'leaf', bounds !== UNBOUNDED), bounds);
+    const page = this.#treePage(number, 'leaf', bounds !== UNBOUNDED);
+    const leaf = new LeafCursor(page, bounds, checksRows);
     // Reading its values may reuse the leaf's window.
     if (leaf.hasLarge) leaf.detach();
     return leaf;

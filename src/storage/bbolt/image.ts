@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { RowVisitor } from '../backend/backend.js';
 import { encodeBranch } from './branch.js';
 import { encodeBucket } from './leaf.js';
@@ -49,6 +50,8 @@ export interface ImageLayout {
  */
 export const BLOCK_BYTES = 7 * PAGE_BYTES;
 
+/** Several blocks share one allocation. */
+const SLAB_BYTES = 4 * BLOCK_BYTES;
 /** Pages that span two blocks are first encoded in a reused buffer of this size. */
 const SCRATCH_BYTES = 128 * 1024;
 /** A step ends after this many rows or bytes, so that the caller can do other work in between. */
@@ -222,7 +225,9 @@ class PageCounter implements ImageSink<CountedLeaf> {
 export class PageEncoder implements ImageSink<PackedLeaf> {
   readonly lengthsOnly = false;
   next: number;
-  #block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  /** Memory for the next blocks. */
+  #unused = EMPTY_BYTES;
+  #block = this.#newBlock();
   #used = 0;
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #finished: Buffer[] = [];
@@ -297,7 +302,13 @@ export class PageEncoder implements ImageSink<PackedLeaf> {
     this.#used += bytes;
     if (this.#used < BLOCK_BYTES) return;
     this.#finished.push(this.#block);
-    this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+    this.#block = this.#newBlock();
     this.#used = 0;
+  }
+
+  #newBlock(): Buffer {
+    const memory = this.#unused.length > 0 ? this.#unused : Buffer.allocUnsafeSlow(SLAB_BYTES);
+    this.#unused = memory.subarray(BLOCK_BYTES);
+    return memory.subarray(0, BLOCK_BYTES);
   }
 }

@@ -15,6 +15,8 @@ export interface OpenLeaf {
   readonly count: number;
   /** Current length of the page. */
   readonly bytes: number;
+  /** False if only the lengths of the results are right, not their bytes. */
+  readonly hasContents: boolean;
   /** Returns a copy of the first key. */
   firstKey(): Uint8Array;
   add(element: LeafElement): void;
@@ -26,11 +28,9 @@ export interface OpenLeaf {
   clear(): void;
 }
 
-/**
- * Computes the length of a leaf page. This class stores no contents except the first key, so the
- * value that {@link inlineBucket} returns has the right length but no contents.
- */
+/** Computes the length of a leaf page. */
 export class CountedLeaf implements OpenLeaf {
+  readonly hasContents = false;
   count = 0;
   bytes = PAGE_HEADER_BYTES;
   #firstKey: Uint8Array = NO_BYTES;
@@ -40,13 +40,13 @@ export class CountedLeaf implements OpenLeaf {
   }
 
   add({ key, value }: LeafElement): void {
-    if (this.count === 0) this.#firstKey = copyOf(key, 0, key.length);
-    this.count++;
-    this.bytes += ELEMENT_BYTES + key.length + value.length;
+    this.addPlaced(NO_BYTES, 0, key.length, key.length + value.length);
   }
 
-  addPlaced(source: Uint8Array, keyAt: number, valueAt: number, end: number): void {
-    if (this.count === 0) this.#firstKey = copyOf(source, keyAt, valueAt);
+  addPlaced(_source: Uint8Array, keyAt: number, valueAt: number, end: number): void {
+    if (this.count === 0 && this.#firstKey.length !== valueAt - keyAt) {
+      this.#firstKey = Buffer.alloc(valueAt - keyAt);
+    }
     this.count++;
     this.bytes += ELEMENT_BYTES + end - keyAt;
   }
@@ -66,6 +66,7 @@ export class CountedLeaf implements OpenLeaf {
  * buffers.
  */
 export class PackedLeaf implements OpenLeaf {
+  readonly hasContents = true;
   count = 0;
   /** Keys and values without gaps. */
   #memory = new ArrayBuffer(USUAL_DATA_BYTES);

@@ -35,7 +35,7 @@ const INLINE_FRACTION = 1 / 4;
  * and two branch pages per level are kept in memory.
  *
  * Throws an Error if the first key of a leaf page does not sort after the first key of the previous
- * leaf page.
+ * leaf page, unless the leaves only count bytes.
  */
 export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
   readonly #sink: PageSink<Leaf>;
@@ -104,7 +104,7 @@ export class TreeBuilder<Leaf extends OpenLeaf = OpenLeaf> {
     if (leaf.count === 0) throw new Error('a leaf below a branch must not be empty');
     const key = leaf.firstKey();
     const last = this.#lastFirstKey;
-    if (compareBytes(last, 0, last.length, key, 0, key.length) >= 0) {
+    if (leaf.hasContents && compareBytes(last, 0, last.length, key, 0, key.length) >= 0) {
       throw new Error('the source of a bbolt file has keys out of order');
     }
     this.#lastFirstKey = key;

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { finish } from '../../../src/base/steps.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { decodeBranch } from '../../../src/storage/bbolt/branch.js';
 import { BLOCK_BYTES, planImage, writeImage } from '../../../src/storage/bbolt/image.js';
@@ -167,10 +168,11 @@ describe('a bbolt file', () => {
     expect(() => [...writeImage(changed, layout)]).toThrow('changed between its two readings');
   });
 
-  it('is not planned if the keys of its source are out of order', () => {
+  it('is not completed if the keys of its source are out of order', () => {
     const rows = numbered(400, 50);
-    const planning = planImage(sourceOf({ key: [...rows.slice(200), ...rows.slice(0, 200)] }));
-    expect(() => [...planning]).toThrow('keys out of order');
+    const source = sourceOf({ key: [...rows.slice(200), ...rows.slice(0, 200)] });
+    const layout = finish(planImage(source));
+    expect(() => [...writeImage(source, layout)]).toThrow('keys out of order');
   });
 
   it('closes its source if writing is stopped early', () => {
