@@ -124,7 +124,7 @@ export class Sha256Thread implements Sha256 {
     for (let at = 0; at < bytes.length; ) {
       const part = bytes.subarray(at, at + SLOT_BYTES - this.#length);
       const start = this.#offset + this.#length;
-      // `set` copies into shared memory word by word, which takes several times as long.
+      // `set` copies into shared memory word by word, which takes twice as long.
       this.#memory.fill(part, start, start + part.length);
       this.#length += part.length;
       at += part.length;
