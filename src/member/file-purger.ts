@@ -2,6 +2,7 @@ import type { Logger } from '../base/logger.js';
 import { failureText } from '../base/platform/files/file-error-text.js';
 import type { Fs } from '../base/platform/files/fs.js';
 import type { Clock, Timer } from '../base/platform/time/clock.js';
+import { DATABASE_SUFFIXES } from '../storage/snap/snapshot-file.js';
 import { purgeOldest, snapshotDatabaseIndex } from '../storage/wal/purge.js';
 
 /** Interval between two searches for files to delete, in ms. */
@@ -62,12 +63,9 @@ export class FilePurger {
     // snapshot, and then the member could not restart without its database.
     const isHeld = (name: string): boolean =>
       (snapshotDatabaseIndex(name) ?? 0) > this.#options.appliedIndex();
-    await purgeOldest(fs, snapDirectory, {
-      suffix: '.snap.db',
-      max: maxSnapshotFiles,
-      isHeld,
-      logger,
-    });
+    for (const suffix of Object.values(DATABASE_SUFFIXES)) {
+      await purgeOldest(fs, snapDirectory, { suffix, max: maxSnapshotFiles, isHeld, logger });
+    }
     await purgeOldest(fs, snapDirectory, { suffix: '.snap', max: maxSnapshotFiles, logger });
     await purgeOldest(fs, walDirectory, {
       suffix: '.wal',

@@ -374,6 +374,7 @@ export class LocalMember extends MemberState {
       backend,
       createTransport,
       saveSnapshotDatabase: snapshotFiles.saveDatabase,
+      saveSnapshotCopy: snapshotFiles.saveCopy,
       applied: () => this.#snapshots.appliedPoint(),
       whenWhole: (look) => this.#loop.whenWhole(look),
       onRemoved: () => this.#fail(new MemberRemovedError()),

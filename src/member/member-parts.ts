@@ -55,6 +55,8 @@ export interface SnapshotFiles {
   readonly save: (snapshot: Snapshot) => Promise<void>;
   /** Writes the database of a snapshot from the leader. Resolves once the database is durable. */
   readonly saveDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
+  /** Likewise for a copy of the leader's own file. Undefined if the backend cannot use one. */
+  readonly saveCopy?: SnapshotFiles['saveDatabase'] | undefined;
   /** Deletes the databases of snapshots older than `index`; they are no longer needed. */
   readonly releaseDatabases: (index: number) => Promise<unknown>;
   /** Replaces the replicated state with the database of a snapshot. */

@@ -41,6 +41,7 @@ export interface MemberPeersOptions extends PeerSettings {
   readonly backend: Pick<Backend, 'snapshot'>;
   readonly createTransport: CreatePeerTransport;
   readonly saveSnapshotDatabase: (index: number, blocks: AsyncIterable<Buffer>) => Promise<void>;
+  readonly saveSnapshotCopy?: PeerReceiver['saveSnapshotCopy'];
   /** Returns the applied index and the state at that index. */
   readonly applied: () => AppliedPoint;
   /** Calls `look` as soon as no entry is partly applied, and returns its result. */
@@ -53,6 +54,7 @@ export interface MemberPeersOptions extends PeerSettings {
 /** Connects Raft to the transport: keeps the list of peers, sends messages and receives them. */
 export class MemberPeers implements PeerReceiver {
   readonly transport: PeerTransport;
+  readonly saveSnapshotCopy: PeerReceiver['saveSnapshotCopy'];
   readonly #options: MemberPeersOptions;
   readonly #snapshots: OutgoingSnapshots;
   /** Maps each peer to the monotonic time in ms of the last heartbeat sent to it. */
@@ -64,6 +66,7 @@ export class MemberPeers implements PeerReceiver {
 
   constructor(options: MemberPeersOptions) {
     this.#options = options;
+    this.saveSnapshotCopy = options.saveSnapshotCopy;
     const { cluster, applied, whenWhole } = options;
     this.transport = options.createTransport(
       { memberId: cluster.localMemberId, clusterId: cluster.id },

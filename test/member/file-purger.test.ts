@@ -26,5 +26,7 @@ it('keeps only the databases of snapshots that are not installed yet', async () 
   });
   purger.start();
   await purger.stop();
-  expect(await fs.readDirectory('/snap')).toEqual([110, 120].map(snapshotDatabaseName));
+  expect(await fs.readDirectory('/snap')).toEqual(
+    [110, 120].map((index) => snapshotDatabaseName(index)),
+  );
 });

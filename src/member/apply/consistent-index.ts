@@ -28,7 +28,7 @@ export class ConsistentIndex {
 
   /** Loads the values from the backend. */
   restore(): void {
-    this.#index = readNumber(this.#backend.get('meta', INDEX_KEY));
+    this.#index = storedIndexOf(this.#backend);
     this.#term = readNumber(this.#backend.get('meta', TERM_KEY));
     this.#storedIndex = this.#index;
     this.#lastContent = this.#index;
@@ -105,6 +105,11 @@ export class ConsistentIndex {
       this.#backend.put('meta', CONF_STATE_KEY, Buffer.from(this.#confState));
     }
   }
+}
+
+/** Returns the index of the last entry whose changes a database has. */
+export function storedIndexOf(database: Pick<Backend, 'get'>): number {
+  return readNumber(database.get('meta', INDEX_KEY));
 }
 
 function readNumber(bytes: Buffer | undefined): number {

@@ -19,7 +19,7 @@ export interface RecoverSnapshotOptions {
  * Finishes installing a snapshot from the leader if a crash interrupted the installation: the log
  * records the snapshot, but the backend still has the old state. The received database file is kept
  * until the installation is complete.
- * @throws BboltError if the file is damaged
+ * @throws BboltError, BackendOpenError, BackendDamageError if the file is damaged
  */
 export async function recoverSnapshot(
   { fs, logger, directories }: RecoverSnapshotOptions,
@@ -28,16 +28,20 @@ export async function recoverSnapshot(
 ): Promise<void> {
   const consistentIndex = new ConsistentIndex(backend);
   if (consistentIndex.index >= index) return;
-  const path = join(directories.snap, snapshotDatabaseName(index));
+  // If both are there, a repair may have fetched the bbolt file because the copy is damaged.
+  const bbolt = join(directories.snap, snapshotDatabaseName(index));
+  const copies = (await fs.stat(bbolt)) === undefined ? backend.copies : undefined;
+  const path = copies ? join(directories.snap, snapshotDatabaseName(index, 'lmdb')) : bbolt;
   if ((await fs.stat(path)) === undefined) return;
   logger.info('recovering from the database of a snapshot', { path, 'snapshot-index': index });
-  const file = await BboltFile.open(fs, path);
-  try {
-    await backend.replaceWith(databaseRows(file), () => {
-      consistentIndex.restoreAtLeast(index, term);
-    });
-  } finally {
-    await file.close();
+  const adopt = (): void => consistentIndex.restoreAtLeast(index, term);
+  if (copies) {
+    // The start visits the bucket `key` later, before it writes to it.
+    (await copies.open(path)).close();
+    await copies.replaceWith(path, adopt);
+  } else {
+    const file = await BboltFile.open(fs, path);
+    await backend.replaceWith(databaseRows(file), adopt).finally(() => file.close());
   }
   await backend.commit();
   logger.info('recovered from the database of a snapshot', { path, 'snapshot-index': index });

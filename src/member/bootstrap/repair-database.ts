@@ -92,8 +92,9 @@ async function newFetch(
     wal,
     neededIndex: log.start.index,
     apply: (entries) => database.apply(entries),
-    saveDatabase: (index, blocks) =>
-      saveSnapshotDatabase({ fs, clock, directory: directories.snap }, index, blocks),
+    saveDatabase: async (index, blocks) => {
+      await saveSnapshotDatabase({ fs, clock, directory: directories.snap }, index, blocks);
+    },
     removedError: () => new MemberRemovedError(),
   });
 }

@@ -11,7 +11,8 @@ import { removeSnapshotDatabasesBefore } from '../../storage/wal/purge.js';
 import { encodeConfState } from '../apply/conf-state-json.js';
 import type { SnapshotFiles } from '../member-parts.js';
 import type { Cluster } from '../membership/cluster.js';
-import { type ReplaceStateParts, replaceState } from '../snapshots/replace-state.js';
+import { ReceivedCopies } from '../snapshots/received-copies.js';
+import { type ReplaceStateParts, replaceState, stateInBbolt } from '../snapshots/replace-state.js';
 
 export interface SnapshotFilesOptions {
   readonly fs: Fs;
@@ -44,6 +45,10 @@ export function snapshotFiles(
     directory,
     metrics: metrics?.snapshotDatabase,
   };
+  const { copies } = parts.backend;
+  const received =
+    copies &&
+    new ReceivedCopies({ ...database, copies, newRestorer: () => parts.store.newRestorer() });
   // The `.snap` file holds only the membership, which older releases read from it. The keys are in
   // the backend.
   const encodeMembership = (): Buffer =>
@@ -59,10 +64,19 @@ export function snapshotFiles(
       return () => snapshotter.save({ index, term, confState, data });
     },
     save: (snapshot) => snapshotter.save(snapshot),
-    saveDatabase: (index, blocks) => saveSnapshotDatabase(database, index, blocks),
-    releaseDatabases: (index) => removeSnapshotDatabasesBefore(fs, directory, index),
+    async saveDatabase(index, blocks) {
+      await saveSnapshotDatabase(database, index, blocks);
+    },
+    saveCopy: received?.save.bind(received),
+    releaseDatabases(index) {
+      received?.releaseBefore(index);
+      return removeSnapshotDatabasesBefore(fs, directory, index);
+    },
     async install(snapshot) {
-      await replaceState(parts, await snapshotter.databasePath(snapshot.index), snapshot);
+      const state =
+        (await received?.take(snapshot.index)) ??
+        stateInBbolt(parts, await snapshotter.databasePath(snapshot.index));
+      await replaceState(parts, state, snapshot);
       parts.consistentIndex.setConfState(encodeConfState(snapshot.confState));
       // Commit before removing the file. A database from another release may record an applied
       // index that is lower than the snapshot's index, and this commit corrects it. After a crash

@@ -1,8 +1,11 @@
 import type { Message } from '../../raft/types.js';
+import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 
 /** The database file that goes with a snapshot message. */
 export interface SnapshotDatabase {
-  /** Size of the bbolt file. */
+  /** Default: bbolt. */
+  readonly format?: DatabaseFormat;
+  /** Size of the file. */
   readonly bytes: number;
   /** Reads the file from the beginning. Call it at most once. */
   blocks(): AsyncIterable<Buffer>;
@@ -27,6 +30,8 @@ export interface PeerTransport {
    * to the receiver.
    */
   sendSnapshot(message: Message, database: SnapshotDatabase): void;
+  /** Asks a peer whether it accepts the format `lmdb`. False if it does not answer. */
+  acceptsCopy?(id: bigint): Promise<boolean>;
   /** Adds a member. Does nothing if it is already known. */
   addPeer(id: bigint, peerUrls: readonly string[]): void;
   /**
@@ -58,6 +63,10 @@ export interface PeerReceiver {
    * @throws Error if the database could not be stored
    */
   saveSnapshotDatabase(index: number, blocks: AsyncIterable<Buffer>): Promise<void>;
+  /** Likewise for the format `lmdb`. Undefined if the member does not accept that format. */
+  readonly saveSnapshotCopy?:
+    | ((index: number, blocks: AsyncIterable<Buffer>) => Promise<void>)
+    | undefined;
   /** Whether the member was permanently removed from the cluster. */
   isRemoved(id: bigint): boolean;
   /** Called when the last messages to a member were probably lost. */

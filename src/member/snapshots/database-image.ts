@@ -6,14 +6,16 @@ import {
   planImage,
   writeImage,
 } from '../../storage/bbolt/image.js';
+import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 import { Turns, type TurnsParts } from './turns.js';
 
 export interface DatabaseImageParts extends TurnsParts {
   readonly backend: Pick<Backend, 'snapshot'>;
 }
 
-/** The state of a backend at one moment, as a bbolt file. The caller must close it. */
+/** The state of a backend at one moment, as a file. The caller must close it. */
 export interface DatabaseImage {
+  readonly format: DatabaseFormat;
   readonly bytes: number;
   readonly view: BackendSnapshot;
   /**
@@ -29,26 +31,30 @@ export interface DatabaseImage {
  * snapshot twice: first to compute the file size, then to produce the contents. Writes continue
  * meanwhile, and memory use doesn't grow with the data.
  * @param isAwaited called periodically; if it returns false, this function returns undefined
+ * @param mayCopy whether a copy of the backend's own file will do instead
  */
 export async function openDatabaseImage(
   parts: DatabaseImageParts,
   isAwaited: () => boolean,
+  mayCopy = false,
 ): Promise<DatabaseImage | undefined> {
   const view = await parts.backend.snapshot();
   const turns = new Turns(parts);
   try {
+    const close = (): void => view.close();
+    const copy = mayCopy ? view.copy?.() : undefined;
+    if (copy !== undefined) {
+      const blocks = () => inTurns(copy.blocks(), turns);
+      return { format: 'lmdb', bytes: copy.bytes, view, blocks, close };
+    }
     const source = backendImageSource(view);
     const layout = await plan(source, turns, isAwaited);
     if (layout === undefined) {
       view.close();
       return undefined;
     }
-    return {
-      bytes: layout.bytes,
-      view,
-      blocks: () => blocksOf(source, layout, turns),
-      close: () => view.close(),
-    };
+    const blocks = () => inTurns(writeImage(source, layout), turns);
+    return { format: 'bbolt', bytes: layout.bytes, view, blocks, close };
   } catch (error) {
     view.close();
     throw error;
@@ -72,12 +78,8 @@ async function plan(
   }
 }
 
-async function* blocksOf(
-  source: ImageSource,
-  layout: ImageLayout,
-  turns: Turns,
-): AsyncGenerator<Buffer, void> {
-  for (const block of writeImage(source, layout)) {
+async function* inTurns(blocks: Iterable<Buffer>, turns: Turns): AsyncGenerator<Buffer, void> {
+  for (const block of blocks) {
     yield block;
     await turns.yield();
   }

@@ -40,7 +40,7 @@ export interface OutgoingSnapshotsOptions {
   readonly backend: Pick<Backend, 'snapshot'>;
   readonly clock: Pick<Clock, 'defer' | 'monotonicMillis' | 'setTimer'>;
   readonly logger: Logger;
-  readonly transport: Pick<PeerTransport, 'sendSnapshot'>;
+  readonly transport: Pick<PeerTransport, 'sendSnapshot' | 'acceptsCopy'>;
   /** Returns the last applied position. */
   readonly applied: () => AppliedPoint;
   /** Calls a function at a moment when no entry is partly applied. */
@@ -142,10 +142,13 @@ export class OutgoingSnapshots {
 
   async #send(message: Message): Promise<void> {
     const { transport, applied, whenWhole } = this.#options;
+    // The peer may have refused the last copy as damaged. Converting the rows verifies them, so
+    // this member then finds its damage.
+    const mayCopy = !this.#failures.has(message.to) && (await transport.acceptsCopy?.(message.to));
     // The position and the contents must be from the same moment.
     const { snapshot, opening } = await whenWhole(() => ({
       snapshot: applied(),
-      opening: openDatabaseImage(this.#options, () => !this.#isStopped),
+      opening: openDatabaseImage(this.#options, () => !this.#isStopped, mayCopy),
     }));
     const image = await opening;
     if (image === undefined) throw new Error('the member stopped before the snapshot was ready');

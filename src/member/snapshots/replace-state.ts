@@ -31,37 +31,54 @@ export interface ReplaceStateParts {
   readonly onReplaced: () => void;
 }
 
+/** The state that came with a snapshot. */
+export interface NewState {
+  /** Has all rows by the time `adopt` is called. */
+  readonly restorer: StateRestorer;
+  /** Replaces the contents of the backend; see `Backend.replaceWith`. */
+  readonly replace: (adopt: () => void) => Promise<void>;
+}
+
 /**
- * Replaces all replicated state with the contents of a database file, which contains the state at
- * the given index. The old state is served until the file is read; then the new state replaces it
- * within one turn of the event loop. Leases are restored before the keys attached to them.
+ * Replaces all replicated state with the state at the given index. The old state is served until
+ * the new one is read, which then replaces it within one turn of the event loop. Leases are restored
+ * before the keys attached to them.
  * @throws BboltError, DecodeError if the file is damaged; the old state is kept
  */
 export async function replaceState(
   parts: ReplaceStateParts,
-  databasePath: string,
+  { restorer, replace }: NewState,
   { index, term }: { readonly index: number; readonly term: number },
 ): Promise<void> {
-  const { fs, clock, backend, consistentIndex, store, lessor, cluster, alarms, auth, onReplaced } =
-    parts;
+  const { consistentIndex, store, lessor, cluster, alarms, auth, onReplaced } = parts;
   await store.stopCompactions();
+  await replace(() => {
+    consistentIndex.restoreAtLeast(index, term);
+    cluster.restore();
+    lessor.restore();
+    store.adopt(restorer);
+    alarms.restore();
+    auth.restore();
+    parts.following.restore();
+    onReplaced();
+  });
+}
+
+/** Returns the state in a database file of etcd's format. */
+export function stateInBbolt(
+  { fs, clock, backend, store }: ReplaceStateParts,
+  path: string,
+): NewState {
   const restorer = store.newRestorer();
-  const file = await BboltFile.open(fs, databasePath);
-  try {
-    const rows = indexed(databaseRows(file), restorer, clock);
-    await backend.replaceWith(rows, () => {
-      consistentIndex.restoreAtLeast(index, term);
-      cluster.restore();
-      lessor.restore();
-      store.adopt(restorer);
-      alarms.restore();
-      auth.restore();
-      parts.following.restore();
-      onReplaced();
-    });
-  } finally {
-    await file.close();
-  }
+  const replace = async (adopt: () => void): Promise<void> => {
+    const file = await BboltFile.open(fs, path);
+    try {
+      await backend.replaceWith(indexed(databaseRows(file), restorer, clock), adopt);
+    } finally {
+      await file.close();
+    }
+  };
+  return { restorer, replace };
 }
 
 /** Passes the rows on, and adds the rows of the bucket `key` to the new index. */

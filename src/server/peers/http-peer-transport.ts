@@ -90,6 +90,10 @@ export class HttpPeerTransport implements PeerTransport {
     this.#context.receiver.reportSnapshot(message.to, false);
   }
 
+  async acceptsCopy(id: bigint): Promise<boolean> {
+    return this.#peers.get(id)?.acceptsCopy() ?? false;
+  }
+
   addPeer(id: bigint, peerUrls: readonly string[]): void {
     if (this.#state === 'stopped' || this.#peers.has(id)) return;
     const urls = this.#usableUrls(id, peerUrls);

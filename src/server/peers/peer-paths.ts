@@ -25,3 +25,9 @@ export const PEER_TEXTS = {
   memberNotLearner: 'membership: can only promote a learner member',
   learnerNotReady: 'etcdserver: can only promote a learner member which is in sync with leader',
 } as const;
+
+/** Where snapshots are posted. The second path names the format of the data directory. */
+export const SNAPSHOT_PATHS = {
+  bbolt: '/raft/snapshot',
+  lmdb: '/raft/etcdkit/snapshot/2',
+} as const;

@@ -83,6 +83,10 @@ export class Peer {
     this.#snapshots.send(message, database);
   }
 
+  acceptsCopy(): Promise<boolean> {
+    return this.#snapshots.acceptsCopy();
+  }
+
   /** Uses `response` as the stream that the peer requested. */
   attach(kind: StreamKind, response: ServerResponse): void {
     this.#writers[kind].attach(response);

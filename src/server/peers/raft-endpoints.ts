@@ -10,11 +10,13 @@ import {
 } from '../../protocol/net/responses.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type { Message } from '../../raft/types.js';
+import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 import { bodyChunks } from './body-chunks.js';
 import type { Delivery } from './delivery.js';
 import { decodeMessage } from './message-codec.js';
 import type { Peer } from './peer.js';
 import type { PeerContext } from './peer-context.js';
+import { SNAPSHOT_PATHS } from './peer-paths.js';
 import { answerPosted } from './posted-answers.js';
 import { headerOf, parseId, refusalOf } from './request-checks.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -62,8 +64,9 @@ export class RaftEndpoints {
     if (!RaftEndpoints.isMine(request)) return false;
     const path = pathOf(request);
     if (path === ROOT) this.#run(request, response, this.#post(request, response));
-    else if (path === '/raft/snapshot')
-      this.#run(request, response, this.#snapshot(request, response));
+    else if (path === SNAPSHOT_PATHS.bbolt)
+      this.#run(request, response, this.#snapshot(request, response, 'bbolt'));
+    else if (path === SNAPSHOT_PATHS.lmdb) this.#copy(request, response);
     else if (path === '/raft/probing') this.#probing(response);
     else if (path.startsWith(STREAM_PREFIX)) this.#stream(request, response, path);
     else replyNotFound(response);
@@ -226,12 +229,22 @@ export class RaftEndpoints {
     }
   }
 
-  async #snapshot(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  #copy(request: IncomingMessage, response: ServerResponse): void {
+    if (this.#context.receiver.saveSnapshotCopy === undefined) replyNotFound(response);
+    else if (request.method === 'GET') response.writeHead(204).end();
+    else this.#run(request, response, this.#snapshot(request, response, 'lmdb'));
+  }
+
+  async #snapshot(
+    request: IncomingMessage,
+    response: ServerResponse,
+    format: DatabaseFormat,
+  ): Promise<void> {
     if (!this.#admit(request, response)) {
       this.#snapshots.countStranger();
       return;
     }
-    await this.#snapshots.receive(request, response, this.#senderOf(request));
+    await this.#snapshots.receive(request, response, this.#senderOf(request), format);
   }
 }
 

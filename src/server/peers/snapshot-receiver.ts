@@ -4,6 +4,7 @@ import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { formatId } from '../../member/membership/member.js';
 import { replyError } from '../../protocol/net/responses.js';
 import { type Message, MessageType, messageTypeName } from '../../raft/types.js';
+import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 import { bodyChunks } from './body-chunks.js';
 import { ByteQueue } from './byte-queue.js';
 import type { Delivery } from './delivery.js';
@@ -37,7 +38,12 @@ export class SnapshotReceiver {
     this.#context.metrics.snapshotReceive.failures.with(UNKNOWN_SENDER).inc();
   }
 
-  async receive(request: IncomingMessage, response: ServerResponse, sender: string): Promise<void> {
+  async receive(
+    request: IncomingMessage,
+    response: ServerResponse,
+    sender: string,
+    format: DatabaseFormat,
+  ): Promise<void> {
     // Close the connection after the response, so that a refused sender stops sending.
     response.shouldKeepAlive = false;
     if (this.#open >= MAX_OPEN_SNAPSHOTS) {
@@ -48,21 +54,16 @@ export class SnapshotReceiver {
     const inFlight = this.#context.metrics.snapshotReceive.inFlight.with(sender);
     inFlight.inc();
     try {
-      await this.#receive(request, response, sender);
+      await this.#receive(new SnapshotBody(this.#context, request, format), response, sender);
     } finally {
       inFlight.dec();
       this.#open--;
     }
   }
 
-  async #receive(
-    request: IncomingMessage,
-    response: ServerResponse,
-    sender: string,
-  ): Promise<void> {
+  async #receive(body: SnapshotBody, response: ServerResponse, sender: string): Promise<void> {
     const { clock, metrics } = this.#context;
     const start = clock.monotonicMillis();
-    const body = new SnapshotBody(this.#context, request);
     const message = await this.#readMessage(body, response, sender);
     if (message === undefined) return;
     // Check the message before the database is stored. etcd checks only afterwards.
@@ -119,6 +120,7 @@ export class SnapshotReceiver {
       'local-member-id': localId,
       'remote-snapshot-sender-id': formatId(message.from),
       'incoming-snapshot-index': index,
+      format: body.format,
     };
     logger.info('receiving database snapshot', {
       ...facts,
@@ -127,7 +129,8 @@ export class SnapshotReceiver {
     });
     const start = clock.monotonicMillis();
     try {
-      await receiver.saveSnapshotDatabase(index, body.database());
+      if (body.format === 'lmdb') await receiver.saveSnapshotCopy?.(index, body.database());
+      else await receiver.saveSnapshotDatabase(index, body.database());
       if (!body.isComplete) throw new Error('the database was not read to its end');
     } catch (error) {
       const reason = errorMessage(error);
@@ -153,13 +156,15 @@ export class SnapshotReceiver {
 
 /** The body of a snapshot request: first the message, then the database. */
 class SnapshotBody {
+  readonly format: DatabaseFormat;
   readonly #chunks: AsyncIterator<Buffer>;
   readonly #queue = new ByteQueue();
   #messageBytes = 0;
   #databaseBytes = 0;
   #isComplete = false;
 
-  constructor(context: PeerContext, request: IncomingMessage) {
+  constructor(context: PeerContext, request: IncomingMessage, format: DatabaseFormat) {
+    this.format = format;
     this.#chunks = bodyChunks(context, request);
   }
 

@@ -8,6 +8,7 @@ import { writeNumber } from './frame-batch.js';
 import { encodeMessage } from './message-codec.js';
 import { logRefusal, type PeerContext } from './peer-context.js';
 import { RefusedAsRemovedError } from './peer-errors.js';
+import { SNAPSHOT_PATHS } from './peer-paths.js';
 import type { PeerStatus } from './peer-status.js';
 import { checkPosted, responseTo } from './post-answer.js';
 import type { UrlPicker } from './url-picker.js';
@@ -28,6 +29,7 @@ export class SnapshotSender {
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
   readonly #open = new Set<AbortController>();
+  readonly #questions = new Set<ClientRequest>();
 
   constructor(context: PeerContext, id: bigint, picker: UrlPicker, status: PeerStatus) {
     this.#context = context;
@@ -57,7 +59,37 @@ export class SnapshotSender {
     this.#send(message, database, abort.signal).then(() => ended(), ended);
   }
 
+  /** See `PeerTransport.acceptsCopy`. etcd and earlier releases answer with 404. */
+  async acceptsCopy(): Promise<boolean> {
+    const { clock, agents, headers, logger, dialTimeoutMillis } = this.#context;
+    const request = agents.request(this.#picker.pick(), {
+      method: 'GET',
+      path: SNAPSHOT_PATHS.lmdb,
+      headers,
+      ownConnection: true,
+    });
+    const timer = clock.setTimer(dialTimeoutMillis, () =>
+      request.destroy(new Error('i/o timeout')),
+    );
+    this.#questions.add(request);
+    try {
+      const answer = await responseTo(request.end());
+      return answer.statusCode === 204;
+    } catch (error) {
+      logger.debug('failed to ask for snapshot formats', {
+        'remote-peer-id': this.#peer,
+        error: String(error),
+      });
+      return false;
+    } finally {
+      this.#questions.delete(request);
+      timer.cancel();
+      request.destroy();
+    }
+  }
+
   stop(): void {
+    for (const request of this.#questions) request.destroy(new Error('stopping'));
     for (const abort of this.#open) abort.abort();
   }
 
@@ -97,7 +129,7 @@ export class SnapshotSender {
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, agents, headers } = this.#context;
-    const path = '/raft/snapshot';
+    const path = SNAPSHOT_PATHS[database.format ?? 'bbolt'];
     const request = agents.request(url, {
       method: 'POST',
       path,

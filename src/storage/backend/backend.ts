@@ -128,7 +128,35 @@ export interface BackendSnapshot {
   visit?(bucket: Bucket, visit: RowVisitor, lengthsOnly: boolean): Iterable<void> | undefined;
   /** Whether `continueCrc` may be used on the rows that {@link visit} shows with their values. */
   readonly hasChecksums?: boolean;
+  /**
+   * Returns the backend's own file with these contents, unverified. Returns undefined if the rows
+   * should be sent instead. The snapshot must stay open while the copy is read.
+   */
+  copy?(): FileCopy | undefined;
   close(): void;
+}
+
+export interface FileCopy {
+  readonly bytes: number;
+  blocks(): Iterable<Buffer>;
+}
+
+/** Reads and verifies the rows of a file. The caller must close it. */
+export interface RowReader extends Pick<BackendSnapshot, 'get' | 'close'> {
+  /** Like {@link BackendSnapshot.visit} for the bucket `key`. */
+  visitKeys(visit: RowVisitor): Iterable<void>;
+}
+
+/** Uses the files that {@link BackendSnapshot.copy} returned on other members. */
+export interface BackendCopies {
+  /**
+   * Checks the pages and verifies all buckets but `key`, which the caller must visit.
+   *
+   * @throws BackendOpenError, BackendDamageError
+   */
+  open(path: string): Promise<RowReader>;
+  /** Like {@link Backend.replaceWith}, but renames a verified, synced file in the same directory. */
+  replaceWith(path: string, adopt: () => void): Promise<void>;
 }
 
 /** The sizes that a bbolt file with the same rows would have. The LMDB file may be larger. */
@@ -228,6 +256,8 @@ export interface Backend {
    * is passed on. If a later step fails, such as `adopt`, the backend stops committing.
    */
   replaceWith(source: RowSource, adopt?: () => void): Promise<void>;
+  /** Undefined if the backend has no file. */
+  readonly copies?: BackendCopies;
   /** Commits pending writes and closes the backend. */
   close(): Promise<void>;
 }

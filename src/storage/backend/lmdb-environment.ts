@@ -159,6 +159,11 @@ export class LmdbEnvironment {
     return this.#current;
   }
 
+  /** Makes errors name the file by its new path. */
+  renamed(path: string): void {
+    this.#file.path = path;
+  }
+
   /** False if the file has format 1. */
   get hasChecksums(): boolean {
     return this.#feeder.digests !== undefined;
@@ -315,7 +320,7 @@ export class LmdbEnvironment {
 
   #view(trees: LmdbTrees, onClose?: () => void): LmdbView {
     return new LmdbView({
-      path: this.#file.path,
+      trees,
       tables: this.#tables,
       transaction: this.#root.useReadTransaction(),
       pages: new LmdbRowPages(trees, this.#feeder.newestKey),

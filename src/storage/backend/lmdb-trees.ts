@@ -57,6 +57,8 @@ export class ReadBuffers {
  */
 export class LmdbTrees {
   readonly tables: TableList;
+  /** Both meta pages as of this commit. */
+  readonly metaPages: readonly Buffer[];
   readonly #file: SyncFile;
   readonly #meta: LmdbMeta;
   /** The cached windows, keyed by their number in the file, oldest first. */
@@ -71,8 +73,9 @@ export class LmdbTrees {
   constructor(file: SyncFile, buffers: ReadBuffers = new ReadBuffers()) {
     this.#buffers = buffers;
     this.#file = file;
-    const metaOf = (number: number) => decodeLmdbMeta(this.#page(number));
-    this.#meta = newestMeta(file.path, metaOf(0), metaOf(1));
+    const [first, second] = [this.#page(0), this.#page(1)];
+    this.metaPages = [first.bytes, second.bytes];
+    this.#meta = newestMeta(file.path, decodeLmdbMeta(first), decodeLmdbMeta(second));
     const { root } = this.#meta.tables;
     if (root === undefined) {
       this.tables = { trees: new Map(), digests: undefined };
@@ -199,7 +202,7 @@ export class LmdbTrees {
   #copy(first: number, pages: number, into: Buffer, length: number): number {
     const window = this.#windowWith(first, pages);
     if (window === undefined) {
-      return this.#read(into.subarray(0, length), first * LMDB_PAGE_BYTES).length;
+      return this.read(into.subarray(0, length), first * LMDB_PAGE_BYTES).length;
     }
     const at = (first % WINDOW_PAGES) * LMDB_PAGE_BYTES;
     return writeBytes(into, 0, window.subarray(at, at + length));
@@ -268,7 +271,7 @@ export class LmdbTrees {
     const window = usesWindow ? this.#windowWith(number, 1) : undefined;
     const bytes =
       window?.subarray(at, at + LMDB_PAGE_BYTES) ??
-      this.#read(Buffer.allocUnsafeSlow(LMDB_PAGE_BYTES), number * LMDB_PAGE_BYTES);
+      this.read(Buffer.allocUnsafeSlow(LMDB_PAGE_BYTES), number * LMDB_PAGE_BYTES);
     const page = { file: this.path, number, bytes };
     if (bytes.length === LMDB_PAGE_BYTES) return page;
     throw lmdbError(page, 0, `it is truncated: page ${number} is missing`);
@@ -285,13 +288,14 @@ export class LmdbTrees {
     const number = Math.floor(first / WINDOW_PAGES);
     const known = this.#windows.get(number);
     if (known !== undefined || !isNear) return known;
-    const window = this.#read(this.#freeBuffer(), number * WINDOW_BYTES);
+    const window = this.read(this.#freeBuffer(), number * WINDOW_BYTES);
     this.#windows.set(number, window);
     this.#readWindows++;
     return window;
   }
 
-  #read(into: Buffer, position: number): Buffer {
+  /** Reads bytes of the file without any check. Returns the part of `into` that was filled. */
+  read(into: Buffer, position: number): Buffer {
     try {
       return this.#file.readInto(into, position);
     } catch (error) {

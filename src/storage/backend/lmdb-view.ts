@@ -6,13 +6,16 @@ import {
   BackendDamageError,
   type BackendSnapshot,
   type Bucket,
+  type FileCopy,
   isStorableKey,
   ofBucket,
   type Row,
   type RowVisitor,
 } from './backend.js';
+import { copyOfCommit } from './lmdb-copy.js';
 import { LmdbReadAhead } from './lmdb-read-ahead.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
+import type { LmdbTrees } from './lmdb-trees.js';
 import { RowBatch } from './row-batch.js';
 import { CHECKSUM_BYTES, checksumAt, keyChecksum } from './row-checksum.js';
 import { wrongChecksum } from './row-damage.js';
@@ -39,11 +42,11 @@ const KEPT_PREFIXES = 64;
 const batch = new RowBatch();
 
 export interface LmdbViewParts {
-  readonly path: string;
   readonly tables: LmdbTables;
   /** The view ends this transaction when it is closed. */
   readonly transaction: Transaction;
-  /** Reads the commit that the transaction holds. */
+  /** These read the commit that the transaction holds. */
+  readonly trees: LmdbTrees;
   readonly pages: LmdbRowPages;
   /** Called before a read throws because the file is damaged. */
   readonly onDamage: (error: BackendDamageError) => void;
@@ -146,6 +149,10 @@ export class LmdbView implements BackendSnapshot {
     }
   }
 
+  copy(): FileCopy | undefined {
+    return copyOfCommit(this.#parts.trees, () => this.#requireOpen());
+  }
+
   /** Ends the open iterations; their next step throws. */
   close(): void {
     if (this.#closed) return;
@@ -181,7 +188,7 @@ export class LmdbView implements BackendSnapshot {
   }
 
   #damaged(reason: string): unknown {
-    return this.#noted(new BackendDamageError(`${this.#parts.path}: ${reason}`));
+    return this.#noted(new BackendDamageError(`${this.#parts.trees.path}: ${reason}`));
   }
 
   #noted(error: unknown): unknown {

@@ -9,8 +9,8 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { Timer } from '../../base/platform/time/clock.js';
 import {
   type Backend,
+  type BackendCopies,
   type BackendDamageError,
-  BackendOpenError,
   type BackendSize,
   type BackendSnapshot,
   type Bucket,
@@ -20,13 +20,14 @@ import {
   requireStorableKey,
 } from './backend.js';
 import { BatchTimer } from './batch-timer.js';
-import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
+import { recordCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
 import { ForeignReaders } from './foreign-readers.js';
 import { FORMAT } from './format-record.js';
 import { buildingPath, buildLmdbFile, compactLmdbFile, removeLmdbFile } from './lmdb-builder.js';
+import { openLmdbCopy } from './lmdb-copy.js';
+import { DEFRAGMENT_FILE_NAME, LMDB_FILE_NAME, prepareDirectory } from './lmdb-directory.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
-import { checkLmdbFile } from './lmdb-file-check.js';
 import { Migration } from './lmdb-migration.js';
 import { openFailure } from './lmdb-open.js';
 import type { LmdbBackendOptions } from './lmdb-options.js';
@@ -38,16 +39,7 @@ import type { DeferredRows } from './sorted-rows.js';
 
 export type { LmdbBackendMetrics, LmdbBackendOptions } from './lmdb-options.js';
 
-/**
- * Name of the database file in the backend's directory. LMDB's reader table next to it has the
- * suffix `-lock`. The name `db` is reserved for etcd's own format.
- */
-export const LMDB_FILE_NAME = 'db.lmdb';
-/**
- * Name of the new file that a defragmentation writes. A leftover from a crash is removed at the
- * next start.
- */
-const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
+export { LMDB_FILE_NAME };
 
 /**
  * Stores the state of a member in one LMDB file.
@@ -57,6 +49,10 @@ const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
  * data directory ensures that.
  */
 export class LmdbBackend implements Backend {
+  readonly copies: BackendCopies = {
+    open: (path) => openLmdbCopy(this.#fs, path),
+    replaceWith: (path, adopt) => this.#replace(path, adopt),
+  };
   readonly #options: LmdbBackendOptions;
   readonly #fs: Fs;
   readonly #environmentOptions: LmdbEnvironmentOptions;
@@ -82,18 +78,7 @@ export class LmdbBackend implements Backend {
    */
   static async open(options: LmdbBackendOptions): Promise<LmdbBackend> {
     const fs = options.fs ?? nodeFs;
-    const path = join(options.directory, LMDB_FILE_NAME);
-    if (!(await fs.stat(options.directory))?.isDirectory) {
-      throw new BackendOpenError(path, 'its directory does not exist');
-    }
-    await removeLeftovers(fs, options.directory);
-    const leaves = options.checkWholeFile === true && !(await hasCleanStop(fs, path));
-    if (leaves && (await fs.stat(path)) !== undefined) {
-      options.logger?.info('the database was not closed by a server; checking all pages', { path });
-    }
-    const { onCheckProgress: onProgress, visitsAllRows } = options;
-    const isNew = !(await checkLmdbFile(fs, path, { leaves, values: !visitsAllRows, onProgress }));
-    if (options.isReadOnly !== true) await removeCleanStop(fs, path);
+    const { path, isNew } = await prepareDirectory(fs, options);
     options.metrics?.openReadTransactions?.set(1);
     let backend: LmdbBackend | undefined;
     const { noSync = false, onMapped, logger, metrics } = options;
@@ -258,11 +243,9 @@ export class LmdbBackend implements Backend {
   }
 
   /** Builds the new contents in a second file, then renames it over the old file. */
-  async replaceWith(source: RowSource, adopt: () => void = () => {}): Promise<void> {
-    this.#requireOpen();
-    // The new file has format 2 anyway.
-    this.#migration?.cancel();
-    await this.#exclusively(() => this.#replace(source, adopt));
+  replaceWith(source: RowSource, adopt: () => void = () => {}): Promise<void> {
+    const path = buildingPath(join(this.#options.directory, LMDB_FILE_NAME));
+    return this.#replace(path, adopt, source);
   }
 
   /** Commits, closes all snapshots and closes the file. Rejects if the last commit failed. */
@@ -347,21 +330,26 @@ export class LmdbBackend implements Backend {
     (this.#options.metrics?.defragmentSeconds ?? silentHistogram).observe(millis / 1000);
   }
 
-  async #replace(source: RowSource, adopt: () => void): Promise<void> {
-    const newPath = buildingPath(join(this.#options.directory, LMDB_FILE_NAME));
-    try {
-      await buildLmdbFile(this.#fs, newPath, source);
-      await this.#queue.pause();
-      await this.#replaceFile(newPath, () => {
-        this.#queue.discard();
-        adopt();
-      });
-    } catch (error) {
-      await removeLmdbFile(this.#fs, newPath);
-      throw error;
-    } finally {
-      this.#queue.resume();
-    }
+  /** Replaces the contents with the file at `newPath`, which is first built from `source`, if given. */
+  async #replace(newPath: string, adopt: () => void, source?: RowSource): Promise<void> {
+    this.#requireOpen();
+    // The new file has format 2 anyway.
+    this.#migration?.cancel();
+    await this.#exclusively(async () => {
+      try {
+        if (source !== undefined) await buildLmdbFile(this.#fs, newPath, source);
+        await this.#queue.pause();
+        await this.#replaceFile(newPath, () => {
+          this.#queue.discard();
+          adopt();
+        });
+      } catch (error) {
+        if (source !== undefined) await removeLmdbFile(this.#fs, newPath);
+        throw error;
+      } finally {
+        this.#queue.resume();
+      }
+    });
   }
 
   /**
@@ -382,6 +370,7 @@ export class LmdbBackend implements Backend {
       await next.close();
       throw error;
     }
+    next.renamed(path);
     const old = this.#environment;
     this.#environment = next;
     this.#environmentOptions.readers?.leaveFile();
@@ -437,9 +426,4 @@ export class LmdbBackend implements Backend {
       throw new Error('the backend is closed');
     }
   }
-}
-
-async function removeLeftovers(fs: Fs, directory: string): Promise<void> {
-  await removeLmdbFile(fs, join(directory, DEFRAGMENT_FILE_NAME));
-  await removeLmdbFile(fs, buildingPath(join(directory, LMDB_FILE_NAME)));
 }

@@ -13,6 +13,8 @@ import { MvccState } from './state.js';
 
 /** Number of rows read in one turn of the event loop. */
 const CHUNK_ROWS = 2000;
+/** A turn also ends after this many steps of reading, because the rows may be large. */
+const CHUNK_STEPS = 128;
 const LOWEST_KEY = Buffer.alloc(1);
 /** Milliseconds between two progress messages in the log. */
 const PROGRESS_MILLIS = 2000;
@@ -137,7 +139,7 @@ export async function restoreState(
   const snapshot = await backend.snapshot();
   try {
     let told = clock.monotonicMillis();
-    for (const _ of restoreSteps(snapshot, restorer)) {
+    for (const _ of restoreSteps(readSteps(snapshot, restorer), restorer)) {
       onProgress(restorer.rows);
       const now = clock.monotonicMillis();
       if (now - told >= PROGRESS_MILLIS) {
@@ -153,11 +155,13 @@ export async function restoreState(
   }
 }
 
-function* restoreSteps(snapshot: BackendSnapshot, restorer: StateRestorer): Steps<void> {
+/** Builds the index while the steps of `reading` add rows to the restorer. */
+export function* restoreSteps(reading: Iterable<void>, restorer: StateRestorer): Steps<void> {
   let read = 0;
-  for (const _ of readSteps(snapshot, restorer)) {
+  let steps = 0;
+  for (const _ of reading) {
     if (restorer.isFull) yield* restorer.settle();
-    if (restorer.rows - read < CHUNK_ROWS) continue;
+    if (restorer.rows - read < CHUNK_ROWS && ++steps % CHUNK_STEPS !== 0) continue;
     read = restorer.rows;
     yield;
   }

@@ -4,7 +4,7 @@ import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { Writeback } from '../../base/platform/files/writeback.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { hex16 } from '../wal/segment-name.js';
-import { snapshotDatabaseName } from './snapshot-file.js';
+import { type DatabaseFormat, snapshotDatabaseName } from './snapshot-file.js';
 
 export interface SnapshotDatabaseMetrics {
   /** Duration of each sync in seconds. */
@@ -20,6 +20,12 @@ export interface SaveSnapshotDatabaseOptions {
   readonly metrics?: SnapshotDatabaseMetrics | undefined;
 }
 
+export interface DatabaseHandling {
+  readonly format?: DatabaseFormat;
+  /** Gets the complete temporary file, which is dropped if this rejects. */
+  readonly verify?: (path: string) => Promise<void>;
+}
+
 /** Data is written to the file once this many bytes have been collected. */
 const WRITE_BYTES = 1024 * 1024;
 
@@ -28,17 +34,21 @@ const WRITE_BYTES = 1024 * 1024;
  * temporary file, which is synced and renamed. The file is durable when the promise resolves. An
  * existing file for the same index is kept. The names of temporary files begin with `tmp`; the next
  * start removes any such file that a crash left behind.
+ *
+ * @returns false if an existing file was kept
  */
 export async function saveSnapshotDatabase(
   { fs, clock, directory, metrics }: SaveSnapshotDatabaseOptions,
   index: number,
   blocks: AsyncIterable<Buffer>,
-): Promise<void> {
+  { format, verify }: DatabaseHandling = {},
+): Promise<boolean> {
   const started = clock.monotonicMillis();
-  const path = join(directory, snapshotDatabaseName(index));
+  const path = join(directory, snapshotDatabaseName(index, format));
   const partPath = await freeName(fs, directory, index);
   const file = await fs.open(partPath, { write: true, exclusive: true, mode: 0o600 });
   const writeback = new Writeback(file);
+  let isNew: boolean;
   try {
     try {
       await writeAll(file, writeback, blocks);
@@ -49,14 +59,16 @@ export async function saveSnapshotDatabase(
       await writeback.settled();
       await file.close();
     }
-    if ((await fs.stat(path)) !== undefined) await fs.remove(partPath);
-    else await fs.rename(partPath, path);
+    await verify?.(partPath);
+    isNew = (await fs.stat(path)) === undefined;
+    await (isNew ? fs.rename(partPath, path) : fs.remove(partPath));
   } catch (error) {
     if ((await fs.stat(partPath)) !== undefined) await fs.remove(partPath);
     throw error;
   }
   await fs.syncDirectory(directory);
   metrics?.saveSeconds.observe((clock.monotonicMillis() - started) / 1000);
+  return isNew;
 }
 
 /**
@@ -71,6 +83,7 @@ async function freeName(fs: Fs, directory: string, index: number): Promise<strin
   }
 }
 
+/** Receives the next blocks while the previous ones are written. */
 async function writeAll(
   file: FileHandle,
   writeback: Writeback,
@@ -79,15 +92,23 @@ async function writeAll(
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
   let offset = 0;
-  for await (const block of blocks) {
-    waiting.push(block);
-    waitingBytes += block.length;
-    if (waitingBytes < WRITE_BYTES) continue;
-    await file.write(waiting, offset);
-    await writeback.wrote(waitingBytes);
-    offset += waitingBytes;
-    waiting = [];
-    waitingBytes = 0;
+  let writing = Promise.resolve();
+  try {
+    for await (const block of blocks) {
+      waiting.push(block);
+      waitingBytes += block.length;
+      if (waitingBytes < WRITE_BYTES) continue;
+      await writing;
+      writing = file.write(waiting, offset);
+      // A failure is thrown where the write is awaited. Until then it must not count as unhandled.
+      writing.catch(() => {});
+      await writeback.wrote(waitingBytes);
+      offset += waitingBytes;
+      waiting = [];
+      waitingBytes = 0;
+    }
+  } finally {
+    await writing;
   }
   if (waitingBytes > 0) await file.write(waiting, offset);
 }

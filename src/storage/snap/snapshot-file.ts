@@ -60,7 +60,15 @@ export function snapshotFileName(term: number, index: number): string {
   return `${hex16(term)}-${hex16(index)}.snap`;
 }
 
-/** Returns `<index>.snap.db`, the name of the database that a leader sent with a snapshot. */
-export function snapshotDatabaseName(index: number): string {
-  return `${hex16(index)}.snap.db`;
+/** The format of a snapshot's database: that of etcd, or a copy of an etcdkit member's own file. */
+export type DatabaseFormat = 'bbolt' | 'lmdb';
+
+export const DATABASE_SUFFIXES: Readonly<Record<DatabaseFormat, string>> = {
+  bbolt: '.snap.db',
+  lmdb: '.snap.lmdb',
+};
+
+/** Returns the name of the database that a leader sent with a snapshot. */
+export function snapshotDatabaseName(index: number, format: DatabaseFormat = 'bbolt'): string {
+  return hex16(index) + DATABASE_SUFFIXES[format];
 }

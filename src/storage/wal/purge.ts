@@ -4,7 +4,7 @@ import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 
 export interface PurgeOptions {
-  /** Name suffix of the files to purge: `.wal`, `.snap` or `.snap.db`. */
+  /** Name suffix of the files to purge, such as `.wal`. */
   readonly suffix: string;
   /** How many files to keep. 0 keeps all. */
   readonly max: number;
@@ -42,7 +42,7 @@ export async function purgeOldest(
   return removed;
 }
 
-const SNAPSHOT_DATABASE = /^([0-9a-f]{1,16})\.snap\.db$/;
+const SNAPSHOT_DATABASE = /^([0-9a-f]{1,16})\.snap\.(?:db|lmdb|lmdb-lock)$/;
 
 /**
  * Parses the snapshot index from the file name of a database that a leader sent. Returns undefined

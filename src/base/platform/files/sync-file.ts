@@ -7,7 +7,8 @@ import { promisify } from 'node:util';
  * ErrnoException.
  */
 export class SyncFile {
-  readonly path: string;
+  /** For messages. Whoever renames the file updates it. */
+  path: string;
   readonly #descriptor: number;
 
   private constructor(path: string, descriptor: number) {

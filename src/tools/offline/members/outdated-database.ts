@@ -20,7 +20,8 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
   // A start imports etcd's database, or the one that came with a leader's snapshot.
   if (later.length === 0 || names.includes('db')) return undefined;
   const needed = Math.max(0, ...(await recorded(fs, snap, later)).map(snapshotIndexOf));
-  if (needed === 0 || names.includes(snapshotDatabaseName(needed))) return undefined;
+  const received = [snapshotDatabaseName(needed), snapshotDatabaseName(needed, 'lmdb')];
+  if (needed === 0 || received.some((name) => names.includes(name))) return undefined;
   return `is older than its log allows: it ends at entry ${applied}, and the log resumes after entry ${needed}`;
 }
 

@@ -1,0 +1,59 @@
+import { readdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { expect, it } from 'vitest';
+import { writeMany } from '../../support/acknowledged-load.js';
+import { testCluster } from '../../support/cluster-test.js';
+import { databaseOf, flipText, REPAIRED } from '../../support/damaged-member.js';
+
+const TEST_MILLIS = 120_000;
+const MARK = 'a value that only the snapshot has';
+
+async function withFollowerBehind() {
+  const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
+  const cluster = await testCluster({ kinds: 'ooo', flags });
+  const leader = await cluster.leader();
+  const behind = cluster.members.find((member) => member !== leader);
+  if (behind === undefined) throw new Error('there is no follower');
+  await behind.end('SIGKILL');
+  await leader.client.kv.put({
+    key: Buffer.from('marked'),
+    value: Buffer.from(MARK.repeat(20_000)),
+  });
+  await writeMany(leader.client, 2000);
+  return { cluster, leader, behind };
+}
+
+it(
+  "a follower adopts a copy of the leader's file, writes to it and restarts from it",
+  async () => {
+    const { cluster, behind } = await withFollowerBehind();
+    behind.start();
+    await behind.untilServing();
+    await writeMany(behind.client, 500);
+    await cluster.requireEqualHashes();
+    expect(behind.log).toMatch(/received and saved database snapshot.*"format":"lmdb"/);
+    expect(readdirSync(dirname(databaseOf(behind))).join()).not.toMatch(/\.snap\.|tmp/);
+    await behind.end('SIGKILL');
+    behind.start();
+    await behind.untilServing();
+    await cluster.requireEqualHashes();
+    expect(behind.log).not.toContain(REPAIRED);
+  },
+  TEST_MILLIS,
+);
+
+it(
+  'a follower refuses a damaged copy, and the leader then finds its damage',
+  async () => {
+    const { cluster, leader, behind } = await withFollowerBehind();
+    await leader.until('the value is in the file', () => flipText(leader, MARK));
+    behind.start();
+    await leader.until('it has repaired itself', () => leader.log.includes(REPAIRED));
+    await behind.untilServing();
+    await leader.untilServing();
+    await cluster.requireEqualHashes();
+    expect(behind.log).toMatch(/failed to save incoming database snapshot.*checksum/);
+    expect(behind.log).not.toContain(REPAIRED);
+  },
+  TEST_MILLIS,
+);
