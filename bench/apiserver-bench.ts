@@ -7,7 +7,6 @@ import { inRounds, MEBIBYTE } from './rounds.js';
 
 const NODES = 100;
 const PODS_PER_NODE = 10;
-const ROUNDS = 15;
 const CONNECTIONS = 8;
 const SETTLE_MILLIS = 3000;
 const IDLE_MILLIS = 20_000;
@@ -35,7 +34,7 @@ export function apiserverFigures(parts: BenchParts): Promise<Figure[]> {
       try {
         await sleep(SETTLE_MILLIS);
         const start = lap();
-        await churn(plane.api);
+        await churn(plane.api, parts.options.rounds);
         const work = lap();
         await sleep(IDLE_MILLIS);
         const idle = lap();
@@ -58,14 +57,14 @@ export function apiserverFigures(parts: BenchParts): Promise<Figure[]> {
 }
 
 /** Creates nodes and pods, and then does what their kubelets and controllers would do. */
-async function churn(api: KubernetesApi): Promise<void> {
+async function churn(api: KubernetesApi, rounds: number): Promise<void> {
   await forEach(NODES, async (node) => {
     const metadata = { name: `node-${node}` };
     await api.create('/api/v1/nodes', { metadata });
     await api.create(LEASES, { metadata, spec: { holderIdentity: metadata.name } });
   });
   await forEach(NODES * PODS_PER_NODE, (pod) => api.create(PODS, podOf(pod)));
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < rounds; round++) {
     await forEach(NODES, async (node) => {
       const podAt = (shift: number) => node * PODS_PER_NODE + ((round + shift) % PODS_PER_NODE);
       const renewTime = new Date().toISOString().replace('Z', '000Z');

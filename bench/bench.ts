@@ -309,9 +309,7 @@ export class Bench {
   ): Promise<ServerProcess> {
     const directory = join(this.#directory, `${kind}-${label}`);
     mkdirSync(directory);
-    const bare = { command: process.execPath, args: [this.#programs.bareProgram] };
-    const isBare = kind === 'ours' && this.#options.floor;
-    const { command, args } = isBare ? bare : this.#program(kind, label);
+    const { command, args } = this.#program(kind, label);
     const program = { command, args: [...(kind === 'ours' ? nodeFlags : []), ...args] };
     const plan = { program, flags, directory, tls };
     const server = await (joins?.createJoining(plan) ?? ServerProcess.create(plan));
@@ -342,7 +340,8 @@ export class Bench {
 
   #program(kind: ServerKind, label: string): ServerProgram {
     if (kind === 'etcd') return { command: this.#options.etcd, args: [] };
-    const { profileDirectory } = this.#options;
+    const { profileDirectory, floor } = this.#options;
+    if (floor) return { command: process.execPath, args: [this.#programs.bareProgram] };
     const profile =
       profileDirectory === undefined
         ? []

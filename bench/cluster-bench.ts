@@ -34,7 +34,7 @@ const CLUSTER_WORKLOADS: readonly ClusterWorkload[] = [
     title: '3 members: put, 1 client, leader',
     unit: 'puts/s',
     through: 'leader',
-    target: 1.1,
+    target: 1.3,
     load: ({ seconds, keys }) => oneCall({ type: 'put', keyCount: keys }, seconds),
   },
   {
@@ -95,8 +95,10 @@ export class ClusterBench {
   async run(): Promise<Figure[]> {
     const figures: Figure[] = [];
     const isProfiled = this.#options.options.profileDirectory !== undefined;
+    // The bare server replicates only through its leader, and without overlapping batches.
+    const workloads = CLUSTER_WORKLOADS.slice(0, this.#options.options.floor ? 1 : undefined);
     // With profiling, each workload gets its own cluster, so that each profile covers one workload.
-    const groups = isProfiled ? CLUSTER_WORKLOADS.map((only) => [only]) : [CLUSTER_WORKLOADS];
+    const groups = isProfiled ? workloads.map((only) => [only]) : [workloads];
     for (const [index, group] of groups.entries()) {
       await this.#start(`cluster-${index}`);
       for (const workload of group) figures.push(await this.#rate(workload));

@@ -13,6 +13,7 @@ import { runTool } from './tool-process.js';
 const LEVEL = { most: 1 };
 /** Share of the objects that are written twice, so that a compaction has something to remove. */
 const UPDATED_SHARE = 1 / 4;
+const BARE_COMMIT_MILLIS = 3000;
 const PROBE_PAUSE_MILLIS = 20;
 /** With these, a new member needs a snapshot, however small the database is. */
 const FLAGS = ['--snapshot-catchup-entries=100', `--quota-backend-bytes=${2 ** 40}`];
@@ -28,6 +29,8 @@ export function largeFigures(parts: BenchParts): Promise<Figure[]> {
       for (const share of [1, UPDATED_SHARE]) {
         await parts.load(server, { kind: 'kubernetes', nodes, extent: { share } });
       }
+      // The bare server does not replay its log.
+      if (parts.options.floor) await sleep(BARE_COMMIT_MILLIS);
       const file = server.databaseBytes() / MEBIBYTE;
       await server.kill();
       const afterKill = await server.start();
@@ -72,6 +75,7 @@ async function maintain(
   const readings: Reading[] = [];
   try {
     for (const [title, step] of Object.entries(steps)) {
+      if (parts.options.floor && title !== 'HashKV') continue;
       readings.push(...(await besideWrites(title, step, calls)));
       rmSync(snapshot, { force: true });
     }

@@ -22,6 +22,8 @@ export interface BenchOptions {
   readonly benchmark: string | undefined;
   /** Size of the values in the workload `large`. */
   readonly gigabytes: number;
+  /** Number of rounds of changes in the workload `apiserver`. */
+  readonly rounds: number;
   readonly jsonFile: string | undefined;
   /** Directory for the CPU profiles of our server; undefined disables profiling. */
   readonly profileDirectory: string | undefined;
@@ -32,7 +34,13 @@ export interface BenchOptions {
 }
 
 /** The workloads that the bare server can answer. */
-const FLOOR_WORKLOADS: readonly string[] = ['apiserver', 'go-client', 'first-range'];
+const FLOOR_WORKLOADS: readonly string[] = [
+  'apiserver',
+  'go-client',
+  'first-range',
+  'cluster',
+  'large',
+];
 
 export const USAGE = `npm run bench -- [options]
 
@@ -52,6 +60,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
   --benchmark PATH the program tools/benchmark of etcd's sources, for go-client
   --gigabytes N    size of the values for large (default 2)
+  --rounds N       rounds of changes for apiserver (default 15)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
   --floor          measure a bare Node.js server in place of ours, and report it as "ours";
@@ -79,6 +88,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       etcd: { type: 'string', default: '/usr/bin/etcd' },
       benchmark: { type: 'string' },
       gigabytes: { type: 'string', default: '2' },
+      rounds: { type: 'string', default: '15' },
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
@@ -103,6 +113,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     etcd: values.etcd,
     benchmark: values.benchmark,
     gigabytes: positive('gigabytes', values.gigabytes),
+    rounds: positive('rounds', values.rounds),
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,

@@ -2,16 +2,26 @@
  * A bare server, which shows the floor of the CPU time and the memory on Node.js. It does just
  * enough for a kube-apiserver and the benchmark's clients: it syncs the writes of a turn of the
  * event loop to a file, keeps rows with checksums in LMDB, and sends events. It has no Raft, no
- * history, no limits and no metrics, and it checks no request.
+ * history, no limits and no metrics, and it checks no request. In a cluster, the first member leads
+ * and replicates puts.
  */
-import { constants, mkdirSync, openSync, readFileSync, writevSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  writevSync,
+} from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { keyText } from '../../src/base/bytes.js';
-import { useNativeCrc32c } from '../../src/base/crc32c.js';
+import { crc32c, useNativeCrc32c } from '../../src/base/crc32c.js';
 import { loadNativeCrc32c } from '../../src/base/platform/process/native-crc32c.js';
 import {
   type Compare,
+  Compare_CompareResult,
   PutRequest,
   RangeRequest,
   type RequestOp,
@@ -25,18 +35,26 @@ import { encodeRangeResponse } from '../../src/protocol/proto/hot/range.js';
 import { type EncodedResponse, encodeTxnResponse } from '../../src/protocol/proto/hot/txn.js';
 import { encodeWatchResponse } from '../../src/protocol/proto/hot/watch.js';
 import { type Call, Connection, flushAll } from './connection.js';
+import { Followers, follow } from './replication.js';
 import { Store, type Watcher } from './store.js';
 
 /** The fields after the header in a StatusResponse, and in the responses for leases. */
 const VERSION = Buffer.from('\x12\x053.7.1', 'latin1');
+const OTHER_LEADER = Buffer.of(0x20, 1);
 const ID_AND_TTL = Buffer.of(0x10, 1, 0x18, 100);
+const HASHED_BLOCK_BYTES = 256 * 1024;
 
 const flag = (name: string): string =>
-  process.argv.find((argument) => argument.startsWith(`--${name}=`))?.split('=')[1] ?? '';
-mkdirSync(flag('data-dir'), { recursive: true });
+  process.argv.find((argument) => argument.startsWith(`--${name}=`))?.slice(name.length + 3) ?? '';
+const portOf = (url: string): number => Number(url.split(':').at(-1));
+const [firstPeer, ...otherPeers] = flag('initial-cluster').split(',').map(portOf);
+const ownPeer = portOf(flag('listen-peer-urls'));
+const followers = new Followers();
+const database = join(flag('data-dir'), 'member/snap/db.lmdb');
+mkdirSync(dirname(database), { recursive: true });
 const { O_CREAT, O_WRONLY, O_DSYNC } = constants;
 const log = openSync(join(flag('data-dir'), 'log'), O_CREAT | O_WRONLY | O_DSYNC);
-const store = new Store(join(flag('data-dir'), 'db.lmdb'));
+const store = new Store(database);
 let unsynced: Buffer[] = [];
 let watchers = 0n;
 useNativeCrc32c(loadNativeCrc32c());
@@ -44,9 +62,22 @@ useNativeCrc32c(loadNativeCrc32c());
 const header = (): Buffer => encodeRevisionHeader(store.revision);
 
 function sync(): void {
+  followers.send(unsynced);
   writevSync(log, unsynced);
   unsynced = [];
-  flushAll();
+  flushIfDurable();
+}
+
+function flushIfDurable(): void {
+  if (unsynced.length === 0 && followers.haveAll) flushAll();
+}
+
+/** Less than any hash of the keys takes: a CRC of the file, without looking for its rows. */
+function hashFile(): void {
+  const file = openSync(database, 'r');
+  const block = Buffer.allocUnsafeSlow(HASHED_BLOCK_BYTES);
+  for (let crc = 0; readSync(file, block) > 0; ) crc = crc32c(block, crc);
+  closeSync(file);
 }
 
 function logWrite(request: Buffer): void {
@@ -60,8 +91,9 @@ function range({ key, rangeEnd, limit, countOnly }: RangeRequest): Buffer {
   return encodeRangeResponse(header(), rows, !countOnly && rows.length < keys.length, keys.length);
 }
 
-/** Kubernetes compares only for equality. */
-function holds({ key, targetUnion }: Compare): boolean {
+/** Kubernetes compares only for equality. The other comparisons of the bench always hold. */
+function holds({ key, result, targetUnion }: Compare): boolean {
+  if (result !== Compare_CompareResult.EQUAL) return true;
   const field = targetUnion?.$case as 'modRevision' | 'createRevision' | 'version';
   return (store.rows.get(keyText(key))?.[field] ?? 0) === (targetUnion?.value ?? 0);
 }
@@ -118,10 +150,11 @@ function answer(call: Call, request: Buffer): void {
   } else if (path === '/etcdserverpb.Watch/Watch') {
     watch(call, WatchRequest.decode(request));
   } else {
+    if (path.endsWith('/HashKV')) hashFile();
     const rest = path.includes('.Lease/')
       ? [ID_AND_TTL]
       : path.endsWith('/Status')
-        ? [VERSION]
+        ? [VERSION, ...(ownPeer === firstPeer ? [] : [OTHER_LEADER])]
         : [];
     const response = Buffer.concat([encodePutResponse(header(), undefined), ...rest]);
     call.send(response, !path.endsWith('KeepAlive'));
@@ -132,11 +165,20 @@ function serve(socket: Socket): void {
   const connection = new Connection(socket, answer);
   socket.on('data', (chunk: Buffer) => {
     connection.receive(chunk);
-    if (unsynced.length === 0) flushAll();
+    flushIfDurable();
   });
 }
 
-const port = Number(new URL(flag('listen-client-urls')).port);
+if (ownPeer === firstPeer) {
+  for (const peer of otherPeers) await followers.add(peer, flushIfDurable);
+} else {
+  follow(
+    ownPeer,
+    (batch) => writevSync(log, [batch]),
+    (request) => store.put(PutRequest.decode(request)),
+  );
+}
+const port = portOf(flag('listen-client-urls'));
 if (flag('cert-file') === '') {
   createServer({ noDelay: true }, serve).listen(port, '127.0.0.1');
 } else {
