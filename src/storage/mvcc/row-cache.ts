@@ -3,11 +3,13 @@ import { rangeKeyValueSize, writeRangeKeyValue } from '../../protocol/proto/hot/
 import { KeySlots } from './key-slots.js';
 import { LargeRows, MAX_LARGE_ROWS_BYTES } from './large-rows.js';
 
-/**
- * The default capacity, in bytes. A cache with a higher capacity grows beyond this size only as
- * long as at least half of its bytes belong to rows that are up to date.
- */
+/** The default capacity, in bytes. */
 export const ROW_CACHE_BYTES: number = 64 * 1024 * 1024;
+/**
+ * A cache grows beyond this size only as long as at least half of its bytes belong to rows that are
+ * up to date. Kubernetes reads most rows just before it replaces them.
+ */
+export const SMALL_CACHE_BYTES: number = 4 * 1024 * 1024;
 /** Rows are copied into buffers of this size. The cache allocates them as it grows. */
 const SLAB_BYTES = 256 * 1024;
 /** Maximum size of the table of keys, as a share of the capacity. */
@@ -149,7 +151,7 @@ export class RowCache {
     const field = contentStart(bytes, offsetOf(position));
     const hash = KeySlots.hash(bytes, contentStart(bytes, field), field + fieldSize(bytes, field));
     this.#slots.replace(hash, position, replacement);
-    while (this.bytes > ROW_CACHE_BYTES && this.#slabAt(this.#oldest).liveBytes === 0) {
+    while (this.bytes > SMALL_CACHE_BYTES && this.#slabAt(this.#oldest).liveBytes === 0) {
       this.#oldest += SLAB_BYTES;
       this.#freeEvicted();
     }
@@ -241,7 +243,7 @@ export class RowCache {
 
   /** Whether the cache may grow by one slab. */
   #hasRoom(): boolean {
-    const useful = Math.max(ROW_CACHE_BYTES, 2 * this.#liveBytes);
+    const useful = Math.max(SMALL_CACHE_BYTES, 2 * this.#liveBytes);
     return this.bytes === 0 || this.bytes + SLAB_BYTES <= Math.min(this.#capacity, useful);
   }
 

@@ -3,8 +3,8 @@ import { encodeKeyValue } from '../../../src/protocol/proto/hot/key-value.js';
 import { rangeKeyValueSize, writeRangeKeyValue } from '../../../src/protocol/proto/hot/range.js';
 import {
   MAX_CACHED_ROW_BYTES,
-  ROW_CACHE_BYTES,
   RowCache,
+  SMALL_CACHE_BYTES,
 } from '../../../src/storage/mvcc/row-cache.js';
 
 const CAPACITY = 1024 * 1024;
@@ -122,18 +122,18 @@ it('the row cache finds almost all rows that were missed once before', () => {
 });
 
 it('the row cache grows to hold current rows, and shrinks when they become outdated', () => {
-  const cache = new RowCache(1.5 * ROW_CACHE_BYTES);
+  const cache = new RowCache(1.5 * SMALL_CACHE_BYTES);
   const keyValue = row('key', 16_000);
   const add = (): number => {
     cache.countHits(2);
     return cache.add(keyValue);
   };
   const positions = Array.from({ length: 8000 }, add);
-  expect(cache.bytes).toBe(1.5 * ROW_CACHE_BYTES);
+  expect(cache.bytes).toBe(1.5 * SMALL_CACHE_BYTES);
   for (const position of positions) cache.outdate(position);
-  expect(cache.bytes).toBe(ROW_CACHE_BYTES);
+  expect(cache.bytes).toBe(SMALL_CACHE_BYTES);
   for (let count = 0; count < 8000; count++) cache.outdate(add());
-  expect(cache.bytes).toBe(ROW_CACHE_BYTES);
+  expect(cache.bytes).toBe(SMALL_CACHE_BYTES);
 });
 
 it('the row cache finds a moved row until its key is written', () => {
