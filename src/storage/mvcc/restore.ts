@@ -13,8 +13,8 @@ import { MvccState } from './state.js';
 
 /** Number of rows read in one turn of the event loop. */
 const CHUNK_ROWS = 2000;
-/** A turn also ends after this many steps of reading, because the rows may be large. */
-const CHUNK_STEPS = 128;
+/** A turn also ends after this many bytes of values. */
+const CHUNK_BYTES = 8 * 1024 * 1024;
 const LOWEST_KEY = Buffer.alloc(1);
 /** Milliseconds between two progress messages in the log. */
 const PROGRESS_MILLIS = 2000;
@@ -33,6 +33,8 @@ export interface RestoredState {
  * revisions.
  */
 export class StateRestorer {
+  /** Total length of the values so far. */
+  bytes = 0;
   readonly #state: MvccState;
   readonly #leases = new Map<KeyText, bigint>();
   readonly #logger: Logger;
@@ -87,6 +89,7 @@ export class StateRestorer {
     }
     this.#lastRevision = main;
     this.#rows++;
+    this.bytes += end - start;
   }
 
   /**
@@ -158,10 +161,11 @@ export async function restoreState(
 /** Builds the index while the steps of `reading` add rows to the restorer. */
 export function* restoreSteps(reading: Iterable<void>, restorer: StateRestorer): Steps<void> {
   let read = 0;
-  let steps = 0;
+  let bytes = 0;
   for (const _ of reading) {
     if (restorer.isFull) yield* restorer.settle();
-    if (restorer.rows - read < CHUNK_ROWS && ++steps % CHUNK_STEPS !== 0) continue;
+    if (restorer.rows - read < CHUNK_ROWS && restorer.bytes - bytes < CHUNK_BYTES) continue;
+    bytes = restorer.bytes;
     read = restorer.rows;
     yield;
   }
