@@ -1,5 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { useNativeCrc32c } from '../../crc32c.js';
+import { onShortWrite } from '../files/node-fs.js';
+import { nodeClock } from '../time/node-clock.js';
+import { EagerOptimization } from './eager-optimization.js';
 import { sizeHeapByLoad } from './heap-sizing.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
 
@@ -27,4 +30,6 @@ export function tuneRuntime(): void {
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
   sizeHeapByLoad();
+  const optimization = new EagerOptimization(nodeClock);
+  onShortWrite(() => optimization.noteShortWrite());
 }

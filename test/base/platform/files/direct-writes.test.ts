@@ -46,9 +46,9 @@ describe.skipIf(process.platform !== 'linux')('durable writes with mayBlock', ()
 
   it('go through the thread pool if they are long, in several buffers, or not durable', async () => {
     const file = await openTrusted(true);
-    await file.write([Buffer.alloc(4097, 'l')], 0, BLOCKING);
-    await file.write([Buffer.from('a'), Buffer.from('b')], 4097, BLOCKING);
-    expect((await file.read(0, 5000)).toString()).toBe(`${'l'.repeat(4097)}ab`);
+    await file.write([Buffer.alloc(16_385, 'l')], 0, BLOCKING);
+    await file.write([Buffer.from('a'), Buffer.from('b')], 16_385, BLOCKING);
+    expect((await file.read(0, 20_000)).toString()).toBe(`${'l'.repeat(16_385)}ab`);
     await file.close();
     const plain = await openTrusted(false);
     await plain.write([Buffer.from('c')], 0, BLOCKING);
