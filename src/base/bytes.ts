@@ -58,6 +58,33 @@ export function writeBytes(target: Uint8Array, offset: number, source: Uint8Arra
   return offset + length;
 }
 
+/**
+ * Like the Buffer methods, for offsets that are known to be valid. Their checks take five calls,
+ * which V8 removes only after thousands of requests.
+ */
+export function uint32BeAt(bytes: Uint8Array, at: number): number {
+  const low =
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number);
+  return (bytes[at] as number) * 0x100_0000 + low;
+}
+
+/** Writes the low 32 bits of `value`; see {@link uint32BeAt}. */
+export function setUint32Be(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >> 24;
+  bytes[at + 1] = value >> 16;
+  bytes[at + 2] = value >> 8;
+  bytes[at + 3] = value;
+}
+
+export function setUint32Le(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value;
+  bytes[at + 1] = value >> 8;
+  bytes[at + 2] = value >> 16;
+  bytes[at + 3] = value >> 24;
+}
+
 type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
 
 /**

@@ -128,7 +128,7 @@ export class MemoryStorage implements Storage {
   /** Appends entries. Existing entries at or after the first new index are replaced. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
-    const last = entries[entries.length - 1];
+    const last = entries.at(-1);
     if (first === undefined || last === undefined || last.index <= this.#cutIndex) return;
     const skip = Math.max(0, this.#cutIndex + 1 - first.index);
     const keep = this.#positionOf(first.index + skip);

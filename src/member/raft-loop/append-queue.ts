@@ -15,11 +15,15 @@ export interface AppendQueueOptions {
  * Writes entries to the write-ahead log. Appends that arrive during a write are combined into the
  * next write, with a single sync. On a leader, the limits of `Proposals` bound the number of queued
  * appends. On a follower, this number is bounded by the leader's limit on unacknowledged messages.
+ *
+ * An append with nothing but a new commit index waits for the next write: nobody waits for it, and
+ * the log would keep it in memory anyway. There is at most one for each entry that was written.
  */
 export class AppendQueue {
   readonly #options: AppendQueueOptions;
   #appends: StorageAppend[] = [];
   #writing: Promise<void> | undefined;
+  #isDue = false;
 
   constructor(options: AppendQueueOptions) {
     this.#options = options;
@@ -27,18 +31,24 @@ export class AppendQueue {
 
   push(append: StorageAppend): void {
     this.#appends.push(append);
+    this.#isDue ||= append.mustSync || append.responses.length > 0;
   }
 
-  /** Resolves when the current write has ended. Never rejects. */
+  /** Resolves when the current write has ended and the log has the commit index. Never rejects. */
   async settle(): Promise<void> {
+    await this.#writing;
+    if (this.#isDue) return;
+    this.write(true);
     await this.#writing;
   }
 
-  /** Writes all queued appends, unless a write is running. */
-  write(): void {
+  /** Writes all queued appends, unless a write is running or none of them is due. */
+  write(needsCommitIndex: boolean): void {
+    if (!this.#isDue && !needsCommitIndex) return;
     if (this.#writing !== undefined || this.#appends.length === 0) return;
     const appends = this.#appends;
     this.#appends = [];
+    this.#isDue = false;
     this.#writing = this.#save(appends)
       .then(() => {
         this.#writing = undefined;
@@ -47,32 +57,40 @@ export class AppendQueue {
       .catch(this.#options.onFatal);
   }
 
-  async #save(appends: readonly StorageAppend[]): Promise<void> {
-    const { wal } = this.#options;
+  #save(appends: readonly StorageAppend[]): Promise<void> {
     let hardState: HardState | undefined;
     let entries: readonly Entry[] = [];
-    let snapshotIndex: number | undefined;
+    const snapshots: Snapshot[] = [];
     for (const append of appends) {
       hardState = append.hardState ?? hardState;
       if (append.snapshot !== undefined) {
         // The snapshot replaces all earlier entries, including those not written yet.
         entries = [];
-        await this.#saveSnapshot(append.snapshot);
-        snapshotIndex = append.snapshot.index;
+        snapshots.push(append.snapshot);
       }
       entries = entries.length === 0 ? append.entries : entries.concat(append.entries);
     }
+    if (snapshots.length > 0) return this.#saveAfter(snapshots, hardState, entries);
     // A short write is allowed to block the event loop as long as the disk is fast. The responses
     // have to wait for the write anyway, the messages to other members have already been sent, and
     // a write in another thread would take longer.
-    await wal.save(hardState, entries, { mayBlock: true });
-    if (snapshotIndex === undefined) return;
+    return this.#options.wal.save(hardState, entries, { mayBlock: true });
+  }
+
+  async #saveAfter(
+    snapshots: readonly Snapshot[],
+    hardState: HardState | undefined,
+    entries: readonly Entry[],
+  ): Promise<void> {
+    const { wal } = this.#options;
+    for (const snapshot of snapshots) await this.#saveSnapshot(snapshot);
+    await wal.save(hardState, entries);
     // `save` syncs only if there are new entries, a new term or a new vote. A snapshot may arrive
     // without any of these, so sync explicitly.
     await wal.sync();
     // Release older segments for deletion only after the sync: if the member crashes before the
     // sync, it still needs the old log.
-    wal.releaseTo(snapshotIndex);
+    wal.releaseTo((snapshots.at(-1) as Snapshot).index);
   }
 
   /**

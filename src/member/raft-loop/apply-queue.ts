@@ -109,7 +109,7 @@ export class ApplyQueue {
 
   /** Applies entries until the time for one turn is used up. */
   run(): void {
-    if (this.#isPaused) return;
+    if (this.#isPaused || this.#queue.length === 0) return;
     const started = this.#options.clock.monotonicMillis();
     if (this.#open !== undefined && !this.#continue(this.#open, started)) {
       this.#resume(undefined);

@@ -244,6 +244,7 @@ export class RaftLoop {
    * @throws EtcdError Stopped
    */
   whenCommitSaved(index: number): Promise<void> {
+    this.#schedule();
     return this.#savedCommit() >= index ? Promise.resolve() : this.#commitWaits.wait(index);
   }
 
@@ -332,7 +333,7 @@ export class RaftLoop {
     this.#applies.run();
     this.#stepHeldSnapshot();
     this.#takeReady();
-    this.#appends.write();
+    this.#appends.write(this.#commitWaits.size > 0);
     this.ticks.update(this.#options.node.leadsAlone);
     // Raft returns committed entries in batches. The next batch must not wait for other input.
     if (this.#applies.hasWork) this.#schedule();

@@ -71,7 +71,7 @@ export class Voter {
       send(messages);
       if (append !== undefined) this.#appends.push(append);
     }
-    this.#appends.write();
+    this.#appends.write(true);
   }
 
   #report(appends: readonly StorageAppend[]): void {

@@ -1,3 +1,5 @@
+import { uint32BeAt } from '../../base/bytes.js';
+
 const TWO_POW_32 = 0x1_0000_0000;
 const WORD_BYTES = 8;
 
@@ -100,5 +102,5 @@ export class ByteQueue {
 }
 
 function numberAt(bytes: Buffer, offset: number): number {
-  return bytes.readUInt32BE(offset) * TWO_POW_32 + bytes.readUInt32BE(offset + 4);
+  return uint32BeAt(bytes, offset) * TWO_POW_32 + uint32BeAt(bytes, offset + 4);
 }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { EMPTY_BYTES, setUint32Be } from '../../base/bytes.js';
 
 /** Frames share buffers of this size. A larger frame gets its own buffer. */
 const SLAB_BYTES = 64 * 1024;
@@ -55,6 +55,7 @@ export class FrameBatch {
 
 /** Writes a big-endian 64-bit number and returns the offset after it. */
 export function writeNumber(buffer: Buffer, offset: number, value: number): number {
-  buffer.writeUInt32BE(Math.floor(value / TWO_POW_32), offset);
-  return buffer.writeUInt32BE(value % TWO_POW_32, offset + 4);
+  setUint32Be(buffer, offset, Math.floor(value / TWO_POW_32));
+  setUint32Be(buffer, offset + 4, value);
+  return offset + 8;
 }

@@ -2,6 +2,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Counter } from '../../base/metrics.js';
 import type { Timer } from '../../base/platform/time/clock.js';
 import { formatId } from '../../member/membership/member.js';
+import { emitDataDirectly } from '../../protocol/net/direct-data.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { ByteQueue } from './byte-queue.js';
 import type { Delivery } from './delivery.js';
@@ -153,6 +154,8 @@ export class StreamReader {
     status.activate();
     context.logger.info('established TCP streaming connection with remote peer', this.#facts());
     const silence = this.#watchSilence(request);
+    emitDataDirectly(response.socket);
+    emitDataDirectly(response);
     response.on('data', (chunk: Buffer) => {
       if (!this.#isCurrent(request)) return;
       silence.lastData = context.clock.monotonicMillis();

@@ -7,6 +7,7 @@ import { FrameBatch } from './frame-batch.js';
 import { MessageQueue } from './message-queue.js';
 import type { PeerContext } from './peer-context.js';
 import type { PeerStatus } from './peer-status.js';
+import { sendParts } from './response-chunks.js';
 import {
   createEncoder,
   STREAM_TITLES,
@@ -34,6 +35,7 @@ interface Connection {
   openWrites: number;
   /** Monotonic time at which a write last finished, or began while no other write was pending. */
   lastProgress: number;
+  readonly onSent: () => void;
 }
 
 /** Writes messages to a stream that the peer requested. */
@@ -79,10 +81,13 @@ export class StreamWriter {
       heartbeat: clock.setPeriodic(readTimeoutMillis / 3, () => this.#sendHeartbeat(connection)),
       openWrites: 0,
       lastProgress: clock.monotonicMillis(),
+      onSent: () => {
+        if (--connection.openWrites > 0) connection.lastProgress = clock.monotonicMillis();
+      },
     };
     this.#connection = connection;
     this.#status.activate();
-    response.on('drain', () => this.flush());
+    (response.socket ?? response).on('drain', () => this.flush());
     response.on('error', (error) => this.#lose(connection, error.message));
     response.on('close', () => this.#lose(connection, 'connection closed'));
     logger.info('established TCP streaming connection with remote peer', this.#facts());
@@ -102,7 +107,7 @@ export class StreamWriter {
    */
   flush(): void {
     const connection = this.#connection;
-    if (connection === undefined) return;
+    if (connection === undefined || connection.queue.length === 0) return;
     const { response, encoder, queue } = connection;
     const batch = this.#batch;
     while (queue.length > 0 && response.writableLength + batch.bytes < MAX_UNSENT_BYTES) {
@@ -135,19 +140,8 @@ export class StreamWriter {
     if (connection.openWrites === 0) {
       connection.lastProgress = this.#context.clock.monotonicMillis();
     }
-    const { response } = connection;
-    // Without cork and uncork, Node would send the chunks only at the end of the turn. Send them
-    // now, so that the peer and this member write to their disks in parallel.
-    const { socket } = response;
-    socket?.cork();
-    for (const part of parts) {
-      connection.openWrites++;
-      response.write(part, () => {
-        connection.openWrites--;
-        connection.lastProgress = this.#context.clock.monotonicMillis();
-      });
-    }
-    socket?.uncork();
+    connection.openWrites += parts.length;
+    sendParts(connection.response, parts, connection.onSent);
   }
 
   /** Closes the current connection because a new one replaces it. */

@@ -7,11 +7,11 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
   type LeaseLeasesResponse,
   LeaseRevokeRequest,
   type LeaseTimeToLiveResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { encodeKeepAliveResponse } from '../../protocol/proto/hot/lease.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from './callers.js';
 import type { Following } from './following.js';
@@ -27,6 +27,9 @@ import { WriteTurns } from './write-turns.js';
 const MAX_QUEUED_KEEP_ALIVES = 100_000;
 /** Estimated memory of a queued request, without its bytes. */
 const QUEUED_BYTES = 128;
+
+const decodeKeepAlive = (bytes: Uint8Array): LeaseKeepAliveRequest =>
+  LeaseKeepAliveRequest.decode(bytes);
 
 /** The service etcdserverpb.Lease. */
 export function leaseService(
@@ -136,7 +139,7 @@ class KeepAliveStream {
     });
     this.#stream.onHalfClose(() => {
       this.#halfClosed = true;
-      this.#work();
+      if (!this.#working) this.#stream.end();
     });
     this.#stream.onClose(() => {
       for (const { length } of this.#queue.splice(0)) {
@@ -154,11 +157,24 @@ class KeepAliveStream {
     return this.#abort.signal;
   }
 
-  /** @param first a request that did not have to wait in the queue */
-  #work(first?: Buffer): void {
-    if (this.#working) return;
+  /** Answers `first` and then the queue. It waits only if it must, so that responses leave together. */
+  #work(first: Buffer | undefined): void {
     this.#working = true;
-    this.#drain(first).catch((error: unknown) => this.#stream.end(error));
+    try {
+      for (let message = first; message !== undefined; message = this.#take()) {
+        const waiting = this.#answer(message);
+        if (waiting === undefined) continue;
+        waiting.then(
+          () => this.#work(this.#take()),
+          (error: unknown) => this.#stream.end(error),
+        );
+        return;
+      }
+      this.#working = false;
+      if (this.#halfClosed && !this.#isClosed) this.#stream.end();
+    } catch (error) {
+      this.#stream.end(error);
+    }
   }
 
   #take(): Buffer | undefined {
@@ -167,45 +183,35 @@ class KeepAliveStream {
     return message;
   }
 
-  async #drain(first: Buffer | undefined): Promise<void> {
-    try {
-      for (let message = first; message !== undefined; message = this.#take()) {
-        const { ID } = decodeRequest((bytes) => LeaseKeepAliveRequest.decode(bytes), message);
-        // Avoid the `await` if possible, so that the responses to many requests are sent together.
-        const response = this.#renewNow(ID) ?? (await this.#renew(ID));
-        if (this.#isClosed) return;
-        const bytes = LeaseKeepAliveResponse.encode(response).finish();
-        // If the client does not read, wait here; further requests fill the bounded queue.
-        if (!this.#stream.send(bytes)) await drained(this.#stream, this.#signal());
-      }
-      if (this.#halfClosed) this.#stream.end();
-    } finally {
-      // Reset this before the promise settles. Otherwise a request that arrives in between would
-      // stay in the queue.
-      this.#working = false;
-    }
-  }
-
-  #renewNow(ID: bigint): LeaseKeepAliveResponse | undefined {
-    if (this.#callers.enabled) return undefined;
-    const TTL = this.#member.leases.renewNow(ID);
-    return TTL === undefined ? undefined : { header: this.#member.header(), ID, TTL };
-  }
-
-  async #renew(ID: bigint): Promise<LeaseKeepAliveResponse> {
+  #answer(message: Buffer): Promise<void> | undefined {
+    const { ID } = decodeRequest(decodeKeepAlive, message);
     // Like etcd, take the header before the renewal.
-    const header = this.#member.header();
+    const header = this.#member.encodeHeader(this.#member.store.currentRevision);
+    const ttl = this.#callers.enabled ? undefined : this.#member.leases.renewNow(ID);
+    if (ttl !== undefined) return this.#send(header, ID, ttl);
+    return this.#renew(ID).then((renewed) => this.#send(header, ID, renewed));
+  }
+
+  /** Returns a promise if the client does not read; further requests then fill the bounded queue. */
+  #send(header: Buffer, id: bigint, ttl: number): Promise<void> | undefined {
+    if (this.#isClosed || this.#stream.send(encodeKeepAliveResponse(header, id, ttl)))
+      return undefined;
+    return drained(this.#stream, this.#signal());
+  }
+
+  /** Returns the TTL. */
+  async #renew(ID: bigint): Promise<number> {
     const atSource = this.#following && (await this.#following.renew(ID, this.#stream.context));
-    if (atSource !== undefined) return { header, ID, TTL: atSource };
+    if (atSource !== undefined) return atSource;
     if (this.#callers.enabled) {
       const caller = await this.#callers.known(this.#stream.context);
       this.#member.authorizer.requireLeaseWrite(caller, ID);
     }
     try {
-      return { header, ID, TTL: await this.#member.leases.renew(ID, this.#signal()) };
+      return await this.#member.leases.renew(ID, this.#signal());
     } catch (error) {
       // etcd answers with TTL 0 for an unknown lease, not with an error.
-      if (isEtcdError(error, 'LeaseNotFound')) return { header, ID, TTL: 0 };
+      if (isEtcdError(error, 'LeaseNotFound')) return 0;
       throw error;
     }
   }

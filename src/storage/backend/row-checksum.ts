@@ -1,4 +1,4 @@
-import { type KeyText, writeBytes } from '../../base/bytes.js';
+import { type KeyText, setUint32Le, writeBytes } from '../../base/bytes.js';
 import { crc32c, crc32cOfText, crc32cRange } from '../../base/crc32c.js';
 import { reseedCrc32c } from '../../base/crc32c-shift.js';
 import { type Bucket, mapBuckets, ofBucket } from './backend.js';
@@ -70,11 +70,7 @@ export function writeChecksum(
   seed: number,
   view?: DataView,
 ): void {
-  const checksum = crc32cRange(bytes, start, end, seed, view);
-  bytes[end] = checksum;
-  bytes[end + 1] = checksum >> 8;
-  bytes[end + 2] = checksum >> 16;
-  bytes[end + 3] = checksum >> 24;
+  setUint32Le(bytes, end, crc32cRange(bytes, start, end, seed, view));
 }
 
 /** Whether `bytes[start, end)` ends with the checksum of its other bytes. */

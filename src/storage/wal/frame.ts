@@ -1,3 +1,5 @@
+import { setUint32Le } from '../../base/bytes.js';
+
 /**
  * A frame consists of a length field of 8 bytes, a record, and zeros up to a multiple of 8 bytes.
  * The alignment ensures that a length field is never split between two disk sectors.
@@ -19,8 +21,8 @@ export function paddingOf(recordBytes: number): number {
 export function writeLengthField(buffer: Buffer, offset: number, recordBytes: number): void {
   const pad = paddingOf(recordBytes);
   const flags = pad === 0 ? 0 : (PADDED_FLAG | (pad << 24)) >>> 0;
-  buffer.writeUInt32LE(recordBytes % TWO_POW_32, offset);
-  buffer.writeUInt32LE(flags + Math.floor(recordBytes / TWO_POW_32), offset + 4);
+  setUint32Le(buffer, offset, recordBytes);
+  setUint32Le(buffer, offset + 4, flags + Math.floor(recordBytes / TWO_POW_32));
 }
 
 /**

@@ -22,7 +22,8 @@ function openStream(needsWaiting: boolean): {
     send: (message: Uint8Array) => answers.push(message) > 0,
   };
   const member = {
-    header: () => ({ clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 }),
+    store: { currentRevision: 1 },
+    encodeHeader: () => Buffer.alloc(0),
     leases: { renew: async () => 10, renewNow: () => (needsWaiting ? undefined : 10) },
   };
   const noAuthentication = { enabled: false };

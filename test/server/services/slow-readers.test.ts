@@ -99,7 +99,8 @@ describe('a client that reads slowly', () => {
 
   it('gets lease renewals only as fast as it reads the responses', async () => {
     const member = {
-      header: () => ({ clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 }),
+      store: { currentRevision: 1 },
+      encodeHeader: () => Buffer.alloc(0),
       leases: { renewNow: () => 10 },
     } as unknown as LocalMember;
     const stream = new ManualStream();

@@ -1,3 +1,4 @@
+import { uint32BeAt } from '../../../base/bytes.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 
 /** Length of the prefix of each message: a compression flag and the message length. */
@@ -45,7 +46,7 @@ export function checkPrefix(bytes: Buffer, at: number, rules: MessageRules): num
   if (flag > 1) {
     throw new RpcError(GrpcCode.Internal, `grpc: received unexpected payload format ${flag}`);
   }
-  const length = bytes.readUInt32BE(at + 1);
+  const length = uint32BeAt(bytes, at + 1);
   if (length > rules.maxBytes) {
     const text = `grpc: received message larger than max (${length} vs. ${rules.maxBytes})`;
     throw new RpcError(GrpcCode.ResourceExhausted, text);

@@ -1,3 +1,4 @@
+import { uint32BeAt } from '../../../base/bytes.js';
 import {
   CLIENT_PREFACE,
   DEFAULT_MAX_FRAME_BYTES,
@@ -106,7 +107,7 @@ export class FrameSplitter {
   }
 
   #deliver(bytes: Buffer, at: number, end: number): void {
-    const streamId = bytes.readUInt32BE(at + 5) & 0x7fffffff;
+    const streamId = uint32BeAt(bytes, at + 5) & 0x7fffffff;
     const start = at + FRAME_HEADER_BYTES;
     this.#sink.frame(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, streamId, bytes, start, end);
   }

@@ -1,5 +1,5 @@
 import { Socket } from 'node:net';
-import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { EMPTY_BYTES, writeBytes } from '../../../base/bytes.js';
 import { inMicrotask } from '../../../base/microtask.js';
 import { SOCKET_FULL_BYTES } from './limits.js';
 
@@ -99,7 +99,8 @@ export class Outgoing {
   append(bytes: Buffer, start: number, end: number): void {
     if (end - start < REFERENCE_BYTES) {
       const at = this.reserve(end - start);
-      bytes.copy(this.#slab, at, start, end);
+      if (end - start === bytes.length) writeBytes(this.#slab, at, bytes);
+      else bytes.copy(this.#slab, at, start, end);
       return;
     }
     this.reserve(0);

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { emitDataDirectly } from '../../net/direct-data.js';
 import type { ClientAccount } from '../clients/client-account.js';
 import type { InputReader, InputTurns } from './input-turns.js';
 
@@ -22,6 +23,7 @@ export class SocketInput implements InputReader {
     this.read = read;
     // Close when the client ends its side; a half-open connection would never close.
     socket.allowHalfOpen = false;
+    emitDataDirectly(socket);
     socket.on('data', (chunk: Buffer) => turns.receive(this, chunk));
     socket.on('end', () => socket.destroy());
     // Do not log here. The owner of the listener logs socket errors.
