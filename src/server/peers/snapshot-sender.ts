@@ -101,6 +101,7 @@ export class SnapshotSender {
     const facts = {
       'snapshot-index': message.snapshot?.index ?? 0,
       'remote-peer-id': this.#peer,
+      format: database.format ?? 'bbolt',
       bytes: total,
       size: humanizeBytes(total),
     };
