@@ -15,7 +15,7 @@ import type { ForeignReaders, HeldCommit } from './foreign-readers.js';
 import { encodeRecord, GUARD_TABLE, RECORD_KEY } from './format-record.js';
 import { LmdbFeeder, type PartDigest } from './lmdb-feeder.js';
 import { requireRoomToGrow } from './lmdb-map.js';
-import { type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
+import { copyCompacted, type LmdbRoot, MAX_SNAPSHOTS, openFailure, openLmdb } from './lmdb-open.js';
 import { LmdbRowPages } from './lmdb-row-pages.js';
 import { LmdbTrees, type ReadBuffers } from './lmdb-trees.js';
 import { copyBytes, type LmdbTables, type LmdbValue, LmdbView } from './lmdb-view.js';
@@ -382,7 +382,7 @@ export class LmdbEnvironment {
    * Copies the newest committed state to a new file, omitting free pages. Does not sync the file.
    */
   copyCompacted(path: string): Promise<void> {
-    return this.#root.backup(path, true);
+    return copyCompacted(this.#root, path);
   }
 
   /** Closes all snapshots and the file. */

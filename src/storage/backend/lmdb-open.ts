@@ -1,5 +1,5 @@
 import { constants } from 'node:fs';
-import { access, rm, stat, writeFile } from 'node:fs/promises';
+import { access, chmod, rm, stat, writeFile } from 'node:fs/promises';
 import { constants as system } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import type { RootDatabase, RootDatabaseOptions } from 'lmdb';
@@ -62,6 +62,12 @@ export async function openLmdb(path: string, options: RootDatabaseOptions): Prom
     eventTurnBatching: false,
     ...{ permissionsMode: 0o600 },
   });
+}
+
+/** Copies the newest commit without its free pages. LMDB would let everybody read the copy. */
+export async function copyCompacted(root: LmdbRoot, path: string): Promise<void> {
+  await root.backup(path, true);
+  await chmod(path, 0o600);
 }
 
 /**
