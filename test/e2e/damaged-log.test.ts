@@ -122,11 +122,11 @@ describe('a log that is damaged after a kill', () => {
         return overwrite(log, sector, Buffer.alloc(2 * SECTOR_BYTES));
       },
     ],
-  ])('is repaired if its last record is %s, and the original is kept', async (_, damage) => {
+  ])('is repaired if its last entry is %s, and the original is kept', async (_, damage) => {
     const { directory, log, frames } = await killedMember();
     const last = frames.findLast(({ start, end }) => end - start > LARGE_BYTES);
     if (last === undefined) throw new Error('there is no large record');
-    expect(frames.at(-1), 'the last record is the last write').toEqual(last);
+    expect(frames.at(-2), 'the last write is this entry and a hard state').toEqual(last);
     await damage(log, last);
     const { found, lines, brokenCopies } = await serveAgain(directory);
     expect(found).toEqual(all(WRITES - 1));
