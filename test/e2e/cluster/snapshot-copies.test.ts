@@ -8,9 +8,10 @@ import { databaseOf, flipText, REPAIRED } from '../../support/damaged-member.js'
 const TEST_MILLIS = 120_000;
 const MARK = 'a value that only the snapshot has';
 
-async function withFollowerBehind() {
+async function withFollowerBehind(peerScheme: 'http' | 'https' = 'http') {
   const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
-  const cluster = await testCluster({ kinds: 'ooo', flags });
+  if (peerScheme === 'https') flags.push('--peer-auto-tls');
+  const cluster = await testCluster({ kinds: 'ooo', flags, peerScheme });
   const leader = await cluster.leader();
   const behind = cluster.members.find((member) => member !== leader);
   if (behind === undefined) throw new Error('there is no follower');
@@ -23,10 +24,10 @@ async function withFollowerBehind() {
   return { cluster, leader, behind };
 }
 
-it(
-  "a follower adopts a copy of the leader's file, writes to it and restarts from it",
-  async () => {
-    const { cluster, behind } = await withFollowerBehind();
+it.each(['http', 'https'] as const)(
+  "over %s, a follower adopts a copy of the leader's file, writes to it and restarts from it",
+  async (scheme) => {
+    const { cluster, behind } = await withFollowerBehind(scheme);
     behind.start();
     await behind.untilServing();
     await writeMany(behind.client, 500);
