@@ -56,20 +56,16 @@ async function maintain(
   const calls = maintenanceOf(server);
   const snapshot = join(parts.directory, 'large.snapshot');
   const save = [`--endpoints=127.0.0.1:${server.port}`, 'snapshot', 'save', snapshot];
+  let learner: ServerProcess | undefined;
   const steps: Record<string, () => Promise<unknown>> = {
     HashKV: () => calls.hashKv(),
     compaction: async () => calls.compact(await calls.revision()),
     defragmentation: () => calls.defragment(),
     "snapshot by etcd's etcdctl": () => runTool(parts.tool('etcd', 'etcdctl'), save),
     "a new member's catch-up": async () => {
-      const learner = await parts.createJoining(kind, server, FLAGS);
-      try {
-        await calls.addLearner(learner.peerUrl);
-        await learner.start({ serializable: true });
-      } finally {
-        learner.killNow();
-        await parts.end(learner);
-      }
+      learner = await parts.createJoining(kind, server, FLAGS);
+      await calls.addLearner(learner.peerUrl);
+      await learner.start({ serializable: true });
     },
   };
   const readings: Reading[] = [];
@@ -81,6 +77,9 @@ async function maintain(
     }
   } finally {
     calls.close();
+    // Removing gigabytes blocks this process, so it must not be part of a step.
+    learner?.killNow();
+    if (learner !== undefined) await parts.end(learner);
   }
   return readings;
 }
