@@ -3,7 +3,5 @@
 if (['gateway', 'grpc-proxy'].includes(process.argv[2])) {
   require('../dist/cli/start.cjs').start('etcd');
 } else {
-  // Node 22 and later can keep compiled code between runs.
-  require('node:module').enableCompileCache?.();
-  void require('../dist/cli/server.cjs').serveAndExit(process.argv.slice(2), 'etcd');
+  void require('../dist/cli/start.cjs').loadServer().serveAndExit(process.argv.slice(2), 'etcd');
 }

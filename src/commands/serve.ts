@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import { BaseCommand } from '../cli/bases/base-command.js';
 import type { Section } from '../cli/catalog/programs.js';
+import type * as start from '../cli/program/start.js';
 import { exitAs, processServeHost } from '../cli/serve/serve-host.js';
-import type * as serverProgram from '../cli/serve/server-program.js';
 
 /**
  * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the syntax of Go's `flag`
@@ -24,8 +24,8 @@ export default class Serve extends BaseCommand<Record<string, never>> {
   }
 
   #serve(): Promise<never> {
-    const program: typeof serverProgram = createRequire(import.meta.url)('../cli/server.cjs');
-    return program.serveAndExit(this.argv, this.invocation.program);
+    const { loadServer }: typeof start = createRequire(import.meta.url)('../cli/start.cjs');
+    return loadServer().serveAndExit(this.argv, this.invocation.program);
   }
 
   /** @throws CommandFailure if the server cannot start */

@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { restoreArguments } from '../../base/argument-bytes.js';
 import { CodeLoader, type Require } from '../../base/platform/process/code-loader.js';
 import type { ProgramName } from '../catalog/programs.js';
+import type * as serverProgram from '../serve/server-program.js';
 import { wantsDebug } from './debug-flag.js';
 import { endBySignals } from './first-process.js';
 import type * as oclifProgram from './oclif-program.js';
@@ -62,6 +63,17 @@ export async function start(program: ProgramName): Promise<void> {
   loader = loaderOf('oclif-program.cjs');
   skipSystemProbes(loader.require);
   return (loader.load() as typeof oclifProgram).runWithOclif(program, argv, plugins);
+}
+
+/** Loads the server, with the compiled code of an earlier start. */
+export function loadServer(): typeof serverProgram {
+  const entry = join(__dirname, 'server.cjs');
+  if (process.sourceMapsEnabled) return require(entry);
+  const loader = new CodeLoader(entry, dirname(__dirname));
+  const loaded = loader.load() as typeof serverProgram;
+  // A running server changes V8's flags, so the next start could not use code that is saved later.
+  loader.keepCompiled('load');
+  return loaded;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { chmodSync, readdirSync, rmSync } from 'node:fs';
+import { chmodSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readManifest } from '../../../src/cli/catalog/manifest.js';
@@ -75,6 +75,19 @@ describe('the shortcut', () => {
       expect(loaded).not.toContain(`NativeModule ${name}`);
     }
   });
+});
+
+it('the server saves its compiled code once', async () => {
+  const directory = join(installed.modules, 'etcdkit/dist/cli');
+  const cachesAfterRun = async () => {
+    expect((await installed.run(['serve', '--version'])).stdout).toContain('etcd Version');
+    return readdirSync(directory)
+      .filter((name) => /^server\.cjs\..*\.cache$/.test(name))
+      .map((name) => statSync(join(directory, name)).ino);
+  };
+  const first = await cachesAfterRun();
+  expect(first).toHaveLength(1);
+  expect(await cachesAfterRun()).toEqual(first);
 });
 
 it('a stack trace under --debug names source files', async () => {
