@@ -6,14 +6,12 @@ import { ReadBuffers } from './lmdb-trees.js';
 import { Digest } from './row-checksum.js';
 
 /** Time between two steps, in ms. */
-export const SCRUB_STEP_MILLIS = 1000;
+export const SCRUB_STEP_MILLIS = 4000;
 /** Bytes that one step reads, which takes about two milliseconds if they are in memory. */
 const STEP_BYTES = 640 * 1024;
 /** A row counts as at least this many bytes, because short rows cost more per byte. */
 const LEAST_ROW_BYTES = 256;
-/** After a pass, the scrub rests this many times as long as the pass took. */
-const REST_FACTOR = 3;
-/** The shortest rest, which also precedes the first pass, in ms. */
+/** The time before the first pass, and the least between the beginnings of two, in ms. */
 export const SCRUB_REST_MILLIS = 10_000;
 
 /**
@@ -65,10 +63,10 @@ export class Scrub {
       if (next === undefined) break;
     }
     environment.keepUpToDate(undefined);
-    const restMillis = REST_FACTOR * this.#steps * SCRUB_STEP_MILLIS;
+    const passMillis = (this.#steps - 1) * SCRUB_STEP_MILLIS;
     this.#steps = 0;
     this.#onPass();
-    return Math.max(SCRUB_REST_MILLIS, restMillis);
+    return Math.max(SCRUB_STEP_MILLIS, SCRUB_REST_MILLIS - passMillis);
   }
 }
 

@@ -274,6 +274,17 @@ describe('the scrub', () => {
     expect(steps).toBeGreaterThan(3);
   });
 
+  it('begins the next pass of a large file without a rest', async () => {
+    const { step, passes } = await scrubbed();
+    const stepsOfPass = async () => {
+      let steps = 0;
+      for (const before = passes(); passes() === before; steps++) await step();
+      return steps;
+    };
+    const withRest = await stepsOfPass();
+    expect(await stepsOfPass()).toBeLessThan(withRest);
+  });
+
   it('finds damage that nobody reads', async () => {
     const { step, passes, failures, change } = await scrubbed();
     change('value-3999-', flip);
