@@ -1,39 +1,42 @@
-import { setFlagsFromString } from 'node:v8';
 import type { Clock } from '../time/clock.js';
+import { setNode20Flags } from './v8-flags.js';
 
-/** A load is steady if it makes this many short log writes within {@link BEGIN_MILLIS}. */
-export const STEADY_WRITES = 100;
-export const BEGIN_MILLIS = 400;
-/** It has ended if they take longer than this. */
-export const END_MILLIS = 1000;
+/** A load is steady if it makes at least this many short log writes a second. */
+export const STEADY_RATE = 100;
+/** It must first get ahead of that rate by this many writes, so that a burst does not count. */
+export const BEGIN_WRITES = 200;
 
-/** Settings of V8 11.3 (Node.js 20). Later versions have other flags, and a compiler in between. */
+/**
+ * V8 counts a tick whenever a function has run its budget of bytecode, and optimizes the function
+ * after some ticks. A new budget would take effect only at the next tick, so the budget is always an
+ * eighth of V8's, and the usual settings make up for that with eight times the ticks.
+ */
+const COMMON = '--interrupt-budget=8448 --max-bytecode-size-for-early-opt=0';
 const SETTINGS = [
-  { flag: 'interrupt-budget', eager: 8000, usual: 67_584 },
-  { flag: 'bytecode-size-allowance-per-tick', eager: 1100, usual: 150 },
-  // These leave the compiler less to do: small functions are inlined anyway.
-  { flag: 'max-bytecode-size-for-early-opt', eager: 0, usual: 81 },
+  { flag: 'ticks-before-optimization', eager: 3, usual: 24 },
+  { flag: 'bytecode-size-allowance-per-tick', eager: 1100, usual: 19 },
+  // This leaves the compiler less to do: small functions are inlined anyway.
   { flag: 'max-inlined-bytecode-size-cumulative', eager: 400, usual: 920 },
 ] as const;
 
 function setEager(isEager: boolean): void {
-  if (!process.versions.v8.startsWith('11.3.')) return;
   const flags = SETTINGS.map(({ flag, eager, usual }) => `--${flag}=${isEager ? eager : usual}`);
-  setFlagsFromString(`${flags.join(' ')} --${isEager ? 'no-' : ''}turbo-loop-peeling`);
+  setNode20Flags(COMMON, ...flags, `--${isEager ? 'no-' : ''}turbo-loop-peeling`);
 }
 
 /**
  * Lets V8 optimize sooner while requests arrive steadily, one or a few at a time. Each then runs
  * several hundred functions once, and V8 would wait for about 3,000 requests before it compiles any
- * of them. Other work keeps V8's settings: for a start, compiling costs more than it saves, and a
+ * of them. Other work keeps V8's thresholds: for a start, compiling costs more than it saves, and a
  * flood gets slightly faster code from them.
  */
 export class EagerOptimization {
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   readonly #set: (isEager: boolean) => void;
   #isEager = false;
+  /** The short writes that are beyond the steady rate, or those of this second while eager. */
   #writes = 0;
-  #since = 0;
+  #lastMillis = 0;
 
   constructor(
     clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>,
@@ -41,18 +44,22 @@ export class EagerOptimization {
   ) {
     this.#clock = clock;
     this.#set = set;
+    set(false);
   }
 
   noteShortWrite(): void {
-    if (this.#writes++ === 0) this.#since = this.#clock.monotonicMillis();
-    if (this.#isEager || this.#writes < STEADY_WRITES) return;
-    this.#enter(this.#clock.monotonicMillis() - this.#since <= BEGIN_MILLIS);
+    this.#writes++;
+    if (this.#isEager) return;
+    const now = this.#clock.monotonicMillis();
+    this.#writes = Math.max(0, this.#writes - (STEADY_RATE * (now - this.#lastMillis)) / 1000);
+    this.#lastMillis = now;
+    if (this.#writes >= BEGIN_WRITES) this.#enter(true);
   }
 
   #enter(isEager: boolean): void {
     if (isEager !== this.#isEager) this.#set(isEager);
     this.#isEager = isEager;
     this.#writes = 0;
-    if (isEager) this.#clock.setTimer(END_MILLIS, () => this.#enter(this.#writes >= STEADY_WRITES));
+    if (isEager) this.#clock.setTimer(1000, () => this.#enter(this.#writes >= STEADY_RATE));
   }
 }

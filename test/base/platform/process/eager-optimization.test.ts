@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
 import {
+  BEGIN_WRITES,
   EagerOptimization,
-  END_MILLIS,
-  STEADY_WRITES,
 } from '../../../../src/base/platform/process/eager-optimization.js';
 import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 
@@ -16,12 +15,15 @@ it('V8 optimizes sooner only as long as short writes are frequent', () => {
       clock.advance(pauseMillis);
     }
   };
-  write(5 * STEADY_WRITES, 20);
-  expect(changes).toEqual([]);
-  write(50 * STEADY_WRITES, 1);
-  expect(changes).toEqual([true]);
-  clock.advance(2 * END_MILLIS);
-  expect(changes).toEqual([true, false]);
-  write(STEADY_WRITES, 1);
-  expect(changes).toEqual([true, false, true]);
+  write(5 * BEGIN_WRITES, 20);
+  write(BEGIN_WRITES - 1, 0);
+  clock.advance(5000);
+  write(BEGIN_WRITES - 1, 0);
+  expect(changes).toEqual([false]);
+  write(50 * BEGIN_WRITES, 5);
+  expect(changes).toEqual([false, true]);
+  clock.advance(2000);
+  expect(changes).toEqual([false, true, false]);
+  write(2 * BEGIN_WRITES, 1);
+  expect(changes).toEqual([false, true, false, true]);
 });
