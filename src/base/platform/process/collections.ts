@@ -1,4 +1,6 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 const KINDS = {
   young: constants.NODE_PERFORMANCE_GC_MINOR,
@@ -26,6 +28,19 @@ export function onCollection(
 export type OnFullCollection = (listener: () => void) => () => void;
 
 export const onFullCollection: OnFullCollection = (listener) => onCollection('full', listener);
+
+let gc: ((options: { readonly type: 'minor' }) => void) | undefined;
+
+/** Collects the young generation now. */
+export function collectYoung(): void {
+  if (gc === undefined) {
+    // Only a context that is created under this flag gets the function.
+    setFlagsFromString('--expose-gc');
+    gc = runInNewContext('globalThis.gc');
+    setFlagsFromString('--no-expose-gc');
+  }
+  gc?.({ type: 'minor' });
+}
 
 function kindOf(entry: PerformanceEntry): number | undefined {
   return (entry as { readonly detail?: { readonly kind?: number } }).detail?.kind;

@@ -1,19 +1,27 @@
 import type { CCalls } from '../c-library.js';
-import { onCollection } from './collections.js';
+import { collectYoung, onCollection } from './collections.js';
 
 /** Time after a garbage collection in which V8 frees the dead buffers, in ms. */
 const SETTLE_MILLIS = 1000;
 /** The process is idle if its event loop was busy for less than this share of that time. */
 const IDLE_SHARE = 0.2;
+/** V8 shrinks the young generation in a collection that follows 5 s with few allocations. */
+const QUIET_MILLIS = 6000;
+/** Fewer young collections than this do not make it grow much. */
+export const BURST_COLLECTIONS = 8;
 
 /**
  * Returns the C library's free memory to the system when an idle second follows a full garbage
  * collection or a busy second. Buffers and V8's compiler use that memory, and glibc by itself keeps all of it
  * that lies below a block in use. A busy process would need the memory again at once.
+ *
+ * A quiet process may not collect for minutes, and would keep its young generation and the dead
+ * buffers in it. So a burst is followed by one more young collection.
  */
 export function trimHeapWhenIdle(
   { library }: CCalls,
   observe: typeof onCollection = onCollection,
+  collect: () => void = collectYoung,
 ): void {
   let trim: (padding: number) => number;
   try {
@@ -32,9 +40,18 @@ export function trimHeapWhenIdle(
       else if (isDue) trim(0);
     }, SETTLE_MILLIS).unref();
   };
+  let collections = 0;
+  const quiet = setTimeout(() => {
+    if (collections < BURST_COLLECTIONS) return;
+    collections = 0;
+    collect();
+    wait(true);
+  }, QUIET_MILLIS).unref();
   observe('full', () => wait(true));
   // A burst may end without a full collection.
   observe('young', () => {
+    collections++;
+    quiet.refresh();
     if (timer === undefined) wait(false);
   });
   // The start leaves free memory behind, too.

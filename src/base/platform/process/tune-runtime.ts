@@ -5,6 +5,7 @@ import { nodeClock } from '../time/node-clock.js';
 import { EagerOptimization } from './eager-optimization.js';
 import { sizeHeapByLoad } from './heap-sizing.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
+import { setNode20Flags } from './v8-flags.js';
 
 /**
  * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
@@ -29,6 +30,8 @@ export function tuneRuntime(): void {
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
+  // An idle process would collect two or three times in a row; the first frees nearly everything.
+  setNode20Flags('--memory-reducer-single-gc');
   sizeHeapByLoad();
   const optimization = new EagerOptimization(nodeClock);
   onShortWrite(() => optimization.noteShortWrite());

@@ -1,8 +1,12 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CCalls } from '../../../../src/base/platform/c-library.js';
-import { trimHeapWhenIdle } from '../../../../src/base/platform/process/heap-trimmer.js';
+import { collectYoung, onCollection } from '../../../../src/base/platform/process/collections.js';
+import {
+  BURST_COLLECTIONS,
+  trimHeapWhenIdle,
+} from '../../../../src/base/platform/process/heap-trimmer.js';
 
-it('trims after the start, a full collection or a burst, once the process is idle', () => {
+function trimmer() {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const use = vi.spyOn(performance, 'eventLoopUtilization');
   onTestFinished(() => {
@@ -17,10 +21,20 @@ it('trims after the start, a full collection or a burst, once the process is idl
     return trim.mock.calls.length;
   };
   const collect = { young: () => {}, full: () => {} };
-  trimHeapWhenIdle({ library: { func: () => trim } } as unknown as CCalls, (kind, listener) => {
-    collect[kind] = () => listener(0);
-    return () => {};
-  });
+  const collectNow = vi.fn(() => collect.young());
+  trimHeapWhenIdle(
+    { library: { func: () => trim } } as unknown as CCalls,
+    (kind, listener) => {
+      collect[kind] = () => listener(0);
+      return () => {};
+    },
+    collectNow,
+  );
+  return { second, collect, collectNow };
+}
+
+it('trims after the start, a full collection or a burst, once the process is idle', () => {
+  const { second, collect } = trimmer();
   expect([second(0), second(0)]).toEqual([1, 1]);
   collect.young();
   expect(second(0)).toBe(1);
@@ -28,4 +42,23 @@ it('trims after the start, a full collection or a burst, once the process is idl
   expect([second(0.9), second(0.9), second(0), second(0)]).toEqual([1, 1, 2, 2]);
   collect.full();
   expect(second(0)).toBe(3);
+});
+
+it('collects and trims once more when a burst is over', () => {
+  const { second, collect, collectNow } = trimmer();
+  for (let at = 0; at < 2 * BURST_COLLECTIONS; at++) {
+    collect.young();
+    second(0.1);
+  }
+  expect(collectNow).not.toHaveBeenCalled();
+  const trims = Array.from({ length: 60 }, () => second(0));
+  expect([trims[0], trims.at(-1)]).toEqual([1, 2]);
+  expect(collectNow).toHaveBeenCalledOnce();
+});
+
+it('V8 collects the young generation when asked to', async () => {
+  const times: number[] = [];
+  onTestFinished(onCollection('young', (atMillis) => times.push(atMillis)));
+  for (let at = 0; at < 20; at++) collectYoung();
+  await expect.poll(() => times.length).toBeGreaterThanOrEqual(20);
 });
