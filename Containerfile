@@ -19,8 +19,9 @@ COPY --from=build /image/usr/local/ /usr/local/
 COPY --from=build --chown=65532:0 /image/state/ /var/
 COPY --from=build --chown=65532:0 /image/state/ /var/lib/
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-# Shows that the program runs on this base, and fills its compile cache.
+# Shows that the program runs on this base, and fills its compile caches.
 RUN ["/usr/local/bin/etcdkit", "exec", "--", "etcdctl", "get", "key"]
+RUN ["/usr/local/bin/etcd", "--version"]
 WORKDIR /var/lib/etcd
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]

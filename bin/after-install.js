@@ -6,7 +6,7 @@
  *
  * The first command that runs saves its compiled code beside the program, so that later commands
  * start faster. Users of a global installation usually can't write to that directory. This script
- * therefore runs one command now, against a temporary server.
+ * therefore runs one command now, against a temporary server, and loads the server's program.
  */
 const { spawnSync } = require('node:child_process');
 const { existsSync } = require('node:fs');
@@ -25,7 +25,9 @@ if (existsSync(join(__dirname, '../dist/cli/drop-in-names.js'))) {
   if (isGlobal) {
     const first = [process.execPath, join(__dirname, 'etcdctl.js'), 'get', 'key'];
     const argv = [join(__dirname, 'etcdkit.js'), 'exec', '--', ...first];
-    // If this fails, commands only start slower.
-    spawnSync(process.execPath, argv, { stdio: 'ignore', timeout: 10_000 });
+    for (const each of [argv, [join(__dirname, 'etcd.js'), '--version']]) {
+      // If this fails, commands only start slower.
+      spawnSync(process.execPath, each, { stdio: 'ignore', timeout: 10_000 });
+    }
   }
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { restoreArguments } from '../../base/argument-bytes.js';
 import { CodeLoader, type Require } from '../../base/platform/process/code-loader.js';
@@ -69,7 +70,10 @@ export async function start(program: ProgramName): Promise<void> {
 export function loadServer(): typeof serverProgram {
   const entry = join(__dirname, 'server.cjs');
   if (process.sourceMapsEnabled) return require(entry);
-  const loader = new CodeLoader(entry, dirname(__dirname));
+  // Damaged code would keep a member from starting, or make it store wrong data.
+  const { createHash }: typeof import('node:crypto') = createRequire(entry)('node:crypto');
+  const checksum = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest();
+  const loader = new CodeLoader(entry, dirname(__dirname), [], [], checksum);
   const loaded = loader.load() as typeof serverProgram;
   // A running server changes V8's flags, so the next start could not use code that is saved later.
   loader.keepCompiled('load');

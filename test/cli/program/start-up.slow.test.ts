@@ -1,4 +1,12 @@
-import { chmodSync, readdirSync, rmSync, statSync } from 'node:fs';
+import {
+  chmodSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readManifest } from '../../../src/cli/catalog/manifest.js';
@@ -77,17 +85,26 @@ describe('the shortcut', () => {
   });
 });
 
-it('the server saves its compiled code once', async () => {
+it('the server saves its compiled code once, and again if the disk has damaged it', async () => {
   const directory = join(installed.modules, 'etcdkit/dist/cli');
   const cachesAfterRun = async () => {
     expect((await installed.run(['serve', '--version'])).stdout).toContain('etcd Version');
     return readdirSync(directory)
       .filter((name) => /^server\.cjs\..*\.cache$/.test(name))
-      .map((name) => statSync(join(directory, name)).ino);
+      .map((name) => join(directory, name))
+      .map((path) => ({ path, inode: statSync(path).ino }));
   };
   const first = await cachesAfterRun();
   expect(first).toHaveLength(1);
   expect(await cachesAfterRun()).toEqual(first);
+  const [{ path }] = first;
+  for (const share of [0, 0.3, 0.9]) {
+    const { size, mtime, ino } = statSync(path);
+    const at = Math.floor(share * size);
+    writeFileSync(path, readFileSync(path).fill(0, at, at + 4096));
+    utimesSync(path, mtime, mtime);
+    expect((await cachesAfterRun())[0].inode).not.toBe(ino);
+  }
 });
 
 it('a stack trace under --debug names source files', async () => {

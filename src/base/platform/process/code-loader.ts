@@ -33,7 +33,10 @@ interface CachedFile {
   readonly code?: readonly [number, number];
 }
 
-/** A cache file contains the length of this index, the index as JSON, and the compiled code. */
+/**
+ * A cache file contains the length of this index, the index as JSON, the compiled code and, if the
+ * loader has a {@link Checksum}, that of all these.
+ */
 interface CacheIndex {
   /** The installation that wrote the cache. A copy of it must not load the original's files. */
   readonly entry: string;
@@ -41,6 +44,9 @@ interface CacheIndex {
   readonly runs: string[];
   readonly files: Record<string, CachedFile>;
 }
+
+/** Returns a checksum of a fixed length. */
+export type Checksum = (bytes: Buffer) => Buffer;
 
 interface LoadedFile {
   readonly module: { exports: unknown; filename: string };
@@ -56,7 +62,7 @@ const WRITABLE_BY_OTHERS = 0o022;
 /**
  * The modification time given to cache files, in seconds (the year 2000). A file with any other
  * time has been modified and is not used, because V8 crashes on damaged code. Checking the content
- * instead would take too long.
+ * instead would take too long for a short command.
  */
 const UNCHANGED = 946_684_800;
 
@@ -72,6 +78,7 @@ export class CodeLoader {
   readonly #root: string;
   readonly #packages: readonly string[];
   readonly #onDemand: readonly string[];
+  readonly #checksum: Checksum | undefined;
   readonly #cachePath: string;
   /** Stays open, because files are loaded on demand and another process may replace the cache. */
   readonly #cache: number | 'missing' | 'unusable';
@@ -87,20 +94,23 @@ export class CodeLoader {
    * @param root the directory with the program's own files
    * @param packages the packages to cache, with their dependencies. Node.js loads other packages
    * @param onDemand modules that export an object, and are loaded when it is first used
+   * @param checksum with it, the loader verifies the whole cache and replaces a damaged one
    */
   constructor(
     entry: string,
     root: string,
     packages: readonly string[] = [],
     onDemand: readonly string[] = [],
+    checksum?: Checksum,
   ) {
     this.#entry = entry;
     this.#root = `${root}${sep}`;
     this.#packages = packages;
     this.#onDemand = onDemand;
+    this.#checksum = checksum;
     this.#nodeRequire = createRequire(entry);
     this.#cachePath = `${entry}.${process.version}-${process.arch}${this.#flags()}.cache`;
-    this.#cache = openTrusted(this.#cachePath, entry);
+    this.#cache = openTrusted(this.#cachePath, entry, checksum);
     this.#index = { entry, runs: [], files: {} };
     if (typeof this.#cache === 'number') {
       const length = this.#read(0, LENGTH_BYTES).readUInt32LE();
@@ -145,7 +155,8 @@ export class CodeLoader {
       );
       const length = Buffer.alloc(LENGTH_BYTES);
       length.writeUInt32LE(index.length);
-      return Buffer.concat([length, index, ...parts]);
+      const content = Buffer.concat([length, index, ...parts]);
+      return this.#checksum ? Buffer.concat([content, this.#checksum(content)]) : content;
     });
   }
 
@@ -267,7 +278,11 @@ function isPath(name: string): boolean {
  * must therefore belong to the current user, to the owner of the source file or to root, and only
  * its owner may have write access.
  */
-function openTrusted(path: string, code: string): number | 'missing' | 'unusable' {
+function openTrusted(
+  path: string,
+  code: string,
+  checksum?: Checksum,
+): number | 'missing' | 'unusable' {
   // On Windows the owner and the permissions of a file are not known.
   const user = process.getuid?.();
   if (user === undefined) return 'unusable';
@@ -280,9 +295,22 @@ function openTrusted(path: string, code: string): number | 'missing' | 'unusable
   const { uid, mode, mtimeMs } = fstatSync(file);
   const isOwn = uid === 0 || uid === user || uid === statSync(code).uid;
   const isTrusted = isOwn && (mode & WRITABLE_BY_OTHERS) === 0;
-  if (isTrusted && mtimeMs === UNCHANGED * 1000) return file;
+  if (isTrusted && mtimeMs === UNCHANGED * 1000 && (!checksum || isSound(file, checksum)))
+    return file;
   closeSync(file);
   return isTrusted ? 'missing' : 'unusable';
+}
+
+function isSound(file: number, checksum: Checksum): boolean {
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file);
+  } catch {
+    // A block that cannot be read is damage, too.
+    return false;
+  }
+  const { length } = checksum(Buffer.alloc(0));
+  return checksum(bytes.subarray(0, -length)).equals(bytes.subarray(-length));
 }
 
 /**
