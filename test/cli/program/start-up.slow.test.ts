@@ -97,13 +97,13 @@ it('the server saves its compiled code once, and again if the disk has damaged i
   const first = await cachesAfterRun();
   expect(first).toHaveLength(1);
   expect(await cachesAfterRun()).toEqual(first);
-  const [{ path }] = first;
+  const path = first[0]?.path ?? '';
   for (const share of [0, 0.3, 0.9]) {
     const { size, mtime, ino } = statSync(path);
     const at = Math.floor(share * size);
     writeFileSync(path, readFileSync(path).fill(0, at, at + 4096));
     utimesSync(path, mtime, mtime);
-    expect((await cachesAfterRun())[0].inode).not.toBe(ino);
+    expect((await cachesAfterRun()).map(({ inode }) => inode === ino)).toEqual([false]);
   }
 });
 
