@@ -33,6 +33,9 @@ interface Shortcut {
   run(program: ProgramName, ids: readonly string[], argv: readonly string[]): Promise<boolean>;
 }
 
+/** A server changes V8's flags, so no other process could use code that is saved after its start. */
+let isServer = false;
+
 /**
  * Runs the program under one of its names, then ends the process. DESIGN.md explains the three
  * ways of loading it.
@@ -56,7 +59,9 @@ export async function start(program: ProgramName): Promise<void> {
   let loader: CodeLoader;
   const loaderOf = (name: string): CodeLoader =>
     new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core'], SELDOM_USED);
-  process.once('exit', (code) => loader?.keepCompiled(code === 0 ? id : `${id} failed`));
+  process.once('exit', (code) => {
+    if (!isServer) loader?.keepCompiled(code === 0 ? id : `${id} failed`);
+  });
   if (SHORTCUT_IDS.includes(id)) {
     loader = loaderOf('shortcut.cjs');
     if (await (loader.load() as Shortcut).run(program, ids, argv)) return;
@@ -68,6 +73,7 @@ export async function start(program: ProgramName): Promise<void> {
 
 /** Loads the server, with the compiled code of an earlier start. */
 export function loadServer(): typeof serverProgram {
+  isServer = true;
   const entry = join(__dirname, 'server.cjs');
   if (process.sourceMapsEnabled) return require(entry);
   // Damaged code would keep a member from starting, or make it store wrong data.
@@ -75,7 +81,6 @@ export function loadServer(): typeof serverProgram {
   const checksum = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest();
   const loader = new CodeLoader(entry, dirname(__dirname), [], [], checksum);
   const loaded = loader.load() as typeof serverProgram;
-  // A running server changes V8's flags, so the next start could not use code that is saved later.
   loader.keepCompiled('load');
   return loaded;
 }

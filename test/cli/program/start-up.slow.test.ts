@@ -107,6 +107,17 @@ it('the server saves its compiled code once, and again if the disk has damaged i
   }
 });
 
+it('a server leaves the compiled code of the commands usable', async () => {
+  const name = `oclif-program.cjs.${process.version}-${process.arch}.cache`;
+  const path = join(installed.modules, 'etcdkit/dist/cli', name);
+  rmSync(path, { force: true });
+  await installed.run(['version']);
+  await installed.run(['serve', '--version']);
+  const { ino } = statSync(path);
+  await installed.run(['version']);
+  expect(statSync(path).ino).toBe(ino);
+});
+
 it('a stack trace under --debug names source files', async () => {
   const { stderr } = await installed.run(['wal', 'verify', 'missing.etcd', '--debug']);
   expect(stderr).toMatch(/src.commands.wal.verify\.ts:\d+/);

@@ -2,7 +2,7 @@ import type { Clock } from '../time/clock.js';
 import { setNode20Flags } from './v8-flags.js';
 
 /** A load is steady if it makes at least this many short log writes a second. */
-export const STEADY_RATE = 100;
+const STEADY_RATE = 100;
 /** It must first get ahead of that rate by this many writes, so that a burst does not count. */
 export const BEGIN_WRITES = 200;
 

@@ -30,7 +30,7 @@ export function tuneRuntime(): void {
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // An idle process would collect two or three times in a row; the first frees nearly everything.
+  // An idle process would otherwise run two or three full collections in a row.
   setNode20Flags('--memory-reducer-single-gc');
   sizeHeapByLoad();
   const optimization = new EagerOptimization(nodeClock);
