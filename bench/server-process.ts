@@ -133,7 +133,8 @@ export class ServerProcess {
         `--initial-advertise-peer-urls=${this.peerUrl}`,
         `--initial-cluster=${this.#initialCluster}`,
       ],
-      { stdio: ['ignore', log, log] },
+      // With this variable, every start of Node.js would load all certificates of the machine.
+      { stdio: ['ignore', log, log], env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined } },
     );
     closeSync(log);
     this.#child = child;
