@@ -1,5 +1,7 @@
 import { join } from 'node:path';
+import { errorMessage } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { loadCLibrary } from '../base/platform/c-library.js';
 import type { Fs } from '../base/platform/files/fs.js';
 import { MemoryFs } from '../base/platform/files/memory-fs.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
@@ -14,6 +16,7 @@ import { type OnFullCollection, onFullCollection } from '../base/platform/proces
 import { descriptorLimit } from '../base/platform/process/descriptor-limit.js';
 import { type HeapUse, heapUse } from '../base/platform/process/heap-use.js';
 import { openMemoryLock } from '../base/platform/process/memory-lock.js';
+import { PageRelease } from '../base/platform/process/page-release.js';
 import { workerProgram } from '../base/platform/process/worker-program.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
 import type { Random } from '../base/platform/random/random.js';
@@ -95,6 +98,17 @@ function checkProgress({ directory, logger }: BackendRequest) {
   };
 }
 
+async function openPageRelease({
+  logger,
+}: BackendRequest): Promise<((path: string) => void) | undefined> {
+  const calls = await loadCLibrary();
+  if (calls === undefined) return undefined;
+  const release = new PageRelease(calls, (error) =>
+    logger.warn('failed to release mapped pages of the database', { error: errorMessage(error) }),
+  );
+  return (path) => release.step(path);
+}
+
 /** The real clock, disk and other resources of this machine. */
 export const nodePlatform: ServerPlatform = {
   fs: nodeFs,
@@ -112,6 +126,7 @@ export const nodePlatform: ServerPlatform = {
     return LmdbBackend.open({
       ...request,
       onMapped,
+      releasePages: request.locksMemory ? undefined : await openPageRelease(request),
       // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
       visitsAllRows: true,

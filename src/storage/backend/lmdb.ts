@@ -280,12 +280,13 @@ export class LmdbBackend implements Backend {
   }
 
   #startScrub(): void {
-    const { clock, metrics } = this.#options;
+    const { clock, metrics, directory, releasePages } = this.#options;
     const scrub = new Scrub(() => metrics?.lastScrubSeconds?.set(clock.wallMillis() / 1000));
     const step = async (): Promise<void> => {
       try {
         await this.#queue.pause();
         wait(this.#environment.hasChecksums ? scrub.step(this.#environment) : SCRUB_REST_MILLIS);
+        releasePages?.(join(directory, LMDB_FILE_NAME));
       } catch (error) {
         this.#queue.fail(error as Error);
       }

@@ -1,6 +1,6 @@
-import { readFileSync, realpathSync } from 'node:fs';
 import { getSystemErrorName } from 'node:util';
 import { loadCLibrary } from '../c-library.js';
+import { mappingsOf } from './file-mappings.js';
 
 /** Locks pages when they are first read instead of reading all of them at once; see mlock2(2). */
 const MLOCK_ONFAULT = 1;
@@ -20,7 +20,7 @@ export async function openMemoryLock(): Promise<LockMappedFile> {
   }
   const lock = calls.library.func('int mlock2(uint64_t address, size_t length, uint32_t flags)');
   return (path) => {
-    for (const { start, length } of mappingsOf(realpathSync(path))) {
+    for (const { start, length } of mappingsOf(path)) {
       if (lock(start, length, MLOCK_ONFAULT) === 0) continue;
       const reason = getSystemErrorName(-calls.errno());
       throw new Error(
@@ -28,21 +28,4 @@ export async function openMemoryLock(): Promise<LockMappedFile> {
       );
     }
   };
-}
-
-interface Mapping {
-  readonly start: bigint;
-  readonly length: bigint;
-}
-
-/** Reads /proc/self/maps, whose lines are `start-end permissions offset device inode path`. */
-function mappingsOf(path: string): Mapping[] {
-  return readFileSync('/proc/self/maps', 'utf8')
-    .split('\n')
-    .filter((line) => line.endsWith(` ${path}`))
-    .map((line) => {
-      const [start, end] = (line.split(' ')[0] ?? '').split('-').map((hex) => BigInt(`0x${hex}`));
-      if (start === undefined || end === undefined) throw new Error(`unexpected mapping: ${line}`);
-      return { start, length: end - start };
-    });
 }
