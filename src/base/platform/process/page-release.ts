@@ -39,11 +39,10 @@ export class PageRelease {
       const pages = mappedPages();
       this.#newPages += Math.max(0, pages - this.#lastPages);
       this.#lastPages = pages;
-      if (this.#offset === 0) {
-        if (this.#newPages < PASS_FROM_PAGES) return;
-        this.#newPages = 0;
-      }
+      const isFirst = this.#offset === 0;
+      if (isFirst && this.#newPages < PASS_FROM_PAGES) return;
       this.#release(path);
+      if (isFirst) this.#newPages = 0;
       this.#lastPages = mappedPages();
     } catch (error) {
       if (!this.#hasFailed) this.#onFailure(error);

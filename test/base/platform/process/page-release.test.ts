@@ -86,6 +86,15 @@ describe.runIf(process.platform === 'linux')('the release of mapped pages', () =
     expect(mappingsOf(process.execPath)).toEqual([]);
   });
 
+  it('tries again after a failure', async () => {
+    const { release, path, failures, readAll, residentMib } = await filled(16, await tempDir());
+    readAll();
+    release.step(`${path}.moved`);
+    expect(String(failures)).toMatch(/ENOENT/);
+    release.step(path);
+    expect(residentMib()).toBe(0);
+  });
+
   it('reports a refusal once', async () => {
     const { path, readAll } = await filled(16, await tempDir());
     const failures: unknown[] = [];
