@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { keyText } from '../../src/base/bytes.js';
 import { crc32c, useNativeCrc32c } from '../../src/base/crc32c.js';
 import { loadNativeCrc32c } from '../../src/base/platform/process/native-crc32c.js';
@@ -44,8 +45,12 @@ const OTHER_LEADER = Buffer.of(0x20, 1);
 const ID_AND_TTL = Buffer.of(0x10, 1, 0x18, 100);
 const HASHED_BLOCK_BYTES = 256 * 1024;
 
-const flag = (name: string): string =>
-  process.argv.find((argument) => argument.startsWith(`--${name}=`))?.slice(name.length + 3) ?? '';
+/** The value of `--name=value` or `--name value`, or '' without the flag. */
+function flag(name: string): string {
+  const { values } = parseArgs({ options: { [name]: { type: 'string' } }, strict: false });
+  return String(values[name] ?? '');
+}
+
 const portOf = (url: string): number => Number(url.split(':').at(-1));
 const [firstPeer, ...otherPeers] = flag('initial-cluster').split(',').map(portOf);
 const ownPeer = portOf(flag('listen-peer-urls'));
@@ -182,8 +187,10 @@ const port = portOf(flag('listen-client-urls'));
 if (flag('cert-file') === '') {
   createServer({ noDelay: true }, serve).listen(port, '127.0.0.1');
 } else {
-  const [cert, key] = ['cert-file', 'key-file'].map((name) => readFileSync(flag(name)));
-  const options = { cert, key, ca: cert, requestCert: true, ALPNProtocols: ['h2'], noDelay: true };
+  const [cert, key, ca] = ['cert', 'key', 'trusted-ca'].map((name) =>
+    readFileSync(flag(`${name}-file`)),
+  );
+  const options = { cert, key, ca, requestCert: true, ALPNProtocols: ['h2'], noDelay: true };
   (await import('node:tls')).createServer(options, serve).listen(port, '127.0.0.1');
 }
 process.once('SIGTERM', () => store.save().then(() => process.exit()));
