@@ -15,6 +15,8 @@ const FULL_RATES: CollectionRates = { high: 2, low: 0.2 };
 const WINDOW_MILLIS = 200;
 /** What a small heap may grow by between frequent full collections, in bytes. */
 const HEADROOM_BYTES = 64 * 1024 * 1024;
+/** A heap of fewer bytes may always double between two full collections. */
+const DOUBLING_BYTES = 32 * 1024 * 1024;
 
 /** Tells whether garbage collections are frequent. */
 export class CollectionRate {
@@ -41,13 +43,22 @@ export class CollectionRate {
   }
 }
 
+/** Returns by how much the heap may grow until the next full collection. With 0, V8 chooses. */
+export function growingPercent(usedBytes: number, areCollectionsFrequent: boolean): number {
+  if (areCollectionsFrequent && usedBytes < HEADROOM_BYTES) {
+    return Math.round((100 * HEADROOM_BYTES) / usedBytes);
+  }
+  return usedBytes < DOUBLING_BYTES ? 100 : 0;
+}
+
 /**
- * Lets V8's heap grow only when collections are frequent. V8 sizes the heap by JavaScript objects,
+ * Sizes V8's heap by the rate of its collections. V8 sizes the heap by JavaScript objects,
  * but a server's garbage is mostly buffers, which lie outside of it.
  *
  * - Under any lasting load V8 would grow the young generation to 32 MB. Dead buffers then pile up
  *   between its rare collections, until they cause a full collection about every second.
- * - A small heap gets only 8 MB between two full collections, which is a few large values.
+ * - A small heap gets only 8 MB between two full collections, and young buffers count towards
+ *   them. A few hundred writes a second would cause a full collection every second.
  */
 export function sizeHeapByLoad(): void {
   const young = new CollectionRate(YOUNG_RATES);
@@ -58,11 +69,13 @@ export function sizeHeapByLoad(): void {
     if (young.note(atMillis)) sizeYoung();
   });
   const full = new CollectionRate(FULL_RATES);
-  onCollection('full', (atMillis) => {
-    if (!full.note(atMillis) && !full.isHigh) return;
-    const share = HEADROOM_BYTES / getHeapStatistics().used_heap_size;
-    // With 0, V8 chooses.
-    const percent = full.isHigh && share > 1 ? Math.round(100 * share) : 0;
+  const sizeOld = (): void => {
+    const percent = growingPercent(getHeapStatistics().used_heap_size, full.isHigh);
     setFlagsFromString(`--heap-growing-percent=${percent}`);
+  };
+  sizeOld();
+  onCollection('full', (atMillis) => {
+    full.note(atMillis);
+    sizeOld();
   });
 }

@@ -196,7 +196,7 @@ export class HeaderDecoder {
   }
 
   #integer(prefixBits: number): number {
-    const limit = 2 ** prefixBits - 1;
+    const limit = (1 << prefixBits) - 1;
     let value = this.#octet() & limit;
     if (value < limit) return value;
     for (let octets = 0, factor = 1; octets < MAX_INTEGER_OCTETS; octets++, factor *= 128) {

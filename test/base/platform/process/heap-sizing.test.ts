@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { CollectionRate } from '../../../../src/base/platform/process/heap-sizing.js';
+import {
+  CollectionRate,
+  growingPercent,
+} from '../../../../src/base/platform/process/heap-sizing.js';
 
 it('takes collections for frequent from the high rate on, until they fall below the low one', () => {
   const rate = new CollectionRate({ high: 25, low: 4 });
@@ -14,3 +17,16 @@ it('takes collections for frequent from the high rate on, until they fall below 
   };
   expect([100, 10, 100, 1000].map(changesWith)).toEqual([[], [true], [], [false]]);
 });
+
+it.each([
+  [16, false, 100],
+  [16, true, 400],
+  [40, false, 0],
+  [40, true, 160],
+  [500, true, 0],
+])(
+  'lets a heap of %i MiB (frequent collections: %s) grow by %i percent',
+  (size, isFrequent, percent) => {
+    expect(growingPercent(size * 2 ** 20, isFrequent)).toBe(percent);
+  },
+);
