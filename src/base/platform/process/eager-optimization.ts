@@ -15,8 +15,9 @@ const COMMON = '--interrupt-budget=8448 --max-bytecode-size-for-early-opt=0';
 const SETTINGS = [
   { flag: 'ticks-before-optimization', eager: 3, usual: 24 },
   { flag: 'bytecode-size-allowance-per-tick', eager: 1100, usual: 19 },
-  // This leaves the compiler less to do: small functions are inlined anyway.
-  { flag: 'max-inlined-bytecode-size-cumulative', eager: 400, usual: 920 },
+  // The small budget leaves the compiler less to do: small functions are inlined anyway. With the
+  // large one, floods are about 6 % faster than with V8's 920.
+  { flag: 'max-inlined-bytecode-size-cumulative', eager: 400, usual: 2000 },
 ] as const;
 
 function setEager(isEager: boolean): void {
