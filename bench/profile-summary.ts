@@ -4,16 +4,16 @@ const GROUPS: readonly (readonly [group: string, pattern: RegExp])[] = [
   ['idle', /^\(idle\)/],
   ['garbage collection', /^\(garbage collector\)/],
   ['native and run time', /^\((program|root)\)/],
-  ['transport', /@grpc\/grpc-js|src\/(grpc|net|tls|server\/http)\//],
+  ['transport', /@grpc\/grpc-js|src\/(protocol\/(grpc|net|tls)|server\/http)\//],
   ['Node http2', /node:internal\/http2/],
   ['Node streams and net', /node:(internal\/(streams|stream_base|event|timers)|net|stream|events)/],
   ['Node, other', /node:/],
-  ['codecs', /src\/proto\//],
+  ['codecs', /src\/protocol\/proto\//],
   ['raft', /src\/(raft|member\/raft-loop)\//],
   ['wal', /src\/storage\/(wal|snap)\//],
   ['backend', /src\/storage\/backend\/|node_modules\/(lmdb|ordered-binary|msgpackr|weak-lru)/],
   ['mvcc', /src\/storage\/mvcc\//],
-  ['apply', /src\/member\/(apply|pending|proposals)/],
+  ['apply', /src\/member\/(apply|proposals)/],
   ['watch', /src\/member\/watch\//],
   ['rest of the server', /src\//],
 ];
@@ -59,7 +59,7 @@ export function summarizeProfile(file: string, lastSeconds: number, functions = 
   }
   return [
     `self time, ${Math.round(total / MICROS_PER_MILLI)} ms in all`,
-    ...table(byGroup, total, GROUPS.length),
+    ...table(byGroup, total, byGroup.size),
     '',
     ...table(micros, total, functions),
   ].join('\n');
@@ -76,6 +76,8 @@ function groupOf(name: string): string {
   return GROUPS.find(([, pattern]) => pattern.test(name))?.[0] ?? 'other';
 }
 
+/** The profiled server, and the chunks that it shares with other programs of the bench. */
+const BUNDLE = /\/etcdkit-bench\/[^/]+\.mjs$/;
 const bundles = new Map<string, readonly string[]>();
 
 /**
@@ -85,8 +87,7 @@ const bundles = new Map<string, readonly string[]>();
 function frameName(frame: CpuProfile['nodes'][number]['callFrame']): string {
   const { functionName, url, lineNumber } = frame;
   const name = functionName === '' ? `(anonymous:${lineNumber + 1})` : functionName;
-  if (!url.endsWith('/server.mjs'))
-    return `${name} ${url.replace(/^.*node_modules/, 'node_modules')}`;
+  if (!BUNDLE.test(url)) return `${name} ${url.replace(/^.*node_modules/, 'node_modules')}`;
   let lines = bundles.get(url);
   if (lines === undefined) {
     lines = readFileSync(new URL(url), 'utf8').split('\n');
