@@ -1,42 +1,35 @@
 /**
- * A disk counts as fast if a write usually takes less than this many milliseconds. Passing the
- * write to another thread would take just as long.
+ * A write is fast if it takes at most this many milliseconds. Passing it to another thread would
+ * take just as long.
  */
 const FAST_MILLIS = 1;
-/**
- * After a write that took more than this many milliseconds, the disk counts as slow until several
- * fast writes follow.
- */
+/** The disk counts as slow after one write of more than this many milliseconds. */
 const STALL_MILLIS = 10;
-/** Factor by which one write changes the estimate. */
-const STEP = 1.25;
-/**
- * Bounds of the estimate. Starting from the lower bound, seven slow writes in a row make the disk
- * count as slow. Starting from the upper bound, ten fast writes in a row make it count as fast.
- */
-const LEAST_MILLIS = FAST_MILLIS / 4;
-const MOST_MILLIS = FAST_MILLIS * 8;
+/** It also counts as slow after this many slow writes in a row. */
+const SLOW_WRITES = 16;
+/** A disk that is new or slow counts as fast after this many fast writes. */
+const FAST_WRITES = 10;
 
 /**
- * Estimates how long writes to a file usually take. The estimate follows the median, because a few
- * writes that wait for a busy processor say nothing about the disk. At first, and after a write of
- * more than `STALL_MILLIS`, the disk counts as slow until it has completed enough fast writes.
+ * Tells whether the disk of a file is fast. A fast write proves that, while a slow one may only have
+ * waited for a processor. On a busy machine that happens to most writes in the thread pool, so by
+ * their median a disk that once counted as slow would stay so.
  */
 export class WritePace {
-  #estimateMillis = MOST_MILLIS;
+  #missingFastWrites = FAST_WRITES;
+  #slowWritesInRow = 0;
 
   get isFast(): boolean {
-    return this.#estimateMillis <= FAST_MILLIS;
+    return this.#missingFastWrites === 0;
   }
 
   /** Records the duration of a write. */
   note(millis: number): void {
-    if (millis > STALL_MILLIS) {
-      this.#estimateMillis = MOST_MILLIS;
-      return;
+    if (millis <= FAST_MILLIS) {
+      this.#slowWritesInRow = 0;
+      if (this.#missingFastWrites > 0) this.#missingFastWrites--;
+    } else if (++this.#slowWritesInRow >= SLOW_WRITES || millis > STALL_MILLIS) {
+      this.#missingFastWrites = FAST_WRITES;
     }
-    const moved =
-      millis > this.#estimateMillis ? this.#estimateMillis * STEP : this.#estimateMillis / STEP;
-    this.#estimateMillis = Math.min(MOST_MILLIS, Math.max(LEAST_MILLIS, moved));
   }
 }

@@ -27,9 +27,17 @@ describe('WritePace', () => {
     }
   });
 
-  it('considers a disk slow after a few slow writes', () => {
-    expect(paceAfter(...times(1000, 0.1), ...times(6, 3)).isFast).toBe(true);
-    expect(paceAfter(...times(1000, 0.1), ...times(7, 3)).isFast).toBe(false);
+  it('recognizes a fast disk although most writes wait for a busy processor', () => {
+    expect(paceAfter(...times(10, 0).flatMap(() => [2, 4, 0.6])).isFast).toBe(true);
+  });
+
+  it('never considers a disk fast for an occasional fast write', () => {
+    expect(paceAfter(...times(100, 0).flatMap(() => [...times(16, 3), 0.1])).isFast).toBe(false);
+  });
+
+  it('considers a disk slow after 16 slow writes in a row', () => {
+    expect(paceAfter(...times(1000, 0.1), ...times(15, 3)).isFast).toBe(true);
+    expect(paceAfter(...times(1000, 0.1), ...times(16, 3)).isFast).toBe(false);
   });
 
   it('considers a disk slow at once after a very slow write, and fast again later', () => {
