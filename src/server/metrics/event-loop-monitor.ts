@@ -2,7 +2,7 @@ import type { MetricRegistry } from '../../base/metrics/registry.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
 
-/** Interval between measurements while the event loop is mostly idle, ms. */
+/** Interval between measurements while the event loop has pauses, ms. */
 const IDLE_LOOK_MILLIS = 20;
 
 /**
@@ -10,6 +10,9 @@ const IDLE_LOOK_MILLIS = 20;
  * because the loop runs anyway.
  */
 const BUSY_LOOK_MILLIS = 2;
+
+/** The loop counts as busy if it has worked for this share of the last interval. */
+const BUSY_SHARE = 0.95;
 
 /** The loop is quiet if it is busy for less than this share of a window. */
 const QUIET_SHARE = 0.05;
@@ -50,8 +53,8 @@ export interface EventLoopMonitorOptions {
 /**
  * Measures the turns of the event loop: a timer checks how long the loop was busy since the last
  * check. A long turn always delays the timer, so no long turn is missed. A turn is overestimated by
- * at most {@link BUSY_LOOK_MILLIS} in a busy process, and by at most {@link IDLE_LOOK_MILLIS} when
- * load has just begun. A quiet process is not woken up for this; it is checked after each turn.
+ * at most {@link BUSY_LOOK_MILLIS} in a busy process, and by at most {@link IDLE_LOOK_MILLIS} in
+ * one with pauses. A quiet process is not woken up for this; it is checked after each turn.
  * Idle time is not counted. `monitorEventLoopDelay` from `node:perf_hooks` is
  * not used, because it cannot distinguish a late wake-up by the system from a long turn.
  */
@@ -99,7 +102,7 @@ export class EventLoopMonitor {
     }
     if (busy > LONG_TURN_MILLIS) metrics.longTurns.inc();
     if (this.#isQuiet(passed, busy)) this.#timer = this.#options.afterNextTurn(this.#look);
-    else this.#wait(busy > passed / 2 ? BUSY_LOOK_MILLIS : IDLE_LOOK_MILLIS);
+    else this.#wait(busy > passed * BUSY_SHARE ? BUSY_LOOK_MILLIS : IDLE_LOOK_MILLIS);
   };
 
   #isQuiet(passed: number, busy: number): boolean {

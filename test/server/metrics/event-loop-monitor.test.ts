@@ -12,6 +12,7 @@ class PretendedLoop extends ManualClock implements Clock {
   idleMillis = 0;
   /** Whether the timer would wake the process. */
   wakesUp = false;
+  timers = 0;
   #now = 0;
   #timer: { readonly due: number; readonly callback: () => void } | undefined;
 
@@ -21,6 +22,7 @@ class PretendedLoop extends ManualClock implements Clock {
 
   override setTimer(delayMillis: number, callback: () => void): Timer {
     this.wakesUp = true;
+    this.timers++;
     this.#timer = { due: this.#now + delayMillis, callback };
     return {
       cancel: () => {
@@ -119,6 +121,14 @@ describe('EventLoopMonitor', () => {
     expect(loop.wakesUp).toBe(true);
     loop.wait(300);
     expect(loop.wakesUp).toBe(false);
+  });
+
+  it('wakes a process with pauses at most every 20 ms', () => {
+    for (let turns = 0; turns < 250; turns++) {
+      loop.turn(3);
+      loop.wait(1);
+    }
+    expect(loop.timers).toBeLessThanOrEqual(51);
   });
 
   it('stops measuring', () => {
