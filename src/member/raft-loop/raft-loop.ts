@@ -131,10 +131,11 @@ export class RaftLoop {
     );
     this.#reads = new ReadRounds({
       clock: options.clock,
-      ask: (context) => {
+      ask: (context, isRetry) => {
         // A timer may call this, so errors must be caught here.
         this.#guard(() => options.node.readIndex(context));
-        this.#schedule();
+        // The first request is made during a turn, which goes on to take Raft's output.
+        if (isRetry) this.#schedule();
       },
       nextId: () => options.requests.nextId(),
       timeoutMillis: options.readTimeoutMillis,

@@ -22,7 +22,7 @@ export interface ReadMetrics {
 export interface ReadRoundsOptions {
   readonly clock: Pick<Clock, 'setTimer'>;
   /** Asks Raft for a read index with this 8-byte context. */
-  readonly ask: (context: Buffer) => void;
+  readonly ask: (context: Buffer, isRetry: boolean) => void;
   /** Returns an id that no other member uses. */
   readonly nextId: () => bigint;
   /** Timeout of a read, in ms. */
@@ -184,7 +184,7 @@ export class ReadRounds {
     round.contexts.push(id);
     const context = Buffer.allocUnsafe(8);
     context.writeBigUInt64BE(id);
-    this.#options.ask(context);
+    this.#options.ask(context, round.contexts.length > 1);
   }
 
   #fail(error: unknown): void {
