@@ -29,17 +29,18 @@ export type OnFullCollection = (listener: () => void) => () => void;
 
 export const onFullCollection: OnFullCollection = (listener) => onCollection('full', listener);
 
-let gc: ((options: { readonly type: 'minor' }) => void) | undefined;
+let gc: ((options?: { readonly type: 'minor' }) => void) | undefined;
 
-/** Collects the young generation now. */
-export function collectYoung(): void {
+/** Runs a garbage collection now. */
+export function collectNow(kind: keyof typeof KINDS): void {
   if (gc === undefined) {
     // Only a context that is created under this flag gets the function.
     setFlagsFromString('--expose-gc');
     gc = runInNewContext('globalThis.gc');
     setFlagsFromString('--no-expose-gc');
   }
-  gc?.({ type: 'minor' });
+  if (kind === 'young') gc?.({ type: 'minor' });
+  else gc?.();
 }
 
 function kindOf(entry: PerformanceEntry): number | undefined {

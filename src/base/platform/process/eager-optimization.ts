@@ -1,5 +1,5 @@
 import type { Clock } from '../time/clock.js';
-import { setNode20Flags } from './v8-flags.js';
+import { setV8Flags } from './v8-flags.js';
 
 /** A load is steady if it makes at least this many short log writes a second. */
 const STEADY_RATE = 100;
@@ -22,7 +22,7 @@ const SETTINGS = [
 
 function setEager(isEager: boolean): void {
   const flags = SETTINGS.map(({ flag, eager, usual }) => `--${flag}=${isEager ? eager : usual}`);
-  setNode20Flags(COMMON, ...flags, `--${isEager ? 'no-' : ''}turbo-loop-peeling`);
+  setV8Flags([20], COMMON, ...flags, `--${isEager ? 'no-' : ''}turbo-loop-peeling`);
 }
 
 /**

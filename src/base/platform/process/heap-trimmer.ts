@@ -1,5 +1,6 @@
+import { getHeapStatistics } from 'node:v8';
 import type { CCalls } from '../c-library.js';
-import { collectYoung, onCollection } from './collections.js';
+import { collectNow, onCollection } from './collections.js';
 
 /** Time after a garbage collection in which V8 frees the dead buffers, in ms. */
 const SETTLE_MILLIS = 1000;
@@ -9,6 +10,10 @@ const IDLE_SHARE = 0.2;
 const QUIET_MILLIS = 6000;
 /** Fewer young collections than this do not make it grow much. */
 export const BURST_COLLECTIONS = 8;
+/** If V8 runs a full collection after a burst, it does so within 16 s. */
+const OVERDUE_MILLIS = 17_000;
+/** A full collection of a smaller heap stops the process for less than about 50 ms. */
+export const SMALL_HEAP_BYTES: number = 48 * 1024 * 1024;
 
 /**
  * Returns the C library's free memory to the system when an idle second follows a full garbage
@@ -16,12 +21,14 @@ export const BURST_COLLECTIONS = 8;
  * that lies below a block in use. A busy process would need the memory again at once.
  *
  * A quiet process may not collect for minutes, and would keep its young generation and the dead
- * buffers in it. So a burst is followed by one more young collection.
+ * buffers in it. So a burst is followed by one more young collection. V8 may add a full one,
+ * but often does not for a small heap, whose dead buffers it ignores. That heap then gets one here.
  */
 export function trimHeapWhenIdle(
   { library }: CCalls,
   observe: typeof onCollection = onCollection,
-  collect: () => void = collectYoung,
+  collect: typeof collectNow = collectNow,
+  usedBytes: () => number = () => getHeapStatistics().used_heap_size,
 ): void {
   let trim: (padding: number) => number;
   try {
@@ -40,17 +47,34 @@ export function trimHeapWhenIdle(
       else if (isDue) trim(0);
     }, SETTLE_MILLIS).unref();
   };
+  // The numbers of young collections since the last burst and since the last full collection.
   let collections = 0;
+  let sinceFull = 0;
+  let overdue: NodeJS.Timeout | undefined;
   const quiet = setTimeout(() => {
     if (collections < BURST_COLLECTIONS) return;
     collections = 0;
-    collect();
+    collect('young');
     wait(true);
+    clearTimeout(overdue);
+    overdue = setTimeout(() => {
+      if (
+        collections < BURST_COLLECTIONS &&
+        sinceFull >= BURST_COLLECTIONS &&
+        usedBytes() < SMALL_HEAP_BYTES
+      ) {
+        collect('full');
+      }
+    }, OVERDUE_MILLIS - QUIET_MILLIS).unref();
   }, QUIET_MILLIS).unref();
-  observe('full', () => wait(true));
+  observe('full', () => {
+    sinceFull = 0;
+    wait(true);
+  });
   // A burst may end without a full collection.
   observe('young', () => {
     collections++;
+    sinceFull++;
     quiet.refresh();
     if (timer === undefined) wait(false);
   });

@@ -5,7 +5,7 @@ import { nodeClock } from '../time/node-clock.js';
 import { EagerOptimization } from './eager-optimization.js';
 import { sizeHeapByLoad } from './heap-sizing.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
-import { setNode20Flags } from './v8-flags.js';
+import { setV8Flags } from './v8-flags.js';
 
 /**
  * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
@@ -31,7 +31,8 @@ export function tuneRuntime(): void {
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // An idle process would otherwise run two or three full collections in a row.
-  setNode20Flags('--memory-reducer-single-gc');
+  setV8Flags([20], '--memory-reducer-single-gc');
+  setV8Flags([22, 24, 26], '--memory-reducer-gc-count=1');
   sizeHeapByLoad();
   const optimization = new EagerOptimization(nodeClock);
   onShortWrite(() => optimization.noteShortWrite());

@@ -1,12 +1,13 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CCalls } from '../../../../src/base/platform/c-library.js';
-import { collectYoung, onCollection } from '../../../../src/base/platform/process/collections.js';
+import { collectNow, onCollection } from '../../../../src/base/platform/process/collections.js';
 import {
   BURST_COLLECTIONS,
+  SMALL_HEAP_BYTES,
   trimHeapWhenIdle,
 } from '../../../../src/base/platform/process/heap-trimmer.js';
 
-function trimmer() {
+function trimmer(usedBytes = SMALL_HEAP_BYTES) {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const use = vi.spyOn(performance, 'eventLoopUtilization');
   onTestFinished(() => {
@@ -21,16 +22,17 @@ function trimmer() {
     return trim.mock.calls.length;
   };
   const collect = { young: () => {}, full: () => {} };
-  const collectNow = vi.fn(() => collect.young());
+  const asked = vi.fn((kind: 'young' | 'full') => collect[kind]());
   trimHeapWhenIdle(
     { library: { func: () => trim } } as unknown as CCalls,
     (kind, listener) => {
       collect[kind] = () => listener(0);
       return () => {};
     },
-    collectNow,
+    asked,
+    () => usedBytes,
   );
-  return { second, collect, collectNow };
+  return { second, collect, asked };
 }
 
 it('trims after the start, a full collection or a burst, once the process is idle', () => {
@@ -45,20 +47,35 @@ it('trims after the start, a full collection or a burst, once the process is idl
 });
 
 it('collects and trims once more when a burst is over', () => {
-  const { second, collect, collectNow } = trimmer();
+  const { second, collect, asked } = trimmer();
   for (let at = 0; at < 2 * BURST_COLLECTIONS; at++) {
     collect.young();
     second(0.1);
   }
-  expect(collectNow).not.toHaveBeenCalled();
+  expect(asked).not.toHaveBeenCalled();
   const trims = Array.from({ length: 60 }, () => second(0));
   expect([trims[0], trims.at(-1)]).toEqual([1, 2]);
-  expect(collectNow).toHaveBeenCalledOnce();
+  expect(asked).toHaveBeenCalledOnce();
 });
 
-it('V8 collects the young generation when asked to', async () => {
+it.each([
+  ['nothing', ['young', 'full']],
+  ['a full collection', ['young']],
+  ['new load', ['young']],
+])('with %s after a burst, a small heap gets the collections %j', (event, kinds) => {
+  const { second, collect, asked } = trimmer(SMALL_HEAP_BYTES - 1);
+  for (let at = 0; at < BURST_COLLECTIONS; at++) collect.young();
+  for (let at = 0; at < 60; at++) {
+    if (event === 'a full collection' && at === 3) collect.full();
+    if (event === 'new load' && at >= 8) collect.young();
+    second(0);
+  }
+  expect(asked.mock.calls.flat()).toEqual(kinds);
+});
+
+it.each(['young', 'full'] as const)('V8 runs a %s collection when asked to', async (kind) => {
   const times: number[] = [];
-  onTestFinished(onCollection('young', (atMillis) => times.push(atMillis)));
-  for (let at = 0; at < 20; at++) collectYoung();
-  await expect.poll(() => times.length).toBeGreaterThanOrEqual(20);
+  onTestFinished(onCollection(kind, (atMillis) => times.push(atMillis)));
+  for (let at = 0; at < 5; at++) collectNow(kind);
+  await expect.poll(() => times.length).toBeGreaterThanOrEqual(5);
 });
