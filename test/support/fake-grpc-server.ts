@@ -5,6 +5,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
+import type { Socket } from 'node:net';
 import { frameMessage } from '../../src/protocol/grpc/framing/message-prefix.js';
 import { listenOnLoopback } from './loopback.js';
 import { TEST_CERTIFICATE, TEST_KEY } from './test-certificate.js';
@@ -35,6 +36,9 @@ export async function startFakeServer(
         })
       : createServer();
   const sessions: ServerHttp2Session[] = [];
+  // A connection whose handshake is not over has no session yet.
+  const sockets: Socket[] = [];
+  server.on('connection', (socket: Socket) => sockets.push(socket));
   server.on('session', (session) => {
     sessions.push(session);
     // Ignore broken connections, which are not a failure of the test.
@@ -53,6 +57,7 @@ export async function startFakeServer(
         for (const session of sessions) {
           session.destroy();
         }
+        for (const socket of sockets) socket.destroy();
         server.close(() => closed());
       }),
   };
