@@ -10,8 +10,8 @@ const IDLE_SHARE = 0.2;
 const QUIET_MILLIS = 6000;
 /** Fewer young collections than this do not make it grow much. */
 export const BURST_COLLECTIONS = 8;
-/** If V8 runs a full collection after a burst, it does so within 16 s. */
-const OVERDUE_MILLIS = 17_000;
+/** A full collection is worth its pause only if the load stays away for this many ms. */
+const OVERDUE_MILLIS = 60_000;
 /** A full collection of a smaller heap stops the process for less than about 50 ms. */
 export const SMALL_HEAP_BYTES: number = 48 * 1024 * 1024;
 

@@ -53,7 +53,7 @@ it('collects and trims once more when a burst is over', () => {
     second(0.1);
   }
   expect(asked).not.toHaveBeenCalled();
-  const trims = Array.from({ length: 60 }, () => second(0));
+  const trims = Array.from({ length: 120 }, () => second(0));
   expect([trims[0], trims.at(-1)]).toEqual([1, 2]);
   expect(asked).toHaveBeenCalledOnce();
 });
@@ -65,7 +65,7 @@ it.each([
 ])('with %s after a burst, a small heap gets the collections %j', (event, kinds) => {
   const { second, collect, asked } = trimmer(SMALL_HEAP_BYTES - 1);
   for (let at = 0; at < BURST_COLLECTIONS; at++) collect.young();
-  for (let at = 0; at < 60; at++) {
+  for (let at = 0; at < 120; at++) {
     if (event === 'a full collection' && at === 3) collect.full();
     if (event === 'new load' && at >= 8) collect.young();
     second(0);
