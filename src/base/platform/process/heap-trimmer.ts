@@ -13,7 +13,7 @@ export const BURST_COLLECTIONS = 8;
 /** A full collection is worth its pause only if the load stays away for this many ms. */
 const OVERDUE_MILLIS = 60_000;
 /** A full collection of a smaller heap stops the process for less than about 50 ms. */
-export const SMALL_HEAP_BYTES: number = 48 * 1024 * 1024;
+export const SMALL_HEAP_BYTES: number = 32 * 1024 * 1024;
 
 /**
  * Returns the C library's free memory to the system when an idle second follows a full garbage
