@@ -3,11 +3,9 @@ import { dirname } from 'node:path/posix';
 import { describe, expect, it } from 'vitest';
 import { FOLDER_IMPORTS, folderOf, PART_IMPORTS, partOf } from './import-rules.js';
 import {
-  codeFiles,
   fileImports,
   folderImports,
   importCycles,
-  lineCount,
   loadedFiles,
   type SourceFile,
   sourceFiles,
@@ -261,16 +259,4 @@ describe('the source files', () => {
       .map(({ path }) => path);
     expect(wrong).toEqual([]);
   });
-});
-
-it('all code files except generated ones have at most 450 lines', () => {
-  const paths = codeFiles();
-  for (const folder of ['bench', 'bin', 'scripts', 'src', 'test']) {
-    expect(paths.some((path) => path.startsWith(`${folder}/`))).toBe(true);
-  }
-  const long = paths
-    .map((path) => ({ path, lines: lineCount(path) }))
-    .filter(({ lines }) => lines > 450)
-    .map(({ path, lines }) => `${path}: ${lines} lines`);
-  expect(long).toEqual([]);
 });

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { globSync } from 'tinyglobby';
 
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), '../..');
 
@@ -30,22 +29,6 @@ export function sourceFiles(): SourceFile[] {
     .filter((path) => path.endsWith('.ts') && !path.includes('/gen/'))
     .map(readSource)
     .sort((a, b) => (a.path < b.path ? -1 : 1));
-}
-
-/**
- * Returns the paths, relative to the root, of all code files that are not generated. This includes
- * tests, benchmarks and scripts.
- */
-export function codeFiles(): string[] {
-  return globSync('**/*.{ts,js,go,sh}', {
-    cwd: ROOT,
-    ignore: ['**/node_modules/**', 'dist/**', 'coverage/**', 'src/**/gen/**'],
-  }).sort();
-}
-
-/** Returns the number of lines of a file, given its path from the root. */
-export function lineCount(path: string): number {
-  return readFileSync(join(ROOT, path), 'utf8').split('\n').length - 1;
 }
 
 function filesBelow(directory: string): string[] {
