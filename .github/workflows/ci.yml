@@ -22,7 +22,7 @@ jobs:
       matrix:
         node: [20, 22, 24, 26]
     container:
-      # Debian 12 has etcd 3.4, so the tests that need a newer real etcd are skipped.
+      # Debian 12 has etcd 3.4. .ci/run builds the newer releases with Go.
       image: buildpack-deps:bookworm
       # Tests wait until killed processes are gone, which needs a first process that reaps them.
       options: --init
@@ -37,8 +37,8 @@ jobs:
           node-version: ${{ matrix.node }}
       - uses: actions/setup-go@v6
         with:
-          go-version-file: test/support/s3-server/go.mod
-          cache-dependency-path: test/support/s3-server/go.sum
+          go-version-file: test/support/etcd-releases/3.7/go.mod
+          cache-dependency-path: test/support/**/go.sum
       # .ci/run installs Kubernetes with it.
       - uses: mamba-org/setup-micromamba@v2
         with:

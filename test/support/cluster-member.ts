@@ -2,17 +2,19 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { Client } from '../../src/client/client.js';
 import type { StatusResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { binaryPath } from './binary.js';
-import { isRealBefore, REAL_ETCD } from './real-programs.js';
+import { MAIN_RELEASE, type RealRelease } from './real-programs.js';
 import { GaveUp, until } from './until.js';
 
-/** Before 3.5, the zap logger had to be requested by a flag. */
-const REAL_PROGRAM: readonly string[] = isRealBefore(5) ? [REAL_ETCD, '--logger=zap'] : [REAL_ETCD];
 /** Timeout of a request that a test sends to one member, ms. */
 export const QUESTION_MILLIS = 2000;
 /** Number of log lines per member that an error message includes. */
 const SHOWN_LINES = 40;
 
 export type MemberKind = 'ours' | 'real';
+
+/** Before 3.5, the zap logger had to be requested by a flag. */
+const realProgram = ({ etcd, minor }: RealRelease): string[] =>
+  minor < 5 ? [etcd, '--logger=zap'] : [etcd];
 
 /** A member in its own process, which can be killed and started again. */
 export class ClusterMember {
@@ -23,6 +25,8 @@ export class ClusterMember {
   readonly endpoint: string;
   /** The URL that peers use. */
   readonly peerUrl: string;
+  /** The release that a real member runs at its next start. */
+  release: RealRelease;
   readonly #flags: readonly string[];
   readonly #environment: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
@@ -36,7 +40,9 @@ export class ClusterMember {
     own: Pick<ClusterMember, 'name' | 'kind' | 'dataDir' | 'endpoint' | 'peerUrl'>,
     flags: readonly string[],
     environment: Readonly<Record<string, string>> = {},
+    release: RealRelease = MAIN_RELEASE,
   ) {
+    this.release = release;
     this.name = own.name;
     this.kind = own.kind;
     this.dataDir = own.dataDir;
@@ -71,7 +77,7 @@ export class ClusterMember {
   start(flags: readonly string[] = []): void {
     if (this.isRunning) throw new Error(`${this.name} runs`);
     const [program, ...leading] =
-      this.kind === 'real' ? REAL_PROGRAM : [process.execPath, binaryPath('etcd')];
+      this.kind === 'real' ? realProgram(this.release) : [process.execPath, binaryPath('etcd')];
     const child = spawn(program ?? '', [...leading, ...this.#flags, ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: this.#environment,

@@ -5,7 +5,7 @@ import { expect } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { ClusterMember, type MemberKind, QUESTION_MILLIS } from './cluster-member.js';
 import { PeerNetwork } from './peer-network.js';
-import { REAL_ENVIRONMENT, REAL_ETCDCTL } from './real-programs.js';
+import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
 import { stablePort } from './stable-port.js';
 import { GaveUp, until } from './until.js';
 
@@ -14,6 +14,8 @@ export { ClusterMember, type MemberKind } from './cluster-member.js';
 export interface ClusterPlan {
   /** One letter for each member: `o` for etcdkit, `r` for a real etcd. */
   readonly kinds: string;
+  /** The release of the real members and of etcdctl; default: the main one. */
+  readonly release?: RealRelease | undefined;
   /** Flags that are passed to every member. */
   readonly flags?: readonly string[];
   /** Whether the members reach each other through proxies, so that links can be cut. */
@@ -128,6 +130,7 @@ export class ClusterProcesses {
         ...(this.#plan.flagsOf?.(name) ?? []),
       ],
       this.#plan.environment,
+      this.#plan.release,
     );
     this.members.push(member);
     return member;
@@ -266,7 +269,7 @@ export class ClusterProcesses {
   /** Runs the real etcdctl with the endpoints of all members. */
   async ctl(...argv: string[]): Promise<string> {
     const { stdout } = await promisify(execFile)(
-      REAL_ETCDCTL,
+      (this.#plan.release ?? MAIN_RELEASE).etcdctl,
       [`--endpoints=${this.endpoints.join()}`, ...argv],
       { env: REAL_ENVIRONMENT },
     );

@@ -5,7 +5,7 @@ import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
 import { canRunContainers } from './container-tools.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
-import { hasRealEtcd, isRealSince, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
+import { missingMinors } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
 import { SHARED_DIRECTORY } from './shared.js';
 
@@ -46,12 +46,12 @@ export default function setup({ name }: TestProject): () => void {
 
 function missingServers(): string[] {
   const notes: string[] = [];
-  if (!hasRealEtcd) {
-    notes.push(
-      `tests that compare with a real etcd: there is no ${REAL_ETCD} with ${REAL_ETCDCTL}. On Debian: apt-get install etcd-server etcd-client; or name their directory in ETCDKIT_ETCD_BIN_DIR`,
-    );
-  } else if (!isRealSince(7)) {
-    notes.push(`tests that need a newer real etcd: ${REAL_ETCD} is older than 3.7`);
+  for (const minor of missingMinors) {
+    const remedy =
+      minor === 4
+        ? 'On Debian 12: apt-get install etcd-server etcd-client'
+        : 'test/support/etcd-releases/build builds it with Go';
+    notes.push(`tests that compare with etcd 3.${minor}: it is not installed. ${remedy}`);
   }
   if (!hasKubernetes) {
     notes.push(

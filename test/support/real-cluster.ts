@@ -15,7 +15,9 @@ export interface RealCluster {
  */
 export async function startRealCluster(
   size: number,
-  options: Pick<RealEtcdOptions, 'program' | 'flags'> = { flags: ['--unsafe-no-fsync'] },
+  options: Pick<RealEtcdOptions, 'release' | 'program' | 'flags'> = {
+    flags: ['--unsafe-no-fsync'],
+  },
 ): Promise<RealCluster> {
   const ports: { readonly client: number; readonly peer: number }[] = [];
   while (ports.length < size) ports.push({ client: await freePort(), peer: await freePort() });

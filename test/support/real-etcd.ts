@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { freePort } from './loopback.js';
-import { REAL_ENVIRONMENT, REAL_ETCD, REAL_ETCDCTL } from './real-programs.js';
+import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
 
 const START_TIMEOUT_MILLIS = 20_000;
 /** Time limit for etcdctl to print the expected output. */
@@ -18,6 +18,8 @@ const START_ATTEMPTS = 3;
 export { hasRealEtcd } from './real-programs.js';
 
 export interface RealEtcdOptions {
+  /** The release of etcd and of its etcdctl; default: the main one. */
+  readonly release?: RealRelease | undefined;
   /** Command line of another program with the same flags as etcd. */
   readonly program?: readonly [string, ...string[]];
   /** Additional flags for etcd. */
@@ -58,7 +60,7 @@ export async function startRealEtcd(options: RealEtcdOptions = {}): Promise<Real
     const ports = options.ports ?? { client: await freePort(), peer: await freePort() };
     const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'real-etcd-'));
     try {
-      return await startOn(options.program ?? [REAL_ETCD], ports, dataDir, options.flags ?? []);
+      return await startOn(options, ports, dataDir);
     } catch (error) {
       lastError = error;
     }
@@ -67,11 +69,11 @@ export async function startRealEtcd(options: RealEtcdOptions = {}): Promise<Real
 }
 
 async function startOn(
-  [command, ...leading]: readonly [string, ...string[]],
+  { release = MAIN_RELEASE, program = [release.etcd], flags = [] }: RealEtcdOptions,
   ports: RealEtcdPorts,
   dataDir: string,
-  flags: readonly string[],
 ): Promise<RealEtcd> {
+  const [command, ...leading] = program;
   const client = `http://127.0.0.1:${ports.client}`;
   const peer = `http://127.0.0.1:${ports.peer}`;
   const child = spawn(
@@ -112,12 +114,13 @@ async function startOn(
     ports,
     dataDir,
     ctl: (args, input = '') =>
-      execFileSync(REAL_ETCDCTL, [`--endpoints=${endpoint}`, ...args], {
+      execFileSync(release.etcdctl, [`--endpoints=${endpoint}`, ...args], {
         input,
         stdio: ['pipe', 'pipe', 'pipe'],
         env: REAL_ENVIRONMENT,
       }),
-    ctlUntil: (args, length) => runUntil([`--endpoints=${endpoint}`, ...args], length),
+    ctlUntil: (args, length) =>
+      runUntil(release.etcdctl, [`--endpoints=${endpoint}`, ...args], length),
     kill: () => end('SIGKILL'),
     terminate: () => end('SIGTERM'),
     stop: async () => {
@@ -127,8 +130,8 @@ async function startOn(
   };
 }
 
-async function runUntil(args: readonly string[], length: number): Promise<Buffer> {
-  const child = execa(REAL_ETCDCTL, args, {
+async function runUntil(etcdctl: string, args: readonly string[], length: number): Promise<Buffer> {
+  const child = execa(etcdctl, args, {
     stdin: 'ignore',
     stderr: 'ignore',
     env: REAL_ENVIRONMENT,
