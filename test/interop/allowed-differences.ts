@@ -12,6 +12,8 @@ export interface Difference {
   readonly because: string;
   /** Set if etcdkit also differs from 3.7. */
   readonly isOurOwn?: true;
+  /** The minor version of the first release from which etcdkit differs in this way. */
+  readonly since?: number;
   /** Converts the outcome of the real programs into the outcome expected from etcdkit. */
   readonly oracle?: (outcome: Outcome) => Outcome;
   /** Removes parts of etcdkit's outcome that are not compared. */
@@ -318,6 +320,7 @@ export const alarmText: Difference = {
 
 export const keysOnlyLease: Difference = {
   isOurOwn: true,
+  since: 7,
   because: 'in 3.7 a range with keys_only returns no leases',
   actual: stdout((text) => text.replace(/,"lease":\d+/, '')),
 };

@@ -1,10 +1,11 @@
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import { contentsOf, fillEtcd, withClient } from '../support/etcd-contents.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { freePort } from '../support/loopback.js';
-import { hasRealEtcd, type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
-import { realMinor } from '../support/real-programs.js';
+import { type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
+import type { RealRelease } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -34,12 +35,13 @@ function clusterFlags(sites: readonly MemberSite[], { name }: MemberSite): strin
 }
 
 async function startReal(
+  release: RealRelease,
   sites: readonly MemberSite[],
   site: MemberSite,
   dataDir: string,
 ): Promise<RunningMember> {
   const { ports } = site;
-  const etcd = await startRealEtcd({ dataDir, ports, flags: clusterFlags(sites, site) });
+  const etcd = await startRealEtcd({ release, dataDir, ports, flags: clusterFlags(sites, site) });
   onTestFinished(() => etcd.kill());
   return { endpoint: etcd.endpoint, kill: etcd.kill, end: etcd.terminate };
 }
@@ -98,12 +100,14 @@ async function clusterVersions(members: readonly RunningMember[]): Promise<strin
   return [...versions];
 }
 
-describe.skipIf(!hasRealEtcd)('a cluster of real etcds', () => {
+describeReleases('a cluster of real etcds', ALL_RELEASES, (release) => {
   it('can run each of its members with etcdkit, and then with etcd again after an export', async () => {
     const root = await tempDir();
     const sites = await makeSites();
     const directory = ({ name }: MemberSite, of = 'data') => join(root, `${of}-${name}`);
-    const members = await Promise.all(sites.map((site) => startReal(sites, site, directory(site))));
+    const members = await Promise.all(
+      sites.map((site) => startReal(release, sites, site, directory(site))),
+    );
     await fillEtcd(members[0]?.endpoint ?? '', 200);
     let contents = await agreed(members);
     for (const [index, site] of sites.entries()) {
@@ -118,12 +122,12 @@ describe.skipIf(!hasRealEtcd)('a cluster of real etcds', () => {
       const exported = directory(site, 'exported');
       const { exitCode } = await runBinary('etcdkit', ['export', directory(site), exported]);
       expect(exitCode).toBe(0);
-      members[index] = await startReal(sites, site, exported);
+      members[index] = await startReal(release, sites, site, exported);
       expect(await agreed(members)).toEqual(contents);
       // The leader does not announce the cluster version again.
       await expect
         .poll(() => clusterVersions(members), { timeout: 30_000 })
-        .toEqual([`3.${realMinor}.0`]);
+        .toEqual([`3.${release.minor}.0`]);
       for (const member of members) await put(member, `after-${index}`);
       contents = await agreed(members);
     }

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import type { Client } from '../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { fileHashKv } from '../../src/tools/offline/keys/file-hash-kv.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import {
   contentsOf,
   type EtcdContents,
@@ -15,21 +16,9 @@ import {
 } from '../support/etcd-contents.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { freePort } from '../support/loopback.js';
-import {
-  hasRealEtcd,
-  type RealEtcd,
-  type RealEtcdOptions,
-  startRealEtcd,
-} from '../support/real-etcd.js';
-import { realVersion } from '../support/real-programs.js';
+import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../support/real-etcd.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
-
-async function real(dataDir: string, options: Partial<RealEtcdOptions> = {}): Promise<RealEtcd> {
-  const etcd = await startRealEtcd({ dataDir, ...options });
-  onTestFinished(() => etcd.kill());
-  return etcd;
-}
 
 async function ours(directory: string): Promise<TestEtcd> {
   const etcd = await startEtcd({ storage: { directory } });
@@ -78,7 +67,13 @@ async function expectReader(
   await expect(withClient(endpoint, read, wrong)).rejects.toThrow('authentication failed');
 }
 
-describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use in turn', () => {
+describeReleases('data directories that etcd and etcdkit use in turn', ALL_RELEASES, (release) => {
+  async function real(dataDir: string, options: RealEtcdOptions = {}): Promise<RealEtcd> {
+    const etcd = await startRealEtcd({ release, dataDir, ...options });
+    onTestFinished(() => etcd.kill());
+    return etcd;
+  }
+
   it.each([
     ['stopped', 100_000],
     ['killed', 100_000],
@@ -122,7 +117,7 @@ describe.skipIf(!hasRealEtcd)('data directories that a real etcd and etcdkit use
     await exportData(exported, exportedAgain, '--target-version=3.4');
     const fourth = await real(exportedAgain, { flags });
     await expectSame(fourth.endpoint, last);
-    expect(fourth.ctl(['endpoint', 'status']).toString()).toContain(realVersion);
+    expect(fourth.ctl(['endpoint', 'status']).toString()).toContain(release.version);
   });
 
   it('keep the users and their rights', async () => {

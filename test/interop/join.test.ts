@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { binaryPath } from '../support/binary.js';
+import { describeReleases } from '../support/describe-releases.js';
 import { freePort } from '../support/loopback.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
-import { isRealBefore, REAL_ETCD } from '../support/real-programs.js';
 
 const TEST_MILLIS = 60_000;
 const PATIENCE_MILLIS = 20_000;
@@ -100,13 +100,15 @@ describe.skipIf(!hasRealEtcd)('etcdkit members', () => {
     },
     TEST_MILLIS,
   );
+});
 
-  it.skipIf(!isRealBefore(5))(
-    "refuse a 3.4 member, which can't serve their cluster version",
+describeReleases('etcdkit members', [5, 4], ({ etcd }) => {
+  it(
+    "refuse an older member, which can't serve their cluster version",
     async () => {
       const first = await startRealEtcd({ program: OURS });
       running.push(first);
-      await expect(join(first, 'old', [REAL_ETCD, '--logger=zap'])).rejects.toThrow(
+      await expect(join(first, 'old', [etcd, '--logger=zap'])).rejects.toThrow(
         'incompatible with current running cluster',
       );
     },

@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { AlarmType } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { finishLoad, testLoad, untilWritten } from '../support/cluster-test.js';
-import { isRealBefore, REAL_ENVIRONMENT, REAL_ETCDCTL } from '../support/real-programs.js';
+import { describeReleases } from '../support/describe-releases.js';
+import { REAL_ENVIRONMENT, type RealRelease } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 
@@ -23,14 +24,15 @@ interface Mixed {
 }
 
 /**
- * Starts two etcdkit members and a real 3.4. Later releases are tested in mixed-current.test.ts.
+ * Starts two etcdkit members and an older etcd. Releases since 3.6 are in mixed-current.test.ts.
  */
 async function mixed(
+  release: RealRelease,
   ourFlags: readonly string[] = [],
   realFlags: readonly string[] = [],
   lateMillis = 0,
 ): Promise<Mixed> {
-  const plan = { kinds: 'oor', flags: ['--unsafe-no-fsync'] };
+  const plan = { kinds: 'oor', release, flags: ['--unsafe-no-fsync'] };
   const cluster = await ClusterProcesses.plan(await tempDir(), plan);
   onTestFinished(() => cluster.stop());
   const initial = [`--initial-cluster=${cluster.initialCluster}`, '--initial-cluster-state=new'];
@@ -62,15 +64,17 @@ function checksOf({ log }: ClusterMember): string[] {
   return log.match(/"finished peer corruption check".*"number-of-peers-checked":2/g) ?? [];
 }
 
-describe.skipIf(!isRealBefore(5))('two etcdkit members and a real 3.4', () => {
+describeReleases('two etcdkit members and an older etcd', [5, 4], (release) => {
+  const version = `3.${release.minor}.0`;
+
   it.each([
     ['at once', 0],
     ['late', LATE_MILLIS],
   ])(
-    'form a cluster of version 3.4 when the 3.4 starts %s',
+    'form a cluster of its version when it starts %s',
     async (_when, lateMillis) => {
-      const started = await mixed([], [], lateMillis);
-      await requireVersion(started, '3.4.0');
+      const started = await mixed(release, [], [], lateMillis);
+      await requireVersion(started, version);
       const { members } = await started.cluster.client().cluster.memberList(true);
       expect(members.map(({ name }) => name).sort()).toEqual(['m0', 'm1', 'm2']);
       expect(started.real.log).not.toContain('panic');
@@ -79,11 +83,11 @@ describe.skipIf(!isRealBefore(5))('two etcdkit members and a real 3.4', () => {
   );
 
   it(
-    'write only what the 3.4 understands, even while it is down',
+    'write only what it understands, even while it is down',
     async () => {
-      const started = await mixed();
+      const started = await mixed(release);
       const { cluster, ours, real } = started;
-      await requireVersion(started, '3.4.0');
+      await requireVersion(started, version);
       await real.end('SIGKILL');
       for (const member of ours) {
         await member.end('SIGKILL');
@@ -99,11 +103,11 @@ describe.skipIf(!isRealBefore(5))('two etcdkit members and a real 3.4', () => {
   );
 
   it(
-    'raise the cluster version when the 3.4 has left, and keep it after a restart',
+    'raise the cluster version when it has left, and keep it after a restart',
     async () => {
-      const started = await mixed(['--strict-reconfig-check=false']);
+      const started = await mixed(release, ['--strict-reconfig-check=false']);
       const { cluster, ours, real } = started;
-      await requireVersion(started, '3.4.0');
+      await requireVersion(started, version);
       for (const member of ours) expect((await member.status()).storageVersion).toBe('');
       await cluster.shrink(cluster.client(ours), real);
       await requireVersion(started, '3.7.0');
@@ -119,19 +123,21 @@ describe.skipIf(!isRealBefore(5))('two etcdkit members and a real 3.4', () => {
   );
 
   it(
-    "write no log entries that 3.4 can't apply",
+    "write no log entries that it can't apply",
     async () => {
-      const started = await mixed();
+      const started = await mixed(release);
       const { cluster, ours, real } = started;
-      await requireVersion(started, '3.4.0');
+      await requireVersion(started, version);
       const [one] = ours as [ClusterMember];
       const status = await one.client.auth.status();
       expect(status).toMatchObject({ enabled: false, authRevision: 1 });
-      const downgrade = one.client.maintenance.downgrade({ action: 1, version: '3.3' });
-      await expect(downgrade).rejects.toThrow('etcdserver: not capable');
+      if (release.minor < 5) {
+        const downgrade = one.client.maintenance.downgrade({ action: 1, version: '3.3' });
+        await expect(downgrade).rejects.toThrow('etcdserver: not capable');
+      }
       // A user created through etcdkit can log in to the real member with the right password only.
       const ctl = (member: ClusterMember, ...argv: string[]): string =>
-        execFileSync(REAL_ETCDCTL, [`--endpoints=${member.endpoint}`, ...argv], {
+        execFileSync(release.etcdctl, [`--endpoints=${member.endpoint}`, ...argv], {
           env: REAL_ENVIRONMENT,
           stdio: ['ignore', 'pipe', 'pipe'],
         }).toString();
@@ -157,9 +163,9 @@ describe.skipIf(!isRealBefore(5))('two etcdkit members and a real 3.4', () => {
   ])(
     'find no corruption under load when %s leads and checks',
     async (who, ourFlags, realFlags) => {
-      const started = await mixed(ourFlags, realFlags);
+      const started = await mixed(release, ourFlags, realFlags);
       const { cluster, ours, real } = started;
-      await requireVersion(started, '3.4.0');
+      await requireVersion(started, version);
       const leader = who === 'ours' ? (ours[0] as ClusterMember) : real;
       await cluster.moveLeader(leader);
       const load = testLoad(cluster);

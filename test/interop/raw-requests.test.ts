@@ -1,8 +1,8 @@
 import type { ServiceError } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { WatchResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { isRealSince } from '../support/real-programs.js';
-import { isComparable, startServerPair } from './compare.js';
+import { describeReleases } from '../support/describe-releases.js';
+import { startServerPair } from './compare.js';
 import { RawClient } from './raw-client.js';
 import { RAW_REQUESTS, type RawRequest } from './raw-requests.js';
 import { RAW_STREAMS, type RawStream } from './raw-streams.js';
@@ -31,13 +31,14 @@ function statusOnly(answered: string): string {
   return /^\d+(?= )/.exec(answered)?.[0] ?? 'OK';
 }
 
-describe.skipIf(!isComparable)('raw requests', () => {
+// The known differences are those of 3.4. 3.7 has none.
+describeReleases('raw requests', [7, 4], (release) => {
   let servers: Awaited<ReturnType<typeof startServerPair>>;
   let real: RawClient;
   let ours: RawClient;
 
   beforeAll(async () => {
-    servers = await startServerPair();
+    servers = await startServerPair([], release);
     real = new RawClient(servers.real.endpoint);
     ours = new RawClient(servers.ours.endpoint);
   });
@@ -57,9 +58,9 @@ describe.skipIf(!isComparable)('raw requests', () => {
   it.each(RAW_STREAMS)('$name', async (stream) => {
     await level();
     const [theirs, actual] = await Promise.all([answers(real, stream), answers(ours, stream)]);
-    if (stream.differs === undefined || isRealSince(7)) {
+    if (stream.differs === undefined || release.minor >= 7) {
       // 3.7 may answer the later request first.
-      if (isRealSince(7)) expect(actual.toSorted()).toEqual(theirs.toSorted());
+      if (release.minor >= 7) expect(actual.toSorted()).toEqual(theirs.toSorted());
       else expect(actual).toEqual(theirs);
       return;
     }
@@ -71,7 +72,7 @@ describe.skipIf(!isComparable)('raw requests', () => {
   it.each(RAW_REQUESTS)('$name', async (request) => {
     await level();
     const [theirs, actual] = await Promise.all([answer(real, request), answer(ours, request)]);
-    if (request.differs !== undefined && isRealSince(7)) {
+    if (request.differs !== undefined && release.minor >= 7) {
       expect(actual).toBe(theirs);
     } else if (request.differs !== undefined) {
       expect(actual).toBe(request.differs.answer);

@@ -1,23 +1,20 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { flipText, REPAIRED, timesLogged } from '../support/damaged-member.js';
-import { hasRealEtcd } from '../support/real-etcd.js';
-import { isRealSince } from '../support/real-programs.js';
+import { describeReleases } from '../support/describe-releases.js';
 import { tempDir } from '../support/temp-dir.js';
 
 /** Until its first snapshot, after this many entries, etcd has its whole log. */
 const SNAPSHOT_ENTRIES = 500;
 
-it.skipIf(!hasRealEtcd)(
-  'a damaged member gets the state from etcd, as entries or as a snapshot',
-  {
+describeReleases('a damaged member', ['main', 4], (release) => {
+  it('gets the state from etcd, as entries or as a snapshot', {
     timeout: 300_000,
-  },
-  async () => {
+  }, async () => {
     const flagsOf = (name: string) => [
       `--snapshot-count=${name === 'm2' ? 100 : SNAPSHOT_ENTRIES}`,
     ];
-    const plan = { kinds: 'rro', flagsOf };
+    const plan = { kinds: 'rro', release, flagsOf };
     const cluster = await ClusterProcesses.start(await tempDir(), plan);
     onTestFinished(() => cluster.stop());
     const [first, second, ours] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
@@ -46,7 +43,7 @@ it.skipIf(!hasRealEtcd)(
     await write(250);
     await repair(1);
     // Newer releases shorten their log in memory before their first snapshot on disk.
-    const snapshots = isRealSince(6) ? 1 : 0;
+    const snapshots = release.minor >= 6 ? 1 : 0;
     expect(timesLogged(ours, 'received the state')).toBe(snapshots);
 
     // Without a successor, the leader must be elected again, with the vote of the damaged member.
@@ -55,5 +52,5 @@ it.skipIf(!hasRealEtcd)(
     await second.end();
     await repair(2);
     expect(timesLogged(ours, 'received the state')).toBe(snapshots + 1);
-  },
-);
+  });
+});

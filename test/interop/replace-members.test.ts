@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { GrpcCode, RpcError } from '../../src/protocol/proto/errors.js';
 import { AcknowledgedLoad, clientWriter } from '../support/acknowledged-load.js';
 import type { ClusterMember } from '../support/cluster-processes.js';
 import { finishLoad, testCluster, untilWritten } from '../support/cluster-test.js';
-import { hasRealEtcd, realMinor } from '../support/real-programs.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 
 const TEST_MILLIS = 400_000;
 /** Pause between two writes of a writer, ms. */
@@ -20,12 +20,12 @@ function mayBeRetried(error: unknown): boolean {
   return ['raft proposal dropped', 'raft: stopped'].includes(error.message);
 }
 
-describe.skipIf(!hasRealEtcd)('three real members under load', () => {
+describeReleases('three real members under load', ALL_RELEASES, (release) => {
   it(
     'become etcdkit members with one start each, and real ones again',
     async () => {
       // With frequent snapshots, some members get the state as a snapshot and others as a log.
-      const cluster = await testCluster({ kinds: 'rrr', flags: ['--snapshot-count=500'] });
+      const cluster = await testCluster({ kinds: 'rrr', release, flags: ['--snapshot-count=500'] });
       const client = cluster.client();
       const write = clientWriter(client, 5000);
       const load = new AcknowledgedLoad('load/');
@@ -42,7 +42,7 @@ describe.skipIf(!hasRealEtcd)('three real members under load', () => {
       const versionAt = async ({ endpoint }: ClusterMember): Promise<unknown> =>
         ((await (await fetch(`http://${endpoint}/version`)).json()) as { etcdcluster: string })
           .etcdcluster;
-      const version = `3.${realMinor}.0`;
+      const version = `3.${release.minor}.0`;
       const first = await cluster.leader();
       await first.until(
         'has the cluster version',

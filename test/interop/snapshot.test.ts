@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
 import { Permission_Type as PermissionType } from '../../src/protocol/proto/gen/authpb/auth.js';
@@ -12,15 +12,10 @@ import {
   snapshotStatus,
   summaryBefore36,
 } from '../../src/tools/offline/snapshots/snapshot-status.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import { freePort } from '../support/loopback.js';
-import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
-import {
-  isRealSince,
-  REAL_ENVIRONMENT,
-  REAL_ETCDCTL,
-  REAL_FILES_PROGRAM,
-  realMinor,
-} from '../support/real-programs.js';
+import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { REAL_ENVIRONMENT, type RealRelease } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 
@@ -35,9 +30,9 @@ const ALL = Buffer.of(0);
  * Runs the real programs asynchronously, because the etcdkit server in this process must be able to
  * answer them.
  */
-async function realCtl(...argv: string[]): Promise<string> {
+async function realCtl(release: RealRelease, ...argv: string[]): Promise<string> {
   const isOffline = argv[0] === 'snapshot' && argv[1] !== 'save';
-  const program = isOffline ? REAL_FILES_PROGRAM : REAL_ETCDCTL;
+  const program = isOffline ? release.filesProgram : release.etcdctl;
   const options = { env: REAL_ENVIRONMENT, timeout: CTL_TIMEOUT_MILLIS };
   const { stdout } = await run(program, argv, options);
   return stdout;
@@ -83,12 +78,17 @@ function digest(keys: readonly KeyValue[]): string[] {
 }
 
 /** Restores a snapshot with the real etcdctl and starts a real etcd with it. */
-async function restoreAndServe(snapshot: string, directory: string): Promise<RealEtcd> {
+async function restoreAndServe(
+  release: RealRelease,
+  snapshot: string,
+  directory: string,
+): Promise<RealEtcd> {
   const ports = { client: await freePort(), peer: await freePort() };
   const peer = `http://127.0.0.1:${ports.peer}`;
   const dataDir = join(directory, 'restored');
   const cluster = [`--initial-cluster=real=${peer}`, `--initial-advertise-peer-urls=${peer}`];
   await realCtl(
+    release,
     'snapshot',
     'restore',
     snapshot,
@@ -96,10 +96,10 @@ async function restoreAndServe(snapshot: string, directory: string): Promise<Rea
     `--data-dir=${dataDir}`,
     ...cluster,
   );
-  return startRealEtcd({ dataDir, ports });
+  return startRealEtcd({ release, dataDir, ports });
 }
 
-describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
+describeReleases('a snapshot of an etcdkit server', ALL_RELEASES, (release) => {
   let server: TestEtcd;
   let client: Client;
   let directory: TempDir;
@@ -119,22 +119,22 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
 
   it('can be saved by the real etcdctl, which reports the same summary', async () => {
     const path = join(directory.path, 'theirs.db');
-    const said = await realCtl(`--endpoints=${server.endpoint}`, 'snapshot', 'save', path);
+    const said = await realCtl(release, `--endpoints=${server.endpoint}`, 'snapshot', 'save', path);
     expect(said).toContain(`Snapshot saved at ${path}`);
     // The real program also runs bbolt's own consistency check.
-    const theirs = JSON.parse(await realCtl('snapshot', 'status', '-w', 'json', path));
+    const theirs = JSON.parse(await realCtl(release, 'snapshot', 'status', '-w', 'json', path));
     const ours = await snapshotStatus(nodeFs, path);
     const keys = await allKeys(client);
     // Before 3.6 the program counted the pairs of all buckets and reported no version.
     const { totalPairs, ...current } = ours;
-    expect(isRealSince(6) ? current : summaryBefore36(ours)).toEqual(theirs);
+    expect(release.minor >= 6 ? current : summaryBefore36(ours)).toEqual(theirs);
     expect(current.totalKey).toBe(keys.length);
     expect(current.version).toBe('3.7.0');
     expect(totalPairs).toBeGreaterThan(keys.length);
   });
 
   // Only etcd 3.6 refuses the database of a 3.7 cluster. It does so even if a real etcd wrote it.
-  it.skipIf(realMinor === 6)(
+  it.skipIf(release.minor === 6)(
     'can be restored and served by a real etcd with every key, the lease, the user and the same hash',
     async () => {
       const path = join(directory.path, 'ours.db');
@@ -142,7 +142,7 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
       const saved = await runBinary('etcdctl', argv);
       expect(saved.exitCode).toBe(0);
       expect(saved.stdout.toString()).toBe(`Snapshot saved at ${path}\nServer version 3.7.0\n`);
-      const real = await restoreAndServe(path, directory.path);
+      const real = await restoreAndServe(release, path, directory.path);
       const restored = new Client({ endpoints: [real.endpoint] });
       try {
         expect(digest(await allKeys(restored))).toEqual(digest(await allKeys(client)));
@@ -163,7 +163,7 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
         await restored.maintenance.defragment();
         const left = digest(await allKeys(restored));
         await real.kill();
-        const again = await startRealEtcd({ dataDir: real.dataDir, ports: real.ports });
+        const again = await startRealEtcd({ release, dataDir: real.dataDir, ports: real.ports });
         expect(digest(await allKeys(restored))).toEqual(left);
         await again.kill();
       } finally {
@@ -193,13 +193,13 @@ describe.skipIf(!hasRealEtcd)('a snapshot of an etcdkit server', () => {
     const { revision } = await snapshotStatus(nodeFs, path);
     expect(revision).toBeGreaterThanOrEqual(before?.revision ?? 0);
     expect(writes).toBeGreaterThan(5);
-    await realCtl('snapshot', 'status', path);
+    await realCtl(release, 'snapshot', 'status', path);
   });
 });
 
-describe.skipIf(!hasRealEtcd)('a snapshot of a real etcd', () => {
+describeReleases('a snapshot of a real etcd', ALL_RELEASES, (release) => {
   it('is saved as etcdctl saves it, to a file or to standard output', async () => {
-    const real = await startRealEtcd();
+    const real = await startRealEtcd({ release });
     try {
       const client = new Client({ endpoints: [real.endpoint] });
       await fill(client);
@@ -209,10 +209,10 @@ describe.skipIf(!hasRealEtcd)('a snapshot of a real etcd', () => {
       const argv = [`--endpoints=${real.endpoint}`, 'snapshot', 'save'];
       const saved = await runBinary('etcdctl', [...argv, path]);
       // Since 3.6 the server reports its version, and the database contains a version.
-      const version = isRealSince(6) ? `3.${realMinor}.0` : '';
+      const version = release.minor >= 6 ? `3.${release.minor}.0` : '';
       const told = version === '' ? '' : `Server version ${version}\n`;
       expect(saved.stdout.toString()).toBe(`Snapshot saved at ${path}\n${told}`);
-      const theirs = JSON.parse(await realCtl('snapshot', 'status', '-w', 'json', path));
+      const theirs = JSON.parse(await realCtl(release, 'snapshot', 'status', '-w', 'json', path));
       const status = await runBinary('etcdutl', ['snapshot', 'status', '-wjson', path]);
       expect(JSON.parse(status.stdout.toString())).toEqual({
         ...theirs,

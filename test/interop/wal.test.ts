@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import {
@@ -12,7 +12,9 @@ import { decodeV2Store, encodeV2Store } from '../../src/storage/snap/v2-store-js
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../src/storage/wal/reader.js';
 import { readWalWithRepair } from '../../src/storage/wal/repair.js';
 import { WalWriter } from '../../src/storage/wal/writer.js';
-import { hasRealEtcd, type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
+import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
+import { type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
+import type { RealRelease } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const SEGMENT_BYTES = 16_384;
@@ -49,18 +51,18 @@ async function writeSnapshotAnew(member: string): Promise<void> {
   await snapshotter.save({ ...snapshot, data });
 }
 
-async function start(dataDir: string, ports?: RealEtcdPorts) {
+async function start(release: RealRelease, dataDir: string, ports?: RealEtcdPorts) {
   const flags = ['--snapshot-count=10'];
-  const etcd = await startRealEtcd({ dataDir, flags, ...(ports ? { ports } : {}) });
+  const etcd = await startRealEtcd({ release, dataDir, flags, ...(ports ? { ports } : {}) });
   onTestFinished(() => etcd.stop());
   return etcd;
 }
 
-describe.skipIf(!hasRealEtcd)('the data directory of a real etcd', () => {
+describeReleases('the data directory of a real etcd', ALL_RELEASES, (release) => {
   it('can be extended by etcdkit over several log segments, and etcd continues with it', async () => {
     const dataDir = join(await tempDir(), 'data');
     const walDirectory = join(dataDir, 'member/wal');
-    const first = await start(dataDir);
+    const first = await start(release, dataDir);
     for (let at = 0; at < 25; at++) first.ctl(['put', `theirs-${at}`, 'x']);
     await first.kill();
 
@@ -71,7 +73,7 @@ describe.skipIf(!hasRealEtcd)('the data directory of a real etcd', () => {
     );
     expect(segments.length).toBeGreaterThan(3);
 
-    const second = await start(dataDir, first.ports);
+    const second = await start(release, dataDir, first.ports);
     const keys = second.ctl(['get', 'ours-', '--prefix', '--keys-only']).toString();
     expect(keys.match(/ours-/g)).toHaveLength(OUR_PUTS);
     expect(second.ctl(['member', 'list']).toString()).toContain('real');

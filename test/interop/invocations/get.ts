@@ -1,4 +1,3 @@
-import { isRealSince } from '../../support/real-programs.js';
 import { keysOnlyLease, usageMoved } from '../allowed-differences.js';
 import { run } from '../invocation.js';
 import { compact, del, grant, put, putLeased } from '../steps.js';
@@ -43,7 +42,7 @@ export const GET = [
   run('get k --keys-only -w json', {
     name: 'get --keys-only of a leased key',
     setup: [grant(), putLeased('k', 'v')],
-    server: isRealSince(7) ? [keysOnlyLease] : [],
+    server: [keysOnlyLease],
   }),
   run('get k -w json', { name: 'get a leased key', setup: [grant(), putLeased('k', 'v')] }),
   run('get k -w fields', {

@@ -1,22 +1,22 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { HttpPeerCalls } from '../../../src/server/peers/http-peer-calls.js';
+import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
 import { plainRequestOptions } from '../../support/peer-source.js';
-import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
-import { isRealSince, realMinor, realVersion } from '../../support/real-programs.js';
+import { type RealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 
 const TIMEOUT_MILLIS = 5000;
 
 const calls = new HttpPeerCalls({ clock: nodeClock, requestOptions: plainRequestOptions });
 afterAll(() => calls.close());
 
-describe.skipIf(!hasRealEtcd)('requests to a real etcd', () => {
+describeReleases('requests to a real etcd', ALL_RELEASES, (release) => {
   let etcd: RealEtcd;
   let url: string;
   beforeAll(async () => {
     // Without this flag, 3.4 closes the connection instead of refusing a hash request.
-    etcd = await startRealEtcd({ flags: ['--logger=zap'] });
+    etcd = await startRealEtcd({ release, flags: ['--logger=zap'] });
     url = `http://127.0.0.1:${etcd.ports.peer}`;
   });
   afterAll(() => etcd?.stop());
@@ -30,9 +30,9 @@ describe.skipIf(!hasRealEtcd)('requests to a real etcd', () => {
       { name: 'real', peerUrls: [url], clientUrls: [`http://${etcd.endpoint}`], isLearner: false },
     ]);
     expect(await calls.version([url], TIMEOUT_MILLIS)).toEqual({
-      server: realVersion,
-      cluster: `3.${realMinor}.0`,
-      storage: isRealSince(6) ? `3.${realMinor}.0` : '',
+      server: release.version,
+      cluster: `3.${release.minor}.0`,
+      storage: release.minor >= 6 ? `3.${release.minor}.0` : '',
     });
     expect(await calls.downgradeEnabled([url], TIMEOUT_MILLIS)).toBe(false);
   });
@@ -42,7 +42,7 @@ describe.skipIf(!hasRealEtcd)('requests to a real etcd', () => {
     const all = await calls.hashKeyValues([url], 0, TIMEOUT_MILLIS);
     expect(all.revision).toBeGreaterThan(3);
     expect(all.hash).toBeGreaterThan(0);
-    expect(all.hashRevision).toBe(isRealSince(6) ? all.revision : undefined);
+    expect(all.hashRevision).toBe(release.minor >= 6 ? all.revision : undefined);
     const [told] = JSON.parse(etcd.ctl(['endpoint', 'hashkv', '-w', 'json']).toString());
     expect(all.hash).toBe(told.HashKV.hash);
     etcd.ctl(['compaction', String(all.revision)]);

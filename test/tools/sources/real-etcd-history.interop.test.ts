@@ -1,18 +1,20 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
 import { PermissionType } from '../../../src/client/messages.js';
 import { prefixRange } from '../../../src/client/request-fields.js';
 import { operation } from '../../../src/client/transactions.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { reportsProgressInOrder } from '../../../src/tools/sources/watch-end.js';
-import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { describeReleases } from '../../support/describe-releases.js';
+import { startRealEtcd } from '../../support/real-etcd.js';
 import { testCompleteHistory } from './complete-history.js';
 
-describe.skipIf(!hasRealEtcd)('the history of a real etcd', () => {
-  testCompleteHistory(() => startRealEtcd({ flags: ['--bcrypt-cost=4'] }));
+// 3.4.23 may report progress before it has sent the earlier events.
+describeReleases('the history of a real etcd', ['main', 4], (release) => {
+  testCompleteHistory(() => startRealEtcd({ release, flags: ['--bcrypt-cost=4'] }));
 
   it('is proved by other keys if reads would cost too much, or else fails', async () => {
-    const etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4', '--max-txn-ops=1000'] });
+    const etcd = await startRealEtcd({ release, flags: ['--bcrypt-cost=4', '--max-txn-ops=1000'] });
     const [root, reader] = ['root', 'reader'].map(
       (user) => new Client({ endpoints: [etcd.endpoint], user, password: 'secret' }),
     ) as [Client, Client];
