@@ -14,8 +14,8 @@ import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js
 import { dumpRaw } from '../cli/logs/raw-dump.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
 import { ENTRY_TYPES, entryFilter } from '../tools/offline/logs/decode-entry.js';
+import { readEntries } from '../tools/offline/logs/dump-outline.js';
 import { KeptSegments, walDirectoryOf } from '../tools/offline/logs/log-directory.js';
-import { readEntries } from '../tools/offline/logs/log-outline.js';
 import { type LogChoice, openLog } from '../tools/offline/logs/open-log.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';

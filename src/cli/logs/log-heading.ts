@@ -1,4 +1,4 @@
-import type { LogOutline } from '../../tools/offline/logs/log-outline.js';
+import type { LogOutline } from '../../tools/offline/logs/dump-outline.js';
 import type { LogSnapshot } from '../../tools/offline/logs/open-log.js';
 import { JsonObject, jsonArray } from '../printers/go-json.js';
 import { hexId } from '../printers/go-text.js';

@@ -22,9 +22,9 @@ import {
   type ObjectSelector,
   SeveralRegistriesError,
 } from '../../tools/kubernetes/object-selector.js';
+import { readEntries } from '../../tools/offline/logs/dump-outline.js';
 import { searchFilter } from '../../tools/offline/logs/entry-search.js';
 import { KeptSegments } from '../../tools/offline/logs/log-directory.js';
-import { readEntries } from '../../tools/offline/logs/log-outline.js';
 import { openWholeLog } from '../../tools/offline/logs/open-log.js';
 
 const FLAGS = {

@@ -24,8 +24,8 @@ import {
   openDatabase,
 } from '../offline/database/database.js';
 import { hashOf } from '../offline/keys/key-row.js';
+import { readEntries } from '../offline/logs/dump-outline.js';
 import { KeptSegments } from '../offline/logs/log-directory.js';
-import { readEntries } from '../offline/logs/log-outline.js';
 import { openWholeLog } from '../offline/logs/open-log.js';
 import { boundsOf, isWithin } from './range-bounds.js';
 

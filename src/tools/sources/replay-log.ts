@@ -17,8 +17,8 @@ import { CompactionRequest, TxnRequest } from '../../protocol/proto/gen/etcdserv
 import { ConfChange, ConfChangeType, EntryType } from '../../protocol/proto/gen/raftpb/raft.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { MvccStore } from '../../storage/mvcc/store.js';
+import { readEntries } from '../offline/logs/dump-outline.js';
 import { KeptSegments } from '../offline/logs/log-directory.js';
-import { readEntries } from '../offline/logs/log-outline.js';
 import { openWholeLog } from '../offline/logs/open-log.js';
 
 const NO_VOTERS = {

@@ -1,8 +1,5 @@
-import { silentLogger } from '../../../base/logger.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
-import type { RecordFields } from '../../../protocol/proto/hot/record.js';
-import { type RecordPosition, readRecords } from '../../../storage/wal/record-reader.js';
 import {
   decodeHardState,
   decodeLogEntry,
@@ -11,211 +8,273 @@ import {
   EMPTY_HARD_STATE,
   type HardState,
   RecordType,
+  type SnapshotRecord,
   type WalIdentity,
 } from '../../../storage/wal/record-types.js';
-import { type SegmentName, segmentsFrom } from '../../../storage/wal/segment-name.js';
-import { listSegments } from '../../../storage/wal/segments.js';
-import { WalError } from '../../../storage/wal/wal-error.js';
-import type { KeptSegments } from './log-directory.js';
+import type { LogFile } from './find-log.js';
+import type { LogDamage, ScanEnd, ScannedRecord } from './scan-records.js';
 
-/** The snapshot after which a dump starts. */
-export interface DumpStart {
-  readonly index: number;
-  /** If undefined, any term is accepted, and the log need not have a record of the snapshot. */
-  readonly term: number | undefined;
+/** Maximum number of runs and of snapshot records. A log with more is read only up to there. */
+const MAX_PARTS = 200_000;
+/** Maximum number of damaged places that are listed. The last one then stands for all others. */
+const MAX_DAMAGE = 1_000;
+
+/** Entries of one term that follow each other in one file. */
+export interface EntryRun {
+  readonly file: LogFile;
+  /** Offset of the record of the first entry, and that record's checksum. */
+  readonly offset: number;
+  readonly crc: number;
+  readonly term: number;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Index of the last entry in the file. Later entries have replaced those above `lastIndex`. */
+  readonly writtenIndex: number;
+  /** Entries above this index were not committed yet when a part of the log went missing. */
+  readonly certainIndex: number;
+  readonly isVerified: boolean;
 }
 
-/** A truncation of the log: record number `record` drops all earlier entries from `index` on. */
-interface Rewind {
-  readonly record: number;
-  readonly index: number;
+/** Entries that the log lacks. The member never had those that a snapshot from the leader covers. */
+export interface LogGap {
+  readonly from: number;
+  readonly to: number;
+  readonly cause: 'damage' | 'snapshot';
 }
 
-/** Everything about a log except its entries, which {@link readEntries} reads in a second pass. */
-export interface LogOutline {
-  readonly start: DumpStart;
-  readonly segments: readonly SegmentName[];
+/** Everything about a log except its entries. */
+export interface LogOutline extends ScanEnd {
   /** Ids of the member and its cluster; zero if the log does not contain them. */
   readonly identity: WalIdentity;
   readonly hardState: HardState;
-  /** Index of the last entry, or the start index if there are no entries. */
+  readonly snapshots: readonly SnapshotRecord[];
+  /** The first and last entry; 0 if there are no entries. */
+  readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Set if the log ends within a record. */
-  readonly torn: WalError | undefined;
-  /** Set if entries are missing. The outline ends at the gap. */
-  readonly gap: WalError | undefined;
-  /** Number of records. Records written later are not part of the outline. */
-  readonly records: number;
-  /** Truncations, sorted by record number. Their indexes are strictly increasing. */
-  readonly rewinds: readonly Rewind[];
+  readonly lastTerm: number;
+  /** The entries that were not replaced, in ascending order. */
+  readonly runs: readonly EntryRun[];
+  /** The same, with the runs that were replaced as a whole, in the order of the files. */
+  readonly writtenRuns: readonly EntryRun[];
+  readonly gaps: readonly LogGap[];
+  readonly damage: readonly LogDamage[];
+  /** Whether the log begins with the first entry of a cluster that had no keys then. */
+  readonly beginsEmpty: boolean;
 }
 
-export interface OutlineOptions {
-  /** Whether to stop at missing entries instead of failing. */
-  readonly stopAtGap: boolean;
+/** Whether nothing is damaged or lost. Purged files and a torn end do not count. */
+export function isComplete({ damage, gaps }: Pick<LogOutline, 'damage' | 'gaps'>): boolean {
+  return damage.length === 0 && gaps.every(({ cause }) => cause === 'snapshot');
 }
 
-/** Thrown to stop reading. */
-class EnoughError extends Error {}
+type Run = { -readonly [Field in keyof EntryRun]: EntryRun[Field] };
 
 /**
- * Reads a log for {@link readEntries} without keeping entries. As during a member's startup, each
- * entry replaces all previously written entries with the same or a higher index.
- * @throws WalError, ErrnoException
+ * Collects the outline while the records of a log are read. As at a member's start, an entry
+ * replaces all earlier entries with the same or a higher index.
  */
-export async function readOutline(
-  fs: Fs,
-  files: KeptSegments,
-  directory: string,
-  start: DumpStart,
-  { stopAtGap }: OutlineOptions,
-): Promise<LogOutline> {
-  // Fail if the directory does not exist. `listSegments` would treat it as empty.
-  await fs.readDirectory(directory);
-  const all = await listSegments(fs, directory, silentLogger);
-  const segments = segmentsFrom(all, start.index);
-  const builder = new OutlineBuilder(start);
-  let torn: WalError | undefined;
-  let gap: WalError | undefined;
-  try {
-    const end = await readRecords(files, directory, segments, (record, position) =>
-      builder.take(record, position),
-    );
-    torn = end.torn;
-  } catch (error) {
-    const isGap = error instanceof WalError && error.fault === 'slice-out-of-range';
-    if (!isGap || !stopAtGap) throw error;
-    gap = error;
-  }
-  if (!builder.snapshotFound && start.term !== undefined && gap === undefined) {
-    throw new WalError('snapshot-not-found', 'wal: snapshot not found', { file: directory });
-  }
-  const { identity, hardState, lastIndex, records, rewinds } = builder;
-  return { start, segments, identity, hardState, lastIndex, torn, gap, records, rewinds };
-}
-
-/**
- * Passes the entries of an outline to `take`, sorted by index. Only one chunk is in memory at a
- * time.
- * @param take called for each entry. The entry's data is valid only during the call. If the
- *   callback returns a promise, reading waits for it
- * @throws WalError, ErrnoException, and any error from `take`
- */
-export async function readEntries(
-  files: KeptSegments,
-  directory: string,
-  { start, segments, records, rewinds }: LogOutline,
-  take: (entry: EntryFields) => void | Promise<void>,
-): Promise<void> {
-  let record = 0;
-  let next = 0;
-  try {
-    await readRecords(files, directory, segments, ({ type, data }) => {
-      if (record === records) throw new EnoughError();
-      const own = record++;
-      if (type !== RecordType.Entry) return;
-      const entry = decodeLogEntry(data);
-      while ((rewinds[next]?.record ?? records) <= own) next += 1;
-      const limit = rewinds[next]?.index ?? Number.POSITIVE_INFINITY;
-      if (entry.index > start.index && entry.index < limit) return take(entry);
-    });
-  } catch (error) {
-    if (!(error instanceof EnoughError)) throw error;
-  }
-}
-
-/** Collects the outline while the records of a log are read. */
-class OutlineBuilder {
-  readonly #start: DumpStart;
+export class OutlineBuilder {
   #metadata: Buffer | undefined;
-  identity: WalIdentity = { memberId: 0n, clusterId: 0n };
-  hardState = EMPTY_HARD_STATE;
-  snapshotFound = false;
-  lastIndex: number;
-  records = 0;
-  rewinds: Rewind[] = [];
-  /** Term of the entry at the start index, if the log contains that entry. */
-  #termAtStart: number | undefined;
+  #identity: WalIdentity = { memberId: 0n, clusterId: 0n };
+  #hardState = EMPTY_HARD_STATE;
+  readonly #snapshots: SnapshotRecord[] = [];
+  readonly #runs: Run[] = [];
+  readonly #writtenRuns: Run[] = [];
+  readonly #damage: LogDamage[] = [];
+  /** Indexes of the snapshots that came from the leader. */
+  readonly #received = new Set<number>();
+  /** The newest snapshot record, until the log shows that the member went on from it. */
+  #announced: SnapshotRecord | undefined;
+  /** The run that the next entry may continue. */
+  #open: Run | undefined;
+  /** The commit index before the latest damage, until a verified entry follows. */
+  #commitAtDamage: number | undefined;
+  #isFull = false;
 
-  constructor(start: DumpStart) {
-    this.#start = start;
-    this.lastIndex = start.index;
+  damage(damage: LogDamage): void {
+    this.#open = undefined;
+    this.#commitAtDamage ??= this.#hardState.commit;
+    const last = this.#damage.at(-1);
+    const continues =
+      last?.file === damage.file && last.kind === damage.kind && last.end === damage.offset;
+    if (continues) this.#damage[this.#damage.length - 1] = { ...last, end: damage.end };
+    else if (this.#damage.length < MAX_DAMAGE - 1) this.#damage.push(damage);
+    else this.#damage[MAX_DAMAGE - 1] = { ...damage, reason: 'the last of many more places' };
   }
 
-  take({ type, data }: RecordFields, position: RecordPosition): void {
-    switch (type) {
-      case RecordType.Metadata:
-        this.#takeMetadata(data, position);
-        break;
-      case RecordType.Entry:
-        this.#takeEntry(decodeLogEntry(data), position);
-        break;
-      case RecordType.State:
-        this.hardState = decodeHardState(data);
-        break;
-      case RecordType.Crc:
-        break;
-      case RecordType.Snapshot:
-        this.#takeSnapshot(data, position);
-        break;
-      default:
-        throw faultAt(position, 'unexpected-block-type', `unexpected block type ${type}`);
+  record(record: ScannedRecord): void {
+    if (this.#isFull) return;
+    if (this.#writtenRuns.length + this.#snapshots.length >= MAX_PARTS) {
+      this.#isFull = true;
+      this.#refuse(record, 'unreadable', `not read: the log has over ${MAX_PARTS} parts`);
+      return;
     }
-    this.records += 1;
-  }
-
-  #takeMetadata(metadata: Buffer, position: RecordPosition): void {
-    if (this.#metadata !== undefined && !this.#metadata.equals(metadata)) {
-      throw faultAt(position, 'metadata-conflict', 'wal: conflicting metadata found');
+    try {
+      if (record.type === RecordType.Entry) this.#takeEntry(decodeLogEntry(record.data), record);
+      else if (record.isVerified) this.#takeOther(record);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      if (!record.isVerified) return;
+      this.#refuse(record, 'garbage', `wal: cannot decode record: ${error.reason}`);
     }
-    this.identity = decodeWalIdentity(metadata);
-    this.#metadata = Buffer.from(metadata);
   }
 
-  #takeEntry({ index, term }: EntryFields, position: RecordPosition): void {
-    const start = this.#start.index;
-    if (index > this.lastIndex + 1) {
-      throw faultAt(
-        position,
-        'slice-out-of-range',
-        `wal: slice bounds out of range, snapshot[Index: ${start}, Term: ${this.#start.term ?? 0}], ` +
-          `current entry[Index: ${index}, Term: ${term}], len(ents): ${this.lastIndex - start}`,
+  finish({ segments, torn }: ScanEnd): LogOutline {
+    this.#doubtAcross(undefined);
+    const runs = this.#runs;
+    const firstIndex = runs[0]?.firstIndex ?? 0;
+    // A restored member has a log from entry 1 too. Only such a log has a snapshot of term 1.
+    const elected = runs.find(({ term }) => term > 1);
+    const mayBeRestored =
+      this.#snapshots.some(({ index, term }) => index > 0 && term === 1) ||
+      this.#damage.some(
+        ({ file, offset }) =>
+          file === runs[0]?.file.name && offset < (elected?.offset ?? offset + 1),
       );
+    return {
+      segments,
+      torn,
+      identity: this.#identity,
+      hardState: this.#hardState,
+      snapshots: this.#snapshots,
+      firstIndex,
+      lastIndex: runs.at(-1)?.lastIndex ?? 0,
+      lastTerm: runs.at(-1)?.term ?? 0,
+      runs,
+      writtenRuns: this.#writtenRuns,
+      gaps: this.#gaps(),
+      damage: this.#damage,
+      beginsEmpty: firstIndex === 1 && !mayBeRestored,
+    };
+  }
+
+  #takeOther(record: ScannedRecord): void {
+    const { type, data } = record;
+    if (type === RecordType.State) {
+      const state = decodeHardState(data);
+      if (state.commit >= (this.#announced?.index ?? Number.POSITIVE_INFINITY)) this.#goOn();
+      const isStale = this.#commitAtDamage !== undefined && state.commit < this.#hardState.commit;
+      if (!isStale) this.#hardState = state;
+    } else if (type === RecordType.Snapshot) {
+      const snapshot = decodeSnapshotRecord(data);
+      this.#snapshots.push(snapshot);
+      if (snapshot.index > this.#hardState.commit) this.#announced = snapshot;
+    } else if (type === RecordType.Metadata) {
+      if (this.#metadata?.equals(data) === false) {
+        this.#refuse(record, 'garbage', 'wal: conflicting metadata found');
+        return;
+      }
+      this.#identity = decodeWalIdentity(data);
+      this.#metadata = Buffer.from(data);
+    } else if (type !== RecordType.Crc || data.length > 0) {
+      this.#refuse(record, 'garbage', `unexpected block type ${type}`);
     }
-    // An entry replaces all entries with higher indexes, even if its own index is below the start
-    // index.
-    if (index <= this.lastIndex) this.#rewind(index);
-    if (index > start) this.lastIndex = index;
-    else this.#termAtStart = index === start ? term : undefined;
+  }
+
+  #takeEntry({ index, term }: EntryFields, record: ScannedRecord): void {
+    const { file, offset, crc, isVerified } = record;
+    if (index - 1 === this.#announced?.index && isVerified) this.#goOn();
+    const last = this.#runs.at(-1)?.lastIndex;
+    if (!isVerified) {
+      // Its index may be wrong too, so it replaces nothing. If the index is too high, the next
+      // entry replaces this one.
+      const isInPlace = record.computedCrc === undefined || index === (last ?? index - 1) + 1;
+      if (index <= (last ?? 0) || !isInPlace) return;
+    } else if (this.#commitAtDamage !== undefined) {
+      if (index <= Math.min(this.#commitAtDamage, last ?? 0)) {
+        this.#refuse(record, 'foreign', 'entries that would replace committed ones');
+        return;
+      }
+      this.#cut(index);
+      this.#doubtAcross(term);
+    }
+    const open = this.#open;
+    if (open?.lastIndex === index - 1 && open.term === term && open.file === file && isVerified) {
+      open.lastIndex = index;
+      open.writtenIndex = index;
+      return;
+    }
+    this.#cut(index);
+    const indexes = { firstIndex: index, lastIndex: index, writtenIndex: index };
+    const certainIndex = Number.POSITIVE_INFINITY;
+    const run = { file, offset, crc, term, ...indexes, certainIndex, isVerified };
+    this.#runs.push(run);
+    this.#writtenRuns.push(run);
+    this.#open = isVerified && record.computedCrc === undefined ? run : undefined;
+  }
+
+  /** Takes the announced snapshot into account. If the log lacks its entry, the leader sent it. */
+  #goOn(): void {
+    const { index, term } = this.#announced as SnapshotRecord;
+    this.#announced = undefined;
+    const run = this.#runs.findLast(({ firstIndex }) => firstIndex <= index);
+    const isInLog = run !== undefined && index <= run.lastIndex && run.term === term;
+    const isBeforeLog = run === undefined && this.#runs.length > 0;
+    // Behind damage, the entry may be among the lost ones.
+    if (isInLog || isBeforeLog || this.#commitAtDamage !== undefined) return;
+    this.#cut(index);
+    this.#doubt(this.#hardState.commit, term);
+    this.#received.add(index);
+  }
+
+  /** @param term the term of the first entry behind the damage, if there is one */
+  #doubtAcross(term: number | undefined): void {
+    const commit = this.#commitAtDamage;
+    this.#commitAtDamage = undefined;
+    if (commit !== undefined) this.#doubt(commit, term ?? this.#hardState.term);
   }
 
   /**
-   * Handles a snapshot record. A snapshot that came from the leader replaces the whole log, whereas
-   * a snapshot that the member made itself replaces nothing. A snapshot came from the leader if the
-   * log does not contain the snapshot's last entry.
+   * Marks the entries that a missing part of the log may have replaced: those that were not
+   * committed, unless the leader that made them also made what follows the missing part.
    */
-  #takeSnapshot(data: Buffer, position: RecordPosition): void {
-    const { index, term } = decodeSnapshotRecord(data);
-    const { index: start, term: startTerm } = this.#start;
-    if (index !== start) return;
-    if (startTerm !== undefined && term !== startTerm) {
-      throw faultAt(position, 'snapshot-mismatch', 'wal: snapshot mismatch');
+  #doubt(commit: number, nextTerm: number): void {
+    for (let at = this.#runs.length - 1; at >= 0; at--) {
+      const run = this.#runs[at] as Run;
+      if (run.lastIndex <= commit || run.certainIndex <= commit) return;
+      if (run.term >= nextTerm && run.isVerified) return;
+      if (run.term < nextTerm) run.certainIndex = commit;
     }
-    this.snapshotFound = true;
-    if (this.#termAtStart !== term) this.#rewind(start);
-    this.#termAtStart = term;
   }
 
   /** Drops the entries from `index` on. */
-  #rewind(index: number): void {
-    if (this.lastIndex === this.#start.index) return;
-    // This rewind supersedes all earlier rewinds to the same index or a higher one.
-    while ((this.rewinds.at(-1)?.index ?? -1) >= index) this.rewinds.pop();
-    this.rewinds.push({ record: this.records, index });
-    this.lastIndex = Math.max(this.#start.index, index - 1);
+  #cut(index: number): void {
+    for (let run = this.#runs.at(-1); run !== undefined; run = this.#runs.at(-1)) {
+      if (run.lastIndex < index) return;
+      this.#open = undefined;
+      run.lastIndex = Math.max(run.firstIndex, index) - 1;
+      if (run.lastIndex < run.firstIndex) this.#runs.pop();
+    }
   }
-}
 
-function faultAt(position: RecordPosition, fault: WalError['fault'], message: string): WalError {
-  return new WalError(fault, message, { file: position.segment.name, offset: position.offset });
+  #gaps(): LogGap[] {
+    const gaps: LogGap[] = [];
+    const received = [...this.#received].sort((a, b) => b - a);
+    const add = (first: number, to: number): void => {
+      let from = first;
+      let snapshot = 0;
+      while ((received.at(-1) ?? to + 1) <= to) snapshot = received.pop() as number;
+      if (snapshot >= from) gaps.push({ from, to: snapshot, cause: 'snapshot' });
+      from = Math.max(from, snapshot + 1);
+      if (from <= to) gaps.push({ from, to, cause: 'damage' });
+    };
+    const [first] = this.#runs;
+    if (first === undefined) return gaps;
+    // The name of a file tells where it begins, in case its first records are lost.
+    const isStartLost = this.#damage.some(
+      ({ file, offset }) => file === first.file.name && offset < first.offset,
+    );
+    let last =
+      (isStartLost ? Math.max(1, first.file.index ?? first.firstIndex) : first.firstIndex) - 1;
+    for (const { firstIndex, lastIndex } of this.#runs) {
+      add(last + 1, firstIndex - 1);
+      last = lastIndex;
+    }
+    add(last + 1, this.#hardState.commit);
+    return gaps;
+  }
+
+  #refuse({ file, offset, end }: ScannedRecord, kind: LogDamage['kind'], reason: string): void {
+    this.damage({ kind, file: file.name, offset, end, reason });
+  }
 }

@@ -5,6 +5,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { RaftSnapshot } from '../../../storage/snap/snapshot-file.js';
 import { listSegments } from '../../../storage/wal/segments.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
+import { type LogOutline, readOutline } from './dump-outline.js';
 import {
   findLogDirectory,
   type KeptSegments,
@@ -13,7 +14,6 @@ import {
   readSnapshotFile,
   snapDirectoryOf,
 } from './log-directory.js';
-import { type LogOutline, readOutline } from './log-outline.js';
 
 /** The location of a log and the place to start reading. */
 export interface LogChoice {

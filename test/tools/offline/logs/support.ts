@@ -5,13 +5,13 @@ import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import type { EntryFields } from '../../../../src/protocol/proto/hot/entry.js';
 import { readRecords } from '../../../../src/storage/wal/record-reader.js';
 import { parseSegmentName } from '../../../../src/storage/wal/segment-name.js';
-import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
 import {
   type DumpStart,
   type LogOutline,
   readEntries,
   readOutline,
-} from '../../../../src/tools/offline/logs/log-outline.js';
+} from '../../../../src/tools/offline/logs/dump-outline.js';
+import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
 import { fileBytes, putFile, texts, WAL } from '../../../storage/wal/support.js';
 
 export const SEGMENT = '0000000000000000-0000000000000000.wal';
