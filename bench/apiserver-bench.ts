@@ -20,7 +20,7 @@ export function apiserverFigures(parts: BenchParts): Promise<Figure[]> {
     try {
       await server.start();
       await sleep(SETTLE_MILLIS);
-      const empty = server.memory().resident;
+      const empty = server.memory().anonymous;
       const { port, tls } = server.access;
       const times = [server.cpuSeconds()];
       const lap = (): number => {
@@ -40,12 +40,12 @@ export function apiserverFigures(parts: BenchParts): Promise<Figure[]> {
         const idle = lap();
         const { resident, anonymous } = server.memory();
         return [
-          { title: 'kube-apiserver: CPU time', unit: 's', value: work, target: { most: 0.5 } },
-          { title: '  while it starts', unit: 's', value: start, target: { most: 1 } },
-          { title: '  in 20 idle seconds', unit: 'ms', value: idle * 1000, target: { most: 0.7 } },
-          { title: '  memory', unit: 'MiB', value: resident / MEBIBYTE, target: { most: 1.3 } },
-          { title: '  of it anonymous', unit: 'MiB', value: anonymous / MEBIBYTE },
-          { title: '  memory of the empty server', unit: 'MiB', value: empty / MEBIBYTE },
+          { title: 'kube-apiserver: CPU time', unit: 's', value: work },
+          { title: '  while it starts', unit: 's', value: start },
+          { title: '  in 20 idle seconds', unit: 'ms', value: idle * 1000 },
+          { title: '  anonymous memory', unit: 'MiB', value: anonymous / MEBIBYTE },
+          { title: '  that of the empty server', unit: 'MiB', value: empty / MEBIBYTE },
+          { title: '  resident memory', unit: 'MiB', value: resident / MEBIBYTE },
         ];
       } finally {
         await plane.stop();

@@ -44,8 +44,6 @@ export interface BenchPrograms {
   readonly loadProgram: string;
   /** Our server, as a script for Node.js. */
   readonly ourProgram: string;
-  /** The server of `bare/`, as a script for Node.js. */
-  readonly bareProgram: string;
   /** The directory with our etcdctl, etcdutl and etcdkit. */
   readonly ourTools: string;
 }
@@ -179,7 +177,7 @@ export class Bench {
       await this.#attempt(`${kind}, start for ${label}`, async () => {
         const server = await this.#create(kind, label, needs === 'tls' ? this.#certificate() : {});
         await server.start();
-        if (!this.#options.floor) await verifySemantics(server.access);
+        await verifySemantics(server.access);
         await this.#load(server, fillLoad(this.#options.keys));
         if (needs === 'lease') await this.#load(server, grantLoad(this.#options.keys));
         if (needs === 'large') await this.#load(server, largePuts(0));
@@ -261,11 +259,12 @@ export class Bench {
       );
     return [
       figure(`load of ${keys} keys`, 'puts/s', undefined, (of) => [of.loadRate]),
-      figure('  memory after it', 'MiB', MEMORY_TARGET, (of) => [of.loaded.resident / MEBIBYTE]),
-      figure('  of it anonymous', 'MiB', undefined, (of) => [of.loaded.anonymous / MEBIBYTE]),
+      figure('  anonymous memory', 'MiB', undefined, (of) => [of.loaded.anonymous / MEBIBYTE]),
+      figure('  resident memory', 'MiB', MEMORY_TARGET, (of) => [of.loaded.resident / MEBIBYTE]),
       figure('  at its peak', 'MiB', undefined, (of) => [of.loaded.peak / MEBIBYTE]),
       figure('restart', 's', RESTART_TARGET, (of) => of.restarts),
-      figure('  memory after it', 'MiB', MEMORY_TARGET, (of) => [of.restarted.resident / MEBIBYTE]),
+      figure('  anonymous memory', 'MiB', undefined, (of) => [of.restarted.anonymous / MEBIBYTE]),
+      figure('  resident memory', 'MiB', MEMORY_TARGET, (of) => [of.restarted.resident / MEBIBYTE]),
       figure('  at its peak', 'MiB', undefined, (of) => [of.restarted.peak / MEBIBYTE]),
     ];
   }
@@ -340,8 +339,7 @@ export class Bench {
 
   #program(kind: ServerKind, label: string): ServerProgram {
     if (kind === 'etcd') return { command: this.#options.etcd, args: [] };
-    const { profileDirectory, floor } = this.#options;
-    if (floor) return { command: process.execPath, args: [this.#programs.bareProgram] };
+    const { profileDirectory } = this.#options;
     const profile =
       profileDirectory === undefined
         ? []

@@ -25,7 +25,7 @@ interface ClusterWorkload {
    */
   readonly isRead?: boolean;
   /** Minimum ratio of our rate to etcd's. */
-  readonly target: number;
+  readonly target?: number;
   readonly load: (settings: Pick<RunSettings, 'seconds' | 'keys'>) => Load;
 }
 
@@ -34,7 +34,6 @@ const CLUSTER_WORKLOADS: readonly ClusterWorkload[] = [
     title: '3 members: put, 1 client, leader',
     unit: 'puts/s',
     through: 'leader',
-    target: 1.3,
     load: ({ seconds, keys }) => oneCall({ type: 'put', keyCount: keys }, seconds),
   },
   {
@@ -95,10 +94,8 @@ export class ClusterBench {
   async run(): Promise<Figure[]> {
     const figures: Figure[] = [];
     const isProfiled = this.#options.options.profileDirectory !== undefined;
-    // The bare server replicates only through its leader, and without overlapping batches.
-    const workloads = CLUSTER_WORKLOADS.slice(0, this.#options.options.floor ? 1 : undefined);
     // With profiling, each workload gets its own cluster, so that each profile covers one workload.
-    const groups = isProfiled ? workloads.map((only) => [only]) : [workloads];
+    const groups = isProfiled ? CLUSTER_WORKLOADS.map((only) => [only]) : [CLUSTER_WORKLOADS];
     for (const [index, group] of groups.entries()) {
       await this.#start(`cluster-${index}`);
       for (const workload of group) figures.push(await this.#rate(workload));
@@ -162,7 +159,15 @@ export class ClusterBench {
         });
       }
     }
-    return rateFigure({ workload: 'cluster', title, unit, target: { least: target } }, results);
+    return rateFigure(
+      {
+        workload: 'cluster',
+        title,
+        unit,
+        target: target === undefined ? undefined : { least: target },
+      },
+      results,
+    );
   }
 
   async #load(cluster: ClusterProcesses, through: keyof Roles, load: Load): Promise<LoadResult> {

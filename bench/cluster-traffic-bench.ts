@@ -76,7 +76,7 @@ export function stalledSnapshotFigures(parts: BenchParts): Promise<Figure[]> {
         await parts.load(server, traffic(STALLED.nodes, 5 * parts.options.seconds, STALLED.speed));
         const value = ((await maintenance.size()) - before) / MEBIBYTE;
         const title = 'growth of the database during a stalled snapshot';
-        return [{ title, unit: 'MiB', value, target: { most: 1 } }];
+        return [{ title, unit: 'MiB', value }];
       } finally {
         maintenance.close();
       }

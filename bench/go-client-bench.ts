@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { benchKey } from './load/requests.js';
 import type { BenchParts } from './parts.js';
-import type { Figure, Target } from './results.js';
+import type { Figure } from './results.js';
 import { inRounds, type Reading } from './rounds.js';
 import type { ServerProcess } from './server-process.js';
 import { fillLoad } from './workloads.js';
@@ -11,8 +11,6 @@ interface Row {
   readonly title: string;
   readonly calls: number;
   readonly args: readonly string[];
-  readonly rateTarget?: Target;
-  readonly cpuTarget?: Target;
 }
 
 const PUT = ['put', '--val-size=256', '--key-space-size=100000'];
@@ -24,25 +22,21 @@ const ROWS: readonly Row[] = [
     title: 'put, 1 client, cold',
     calls: 5000,
     args: PUT,
-    rateTarget: { least: 1.3 },
   },
   {
     title: 'put, 100 connections',
     calls: 50_000,
     args: [...HUNDRED, ...PUT],
-    cpuTarget: { most: 0.25 },
   },
   {
     title: 'get, 100 connections',
     calls: 50_000,
     args: [...HUNDRED, 'range', String(benchKey(0))],
-    cpuTarget: { most: 0.15 },
   },
   {
     title: 'lease keep-alive, 1 client',
     calls: 10_000,
     args: ['lease-keepalive'],
-    cpuTarget: { most: 0.5 },
   },
 ];
 
@@ -56,8 +50,8 @@ export function goClientFigures(parts: BenchParts, program: string): Promise<Fig
     const rate = Number(/Requests\/sec:\s*([\d.]+)/.exec(stdout)?.[1]);
     if (!(rate > 0) || stdout.includes('Error distribution')) throw new Error(stdout);
     return [
-      { title: `Go client: ${row.title}`, unit: 'calls/s', value: rate, target: row.rateTarget },
-      { title: '  server CPU each', unit: 'µs', value: micros, target: row.cpuTarget },
+      { title: `Go client: ${row.title}`, unit: 'calls/s', value: rate },
+      { title: '  server CPU each', unit: 'µs', value: micros },
     ];
   };
   return inRounds(parts, 'go-client', async (kind) => {

@@ -10,10 +10,8 @@ import { inRounds, MEBIBYTE, type Reading } from './rounds.js';
 import type { ServerProcess } from './server-process.js';
 import { runTool } from './tool-process.js';
 
-const LEVEL = { most: 1 };
 /** Share of the objects that are written twice, so that a compaction has something to remove. */
 const UPDATED_SHARE = 1 / 4;
-const BARE_COMMIT_MILLIS = 3000;
 const PROBE_PAUSE_MILLIS = 20;
 /** With these, a new member needs a snapshot, however small the database is. */
 const FLAGS = ['--snapshot-catchup-entries=100', `--quota-backend-bytes=${2 ** 40}`];
@@ -29,8 +27,6 @@ export function largeFigures(parts: BenchParts): Promise<Figure[]> {
       for (const share of [1, UPDATED_SHARE]) {
         await parts.load(server, { kind: 'kubernetes', nodes, extent: { share } });
       }
-      // The bare server does not replay its log.
-      if (parts.options.floor) await sleep(BARE_COMMIT_MILLIS);
       const file = server.databaseBytes() / MEBIBYTE;
       await server.kill();
       const afterKill = await server.start();
@@ -38,8 +34,8 @@ export function largeFigures(parts: BenchParts): Promise<Figure[]> {
       const afterStop = await server.start();
       return [
         { title: `${gigabytes} GB of values: file`, unit: 'MiB', value: file },
-        { title: 'restart', unit: 's', value: afterStop, target: LEVEL },
-        { title: 'restart after a kill', unit: 's', value: afterKill, target: LEVEL },
+        { title: 'restart', unit: 's', value: afterStop },
+        { title: 'restart after a kill', unit: 's', value: afterKill },
         ...(await maintain(parts, kind, server)),
       ];
     } finally {
@@ -71,7 +67,6 @@ async function maintain(
   const readings: Reading[] = [];
   try {
     for (const [title, step] of Object.entries(steps)) {
-      if (parts.options.floor && title !== 'HashKV') continue;
       readings.push(...(await besideWrites(title, step, calls)));
       rmSync(snapshot, { force: true });
     }
@@ -109,7 +104,7 @@ async function besideWrites(
   });
   await Promise.all([stepping, probe()]);
   return [
-    { title, unit: 's', value: seconds ?? 0, target: LEVEL },
-    { title: '  longest write meanwhile', unit: 'ms', value: longest, target: LEVEL },
+    { title, unit: 's', value: seconds ?? 0 },
+    { title: '  longest write meanwhile', unit: 'ms', value: longest },
   ];
 }

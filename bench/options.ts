@@ -29,18 +29,7 @@ export interface BenchOptions {
   readonly profileDirectory: string | undefined;
   /** Whether a missed target makes the exit code 1. */
   readonly check: boolean;
-  /** Whether the server in `bare/` takes the place of ours. */
-  readonly floor: boolean;
 }
-
-/** The workloads that the bare server can answer. */
-const FLOOR_WORKLOADS: readonly string[] = [
-  'apiserver',
-  'go-client',
-  'first-range',
-  'cluster',
-  'large',
-];
 
 export const USAGE = `npm run bench -- [options]
 
@@ -63,8 +52,6 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --rounds N       rounds of changes for apiserver (default 15)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
-  --floor          measure a bare Node.js server in place of ours, and report it as "ours";
-                   needs --only with some of ${FLOOR_WORKLOADS.join(',')}
   --check          exit with 1 if a target is missed
   --help
 `;
@@ -92,16 +79,11 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       json: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
-      floor: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.help) return undefined;
   const only = workloadsOf(values.only, values.benchmark !== undefined);
-  if (values.floor && !only.every((name) => FLOOR_WORKLOADS.includes(name))) {
-    throw new Error(`--floor needs --only with some of ${FLOOR_WORKLOADS.join(',')}`);
-  }
-  if (values.floor && values.profile !== undefined) throw new Error('--floor has no --profile');
   return {
     only,
     servers: serversOf(values.server, values.profile !== undefined),
@@ -117,7 +99,6 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     jsonFile: values.json,
     profileDirectory: values.profile,
     check: values.check,
-    floor: values.floor,
   };
 }
 

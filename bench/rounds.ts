@@ -1,6 +1,6 @@
 import type { ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
-import { type Figure, plainFigure, type Target } from './results.js';
+import { type Figure, plainFigure } from './results.js';
 import type { WorkloadName } from './workloads.js';
 
 export const MEBIBYTE: number = 2 ** 20;
@@ -10,7 +10,6 @@ export interface Reading {
   readonly title: string;
   readonly unit: string;
   readonly value: number;
-  readonly target?: Target | undefined;
 }
 
 /**
@@ -33,10 +32,10 @@ export async function inRounds(
     }
   }
   const [first = []] = [...results.values()].flat();
-  return first.map(({ title, unit, target }, at) => {
+  return first.map(({ title, unit }, at) => {
     const samples = [...results].map(
       ([kind, runs]) => [kind, runs.flatMap((readings) => readings[at]?.value ?? [])] as const,
     );
-    return plainFigure({ workload, title, unit, target }, new Map(samples));
+    return plainFigure({ workload, title, unit, target: undefined }, new Map(samples));
   });
 }

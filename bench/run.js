@@ -12,7 +12,6 @@ const isProfiled = process.argv.some((argument) => argument.startsWith('--profil
 await build({
   entryPoints: {
     main: `${root}bench/main.ts`,
-    bare: `${root}bench/bare/server.ts`,
     child: `${root}bench/load/child.ts`,
     ...(isProfiled ? { server: `${root}bench/profiled-server.ts` } : {}),
   },
@@ -28,7 +27,6 @@ await build({
 const { main } = await import(`${outdir}/main.mjs`);
 process.exitCode = await main(process.argv.slice(2), {
   loadProgram: `${outdir}/child.mjs`,
-  bareProgram: `${outdir}/bare.mjs`,
   ourTools: `${root}bin`,
   ourProgram: isProfiled ? `${outdir}/server.mjs` : `${root}bin/etcd.js`,
 });

@@ -35,7 +35,7 @@ export async function measure(args: readonly string[]): Promise<ChartGroup> {
       readFileSync(file, 'utf8'),
     );
     const empty: ChartRow = {
-      title: 'memory of an empty server',
+      title: 'anonymous memory, empty server',
       unit: 'MiB',
       better: 'less',
       ours: await emptyMebibytes({ command: process.execPath, args: ['bin/etcd.js'] }, directory),
@@ -65,7 +65,7 @@ async function emptyMebibytes(program: ServerProgram, parent: string): Promise<n
   await server.start();
   try {
     await setTimeout(SETTLE_MILLIS);
-    return Math.round(server.memory().resident / 2 ** 20);
+    return Math.round(server.memory().anonymous / 2 ** 20);
   } finally {
     await server.stop();
   }
