@@ -1,9 +1,7 @@
 import type { Steps } from '../base/steps.js';
-import { beginsWithPut } from '../protocol/proto/hot/internal-request.js';
 import type { Entry, Snapshot } from '../raft/types.js';
 import type { SpaceGuard } from './alarm/space-guard.js';
 import { Applier } from './apply/applier.js';
-import { DecodedPuts } from './apply/decoded-puts.js';
 import { EntryApplier } from './apply/entry-applier.js';
 import { ApplyObserver } from './apply-observer.js';
 import type { MemberParts } from './member-parts.js';
@@ -11,11 +9,6 @@ import type { MemberSnapshots } from './member-snapshots.js';
 import type { MembershipChanges } from './membership-changes.js';
 import type { PendingRequests } from './proposals/pending-requests.js';
 import type { StateMachine } from './raft-loop/state-machine.js';
-
-/**
- * Maximum number of keys to prefetch, so that their index entries stay in the CPU cache until used.
- */
-const MAX_PREFETCHED_PUTS = 32;
 
 export interface MemberStateMachineOptions {
   readonly parts: MemberParts;
@@ -33,9 +26,6 @@ export interface MemberStateMachineOptions {
 export class MemberStateMachine implements StateMachine {
   readonly #options: MemberStateMachineOptions;
   readonly #applier: EntryApplier;
-  readonly #decoded = new DecodedPuts();
-  /** Number of entries until the next call of `#prefetch`. */
-  #prefetched = 0;
 
   constructor(options: MemberStateMachineOptions) {
     const { parts, pending, changes, space, onLeaderConfirmed } = options;
@@ -54,27 +44,8 @@ export class MemberStateMachine implements StateMachine {
     });
   }
 
-  prepare(entries: readonly Entry[], position: number): void {
-    if (this.#prefetched > 1) this.#prefetched--;
-    else if (position + 1 < entries.length) this.#prefetch(entries, position);
-  }
-
   apply(entry: Entry): Steps<void> | undefined {
-    return this.#applier.apply(entry, this.#decoded.take(entry));
-  }
-
-  /** If a series of puts starts at `position`, looks up all their keys at once. */
-  #prefetch(entries: readonly Entry[], position: number): void {
-    const { parts, pending } = this.#options;
-    const { data, index } = entries[position] as Entry;
-    if (index <= parts.consistentIndex.index || !beginsWithPut(data)) return;
-    let puts = pending.upcoming(data, 'put', MAX_PREFETCHED_PUTS);
-    if (puts.length === 0) puts = this.#decoded.decode(entries, position, MAX_PREFETCHED_PUTS);
-    this.#prefetched = puts.length;
-    if (puts.length < 2) return;
-    const keys: Buffer[] = [];
-    for (const { key } of puts) keys.push(key);
-    parts.store.prefetch(keys);
+    return this.#applier.apply(entry);
   }
 
   hold(): void {

@@ -1,4 +1,5 @@
 import { memoryLimit } from '../base/platform/process/memory-limit.js';
+import { queueLimits } from '../base/queue-limits.js';
 import type { InitialCluster } from '../member/bootstrap/new-member.js';
 import type { OpenMemberSettings } from '../member/bootstrap/open-member-options.js';
 import { ROW_CACHE_BYTES } from '../storage/mvcc/row-cache.js';
@@ -34,6 +35,7 @@ export function memberSettings(config: ServerConfig): OpenMemberSettings {
     ...config,
     readCacheBytes: readCacheBytes(config),
     catchUpBytes: CATCH_UP_LOG_SHARE * memoryLimit(),
+    queueLimits: queueLimits(memoryLimit()),
     leaseCheckpointMillis: config.features.LeaseCheckpoint ? LEASE_CHECKPOINT_MILLIS : undefined,
     persistsLeaseCheckpoints: config.features.LeaseCheckpointPersist,
     prioritizesLeaseRevoke: config.features.PriorityRequest,

@@ -1,7 +1,5 @@
 import { join } from 'node:path';
-import { errorMessage } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { loadCLibrary } from '../base/platform/c-library.js';
 import type { Fs } from '../base/platform/files/fs.js';
 import { MemoryFs } from '../base/platform/files/memory-fs.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
@@ -15,13 +13,14 @@ import type { PasswordHasher } from '../base/platform/passwords/password-hasher.
 import { type OnFullCollection, onFullCollection } from '../base/platform/process/collections.js';
 import { descriptorLimit } from '../base/platform/process/descriptor-limit.js';
 import { type HeapUse, heapUse } from '../base/platform/process/heap-use.js';
+import { memoryLimit } from '../base/platform/process/memory-limit.js';
 import { openMemoryLock } from '../base/platform/process/memory-lock.js';
-import { PageRelease } from '../base/platform/process/page-release.js';
 import { workerProgram } from '../base/platform/process/worker-program.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
 import type { Random } from '../base/platform/random/random.js';
 import type { Clock } from '../base/platform/time/clock.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
+import { queueLimits } from '../base/queue-limits.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { LmdbBackendMetrics } from '../storage/backend/lmdb.js';
 import { MemoryBackend, MemoryDisk } from '../storage/backend/memory.js';
@@ -98,17 +97,6 @@ function checkProgress({ directory, logger }: BackendRequest) {
   };
 }
 
-async function openPageRelease({
-  logger,
-}: BackendRequest): Promise<((path: string) => void) | undefined> {
-  const calls = await loadCLibrary();
-  if (calls === undefined) return undefined;
-  const release = new PageRelease(calls, (error) =>
-    logger.warn('failed to release mapped pages of the database', { error: errorMessage(error) }),
-  );
-  return (path) => release.step(path);
-}
-
 /** The real clock, disk and other resources of this machine. */
 export const nodePlatform: ServerPlatform = {
   fs: nodeFs,
@@ -126,7 +114,7 @@ export const nodePlatform: ServerPlatform = {
     return LmdbBackend.open({
       ...request,
       onMapped,
-      releasePages: request.locksMemory ? undefined : await openPageRelease(request),
+      maxBufferedBytes: queueLimits(memoryLimit()).commitBytes,
       // LMDB itself does not check pages, so a damaged page would crash the process.
       checkWholeFile: true,
       visitsAllRows: true,

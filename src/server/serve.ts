@@ -100,14 +100,6 @@ export async function runServe(argv: readonly string[], host: ServeHost): Promis
   }
 }
 
-/** `write` must be synchronous, which the usual outputs of the log are not. */
-export function logFatalSignal(signal: NodeJS.Signals, write: (text: string) => void): void {
-  earlyLogger(nodeClock, write).fatal(
-    'bad memory access; the database file may be damaged or cut off. The next start checks it',
-    { signal },
-  );
-}
-
 async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Promise<ServeEnd> {
   const restarts = new Restarts(nodeClock);
   const stop = new StopRequest(host);

@@ -7,20 +7,12 @@ export interface CLibrary {
 interface Koffi {
   load(path: null): CLibrary;
   errno(): number;
-  proto(definition: string): unknown;
-  pointer(type: unknown): unknown;
-  register(callback: (value: number) => void, type: unknown): unknown;
 }
 
 /** The C library, and the error number of the last failed call. */
 export interface CCalls {
   readonly library: CLibrary;
   readonly errno: () => number;
-  /**
-   * Returns a pointer to a C function that calls `run`. The function is never freed. If another
-   * thread calls it, that thread waits until the main thread has called `run`.
-   */
-  readonly callback: (declaration: string, run: (value: number) => void) => unknown;
 }
 
 /**
@@ -37,9 +29,5 @@ export async function loadCLibrary(): Promise<CCalls | undefined> {
   } catch {
     return undefined;
   }
-  return {
-    library: koffi.load(null),
-    errno: () => koffi.errno(),
-    callback: (declaration, run) => koffi.register(run, koffi.pointer(koffi.proto(declaration))),
-  };
+  return { library: koffi.load(null), errno: () => koffi.errno() };
 }

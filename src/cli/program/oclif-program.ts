@@ -57,27 +57,13 @@ async function loadConfig(pluginNames: string): Promise<Config> {
   const root = join(fileURLToPath(import.meta.url), '../../..');
   const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const own = new Plugin({ root, pjson, isRoot: true });
-  await withoutCollation(() => own.load());
+  await own.load();
   const plugins = [own, ...(await loadPlugins(pluginNames, own.root))];
   // If oclif is given the plugins, it does not search for others.
   const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]));
   const config = new StrictConfig({ root: own.root, plugins: byName });
   await config.load();
   return config;
-}
-
-/**
- * oclif sorts the commands with `localeCompare`. Its first call loads Unicode's collation tables,
- * which takes half as long as the start of Node.js, and nothing here depends on that order.
- */
-async function withoutCollation(work: () => Promise<void>): Promise<void> {
-  const { localeCompare } = String.prototype;
-  String.prototype.localeCompare = () => 0;
-  try {
-    await work();
-  } finally {
-    String.prototype.localeCompare = localeCompare;
-  }
 }
 
 /** Finds a command among oclif's by cobra's rules, and lets oclif load and run it. */

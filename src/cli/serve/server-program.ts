@@ -1,6 +1,5 @@
-import { writeFileSync, writeSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { loadCLibrary } from '../../base/platform/c-library.js';
-import { reportFatalSignals } from '../../base/platform/process/fatal-signals.js';
 import { trimHeapWhenIdle } from '../../base/platform/process/heap-trimmer.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
 import type { ProgramName } from '../catalog/programs.js';
@@ -14,11 +13,8 @@ export async function serveAndExit(argv: readonly string[], program: ProgramName
   nameProcess();
   const calls = await loadCLibrary();
   tuneRuntime();
-  const { logFatalSignal, runServe } = await import('../../server/serve.js');
-  if (calls !== undefined) {
-    reportFatalSignals(calls, (signal) => logFatalSignal(signal, (text) => writeSync(2, text)));
-    trimHeapWhenIdle(calls);
-  }
+  const { runServe } = await import('../../server/serve.js');
+  if (calls !== undefined) trimHeapWhenIdle(calls);
   return exitAs(await runServe(argv, processServeHost(program)));
 }
 

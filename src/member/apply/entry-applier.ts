@@ -7,7 +7,6 @@ import { ANONYMOUS, type Caller } from '../auth/caller.js';
 import type { Applier } from './applier.js';
 import { encodeConfState } from './conf-state-json.js';
 import type { ConsistentIndex } from './consistent-index.js';
-import type { DecodedPut } from './decoded-puts.js';
 import {
   ANSWERS_ONLY,
   type AppliedKind,
@@ -88,13 +87,12 @@ export class EntryApplier {
   /**
    * Applies an entry. For a large entry, returns the remaining steps, which the caller must run
    * before it applies the next entry.
-   * @param decoded the contents of the entry, if it was decoded already
    * @throws UnknownEntryError, or any error other than a refusal. The member must then stop, and
    *   the backend no longer commits.
    */
-  apply(entry: Entry, decoded?: DecodedPut): Steps<void> | undefined {
+  apply(entry: Entry): Steps<void> | undefined {
     try {
-      return this.#apply(entry, decoded);
+      return this.#apply(entry);
     } catch (error) {
       // Prevent further commits. If the backend committed the index now, the next start would skip
       // the entry.
@@ -103,7 +101,7 @@ export class EntryApplier {
     }
   }
 
-  #apply(entry: Entry, decoded: DecodedPut | undefined): Steps<void> | undefined {
+  #apply(entry: Entry): Steps<void> | undefined {
     const { consistentIndex } = this.#options;
     const isReplay = entry.index <= consistentIndex.index;
     // Set the index first, so that the index and the changes of the entry go into the same backend
@@ -125,8 +123,8 @@ export class EntryApplier {
           waiting,
         );
       }
-      const request = decoded?.logged ?? decode(entry);
-      if (request !== undefined) return this.#applyRequest(entry, request, decoded);
+      const request = decode(entry);
+      if (request !== undefined) return this.#applyRequest(entry, request);
     }
     return undefined;
   }
@@ -139,7 +137,6 @@ export class EntryApplier {
   #applyRequest(
     entry: Entry,
     { id, header, kind, request: bytes }: InternalRequest,
-    decoded: DecodedPut | undefined,
   ): Steps<void> | undefined {
     // Once taken, the request can no longer time out. It gets its result soon.
     const waiting = this.#options.pending.take(id);
@@ -149,7 +146,7 @@ export class EntryApplier {
     // wrong client, as in etcd, but the state always follows the log.
     const isOurs = waiting !== undefined && waiting.entry === entry.data;
     const request = (
-      isOurs ? waiting.request : (decoded?.request ?? decodeApplied(kind, bytes))
+      isOurs ? waiting.request : decodeApplied(kind, bytes)
     ) as RequestOf<AppliedKind>;
     return this.#applyKind(kind, request, header ?? ANONYMOUS, entry, waiting);
   }

@@ -1,6 +1,7 @@
 import { Deferred } from '../../base/deferred.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
-import type { AppliedKind, KnownRequest, PendingRequest, RequestOf } from '../apply/requests.js';
+import { queueLimits } from '../../base/queue-limits.js';
+import type { KnownRequest, PendingRequest } from '../apply/requests.js';
 
 const MEMBER_SHIFT = 48n;
 const TIME_SHIFT = 8n;
@@ -9,8 +10,6 @@ const ID_MASK = (1n << 64n) - 1n;
 
 /** Maximum number of requests that wait at the same time. */
 export const MAX_PENDING_REQUESTS = 100_000;
-/** Maximum total size of the entries of waiting requests, in bytes. */
-const MAX_PENDING_BYTES = 512 * 1024 * 1024;
 /**
  * Interval at which timeouts are checked, in ms. A request may wait this much longer than its
  * timeout.
@@ -78,6 +77,7 @@ export class PendingRequests {
   readonly #timeoutMillis: number;
   readonly #timeoutError: (request: PendingRequest) => unknown;
   readonly #onDropped: (request: PendingRequest) => void;
+  readonly #maxBytes: number;
   /**
    * Requests in the order of their ids, which is usually also the order in which they are applied.
    * The oldest waiting request is at `#first`. Requests after it may already have been taken.
@@ -94,17 +94,20 @@ export class PendingRequests {
    * @param timeoutMillis how long a request may take
    * @param timeoutError returns the error for a request that took longer
    * @param onDropped called for each request that Raft refuses, before it is rejected
+   * @param maxBytes maximum total size of the entries of waiting requests
    */
   constructor(
     clock: Pick<Clock, 'monotonicMillis' | 'setPeriodic'>,
     timeoutMillis: number,
     timeoutError: (request: PendingRequest) => unknown,
     onDropped: (request: PendingRequest) => void = () => {},
+    maxBytes: number = queueLimits().proposalBytes,
   ) {
     this.#clock = clock;
     this.#timeoutMillis = timeoutMillis;
     this.#timeoutError = timeoutError;
     this.#onDropped = onDropped;
+    this.#maxBytes = maxBytes;
   }
 
   get size(): number {
@@ -113,7 +116,7 @@ export class PendingRequests {
 
   /** Whether no further request may be added. */
   get isFull(): boolean {
-    return this.#size >= MAX_PENDING_REQUESTS || this.#bytes >= MAX_PENDING_BYTES;
+    return this.#size >= MAX_PENDING_REQUESTS || this.#bytes >= this.#maxBytes;
   }
 
   /**
@@ -172,24 +175,6 @@ export class PendingRequests {
     this.#remove(request);
     this.#onDropped(request);
     request.reject(error);
-  }
-
-  /**
-   * Returns up to `limit` of the oldest requests, stopping at the first request of another kind.
-   * Their entries are usually applied next. The result is empty unless the oldest request was
-   * proposed as `entry`.
-   */
-  upcoming<Kind extends AppliedKind>(entry: Buffer, kind: Kind, limit: number): RequestOf<Kind>[] {
-    const requests = this.#requests;
-    const found: RequestOf<Kind>[] = [];
-    if (requests[this.#first]?.entry !== entry) return found;
-    const end = Math.min(requests.length, this.#first + limit);
-    for (let at = this.#first; at < end; at++) {
-      const { known, request } = requests[at] as WaitingRequest;
-      if (known?.kind !== kind) break;
-      found.push(request as RequestOf<Kind>);
-    }
-    return found;
   }
 
   /** Rejects all requests with `error`. */

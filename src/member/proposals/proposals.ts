@@ -1,5 +1,6 @@
 import type { Counter } from '../../base/metrics.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { QueueLimits } from '../../base/queue-limits.js';
 import { type EtcdError, etcdError } from '../../protocol/proto/errors.js';
 import { encodeInternalRequest } from '../../protocol/proto/hot/internal-request.js';
 import { NONE } from '../../raft/types.js';
@@ -47,6 +48,7 @@ export interface RequestTimeoutParts {
 export interface ProposalSettings {
   /** Maximum size of an entry that may be proposed, in bytes. */
   readonly maxRequestBytes: number;
+  readonly queueLimits?: QueueLimits | undefined;
   /**
    * Whether LeaseRevoke, which frees resources, is still accepted when other requests are refused
    * because too many committed entries are waiting to be applied.
@@ -88,7 +90,13 @@ export class Proposals {
       noteFailure(request);
       return timeoutError(options, request.startedMillis);
     };
-    this.pending = new PendingRequests(clock, timeoutMillis, onTimeout, noteFailure);
+    this.pending = new PendingRequests(
+      clock,
+      timeoutMillis,
+      onTimeout,
+      noteFailure,
+      options.queueLimits?.proposalBytes,
+    );
   }
 
   nextId(): bigint {

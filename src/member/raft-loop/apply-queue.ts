@@ -133,7 +133,6 @@ export class ApplyQueue {
           this.#resume(pressure);
           return;
         }
-        this.#options.stateMachine.prepare?.(entries, this.#position);
         if (!this.#apply(entries[this.#position++] as Entry, started)) {
           this.#options.onApplied(this.#applied);
           this.#resume(undefined);

@@ -1,11 +1,6 @@
 import type { Clock } from '../../base/platform/time/clock.js';
+import { queueLimits } from '../../base/queue-limits.js';
 import type { Message } from '../../raft/types.js';
-
-/**
- * Maximum total size of the waiting entries, in bytes. Further proposals are dropped, and their
- * clients get a timeout.
- */
-const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
 interface Waiting {
   readonly message: Message;
@@ -21,11 +16,20 @@ interface Waiting {
 export class ForwardedProposals {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #timeoutMillis: number;
+  readonly #maxBytes: number;
   #waiting: Waiting[] = [];
   #bytes = 0;
 
-  /** @param timeoutMillis how long the sending member waits for the result */
-  constructor(clock: Pick<Clock, 'monotonicMillis'>, timeoutMillis: number) {
+  /**
+   * @param timeoutMillis how long the sending member waits for the result
+   * @param maxBytes beyond this total size, proposals are dropped, and their clients get a timeout
+   */
+  constructor(
+    clock: Pick<Clock, 'monotonicMillis'>,
+    timeoutMillis: number,
+    maxBytes: number = queueLimits().peerBytes,
+  ) {
+    this.#maxBytes = maxBytes;
     this.#clock = clock;
     this.#timeoutMillis = timeoutMillis;
   }
@@ -33,7 +37,7 @@ export class ForwardedProposals {
   keep(message: Message): void {
     let bytes = 0;
     for (const { data } of message.entries) bytes += data.length;
-    if (this.#bytes + bytes > MAX_WAITING_BYTES) return;
+    if (this.#bytes > 0 && this.#bytes + bytes > this.#maxBytes) return;
     this.#bytes += bytes;
     const deadlineMillis = this.#clock.monotonicMillis() + this.#timeoutMillis;
     this.#waiting.push({ message, bytes, deadlineMillis });

@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { QueueLimits } from '../../base/queue-limits.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { ConfChange } from '../../raft/confchange/conf-change.js';
 import { RaftError } from '../../raft/errors.js';
@@ -37,6 +38,7 @@ export interface RaftLoopSettings {
    * default applies.
    */
   readonly applySliceMillis?: number | undefined;
+  readonly queueLimits?: QueueLimits | undefined;
 }
 
 export interface RaftLoopOptions extends RaftLoopSettings {
@@ -107,7 +109,11 @@ export class RaftLoop {
       ...options,
       isChanging: () => core.pendingConfIndex > core.log.applied,
     });
-    this.#forwarded = new ForwardedProposals(options.clock, options.readTimeoutMillis);
+    this.#forwarded = new ForwardedProposals(
+      options.clock,
+      options.readTimeoutMillis,
+      options.queueLimits?.peerBytes,
+    );
     this.#appends = new AppendQueue({
       wal: options.wal,
       stateMachine: options.stateMachine,

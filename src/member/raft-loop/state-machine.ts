@@ -3,8 +3,6 @@ import type { Entry, Snapshot } from '../../raft/types.js';
 
 /** The state to which committed entries are applied. `RaftLoop` calls its methods in log order. */
 export interface StateMachine {
-  /** Announces that the entries from `position` on are applied next. Changes no state. */
-  prepare?(entries: readonly Entry[], position: number): void;
   /**
    * Applies a committed entry. For a large entry, returns the remaining steps, which the caller
    * must run before it applies the next entry.

@@ -52,6 +52,7 @@ type NotConfigured =
   | 'onProposed'
   | 'persistsLeaseCheckpoints'
   | 'prioritizesLeaseRevoke'
+  | 'queueLimits'
   | 'walSegmentBytes';
 
 /**

@@ -1,6 +1,8 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Logger } from '../../base/logger.js';
+import { memoryLimit } from '../../base/platform/process/memory-limit.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { queueLimits } from '../../base/queue-limits.js';
 import { formatId } from '../../member/membership/member.js';
 import type { PeerIdentity, PeerReceiver } from '../../member/ports/peer-transport.js';
 import type { PeerAgents } from './peer-agent.js';
@@ -39,6 +41,8 @@ export interface PeerContext extends HttpPeerTransportOptions {
   readonly clusterId: string;
   /** Headers that identify this member. */
   readonly headers: OutgoingHttpHeaders;
+  /** Maximum total size of one queue of messages. They share most of their memory with the log. */
+  readonly maxQueuedBytes: number;
 }
 
 export function createContext(
@@ -50,6 +54,7 @@ export function createContext(
   const clusterId = formatId(identity.clusterId);
   return {
     ...options,
+    maxQueuedBytes: queueLimits(memoryLimit()).peerBytes,
     identity,
     receiver,
     localId,

@@ -12,8 +12,6 @@ import type { UrlPicker } from './url-picker.js';
 /** Maximum numbers of queued messages and of concurrent POST requests. */
 const MAX_QUEUED_MESSAGES = 64;
 const MAX_OPEN_POSTS = 4;
-/** Maximum total size of the queued messages. */
-const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 /** Time limit of one POST request. */
 const POST_TIMEOUT_MILLIS = 30_000;
 
@@ -24,13 +22,14 @@ export class Pipeline {
   readonly #peer: string;
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
-  readonly #queue = new MessageQueue(MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES);
+  readonly #queue: MessageQueue;
   readonly #requests = new Set<ClientRequest>();
   #openPosts = 0;
   #stopped = false;
 
   constructor(context: PeerContext, id: bigint, picker: UrlPicker, status: PeerStatus) {
     this.#context = context;
+    this.#queue = new MessageQueue(MAX_QUEUED_MESSAGES, context.maxQueuedBytes);
     this.#id = id;
     this.#peer = formatId(id);
     this.#picker = picker;

@@ -17,8 +17,6 @@ import {
 
 /** Maximum number of messages queued for a slow peer; the same limit as in etcd. */
 const MAX_QUEUED_MESSAGES = 4096;
-/** Maximum total size of the queued messages. They share most of their memory with the Raft log. */
-const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 /**
  * Maximum number of unsent bytes in the socket. Further messages stay in the queue and are encoded
  * later.
@@ -77,7 +75,7 @@ export class StreamWriter {
     const connection: Connection = {
       response,
       encoder: createEncoder(this.#kind),
-      queue: new MessageQueue(MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES),
+      queue: new MessageQueue(MAX_QUEUED_MESSAGES, this.#context.maxQueuedBytes),
       heartbeat: clock.setPeriodic(readTimeoutMillis / 3, () => this.#sendHeartbeat(connection)),
       openWrites: 0,
       lastProgress: clock.monotonicMillis(),

@@ -1,4 +1,5 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
+import { queueLimits } from '../../base/queue-limits.js';
 import { BackendDamageError, type BackendSnapshot, type Bucket, ofBucket } from './backend.js';
 import type { BatchTimer } from './batch-timer.js';
 import type { DeferredRows } from './sorted-rows.js';
@@ -10,8 +11,6 @@ import { WriteBuffer } from './write-buffer.js';
  * progress are not counted, and a single log entry may exceed the limit.
  */
 export const MAX_BUFFERED_OPERATIONS = 100_000;
-/** Producers must also wait once the keys and values of those writes reach this many bytes. */
-const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 
 interface Waiter<T> {
   readonly resolve: (value: T) => void;
@@ -32,6 +31,8 @@ interface SealedBatch {
 }
 
 export interface CommitQueueParts {
+  /** Producers must also wait once the keys and values of the waiting writes have this size. */
+  readonly maxBytes?: number | undefined;
   readonly newTimer: (onDue: () => void) => BatchTimer;
   /** Commits a batch; resolves when it is durable. */
   readonly write: (batch: WriteBuffer) => Promise<void>;
@@ -52,6 +53,7 @@ export interface CommitQueueParts {
 export class CommitQueue {
   readonly #parts: CommitQueueParts;
   readonly #timer: BatchTimer;
+  readonly #maxBytes: number;
   #preCommitHook: () => void = () => {};
   /** Memory of committed batches, which new batches reuse. */
   readonly #spare: ArenaSlab[] = [];
@@ -73,6 +75,7 @@ export class CommitQueue {
 
   constructor(parts: CommitQueueParts) {
     this.#parts = parts;
+    this.#maxBytes = parts.maxBytes ?? queueLimits().commitBytes;
     this.#timer = parts.newTimer(() => this.#onDue());
   }
 
@@ -342,7 +345,7 @@ export class CommitQueue {
       operations += rows.operations;
       bytes += rows.bytes;
     }
-    return operations >= MAX_BUFFERED_OPERATIONS || bytes >= MAX_BUFFERED_BYTES;
+    return operations >= MAX_BUFFERED_OPERATIONS || bytes >= this.#maxBytes;
   }
 }
 

@@ -33,7 +33,10 @@ export async function prepareDirectory(
   await removeLeftovers(fs, options.directory);
   const leaves = options.checkWholeFile === true && !(await hasCleanStop(fs, path));
   if (leaves && (await fs.stat(path)) !== undefined) {
-    options.logger?.info('the database was not closed by a server; checking all pages', { path });
+    options.logger?.warn('the database was not closed by a server; checking all pages', {
+      path,
+      hint: 'the last run crashed or was killed, or the file was copied or changed. After SIGBUS or SIGSEGV, the database file may be damaged or cut off',
+    });
   }
   const { onCheckProgress: onProgress, visitsAllRows } = options;
   const isNew = !(await checkLmdbFile(fs, path, { leaves, values: !visitsAllRows, onProgress }));

@@ -56,8 +56,8 @@ export interface LmdbBackendOptions extends BatchLimits {
    * Whether to work in the background: migrate a file of format 1, and scrub one of format 2.
    */
   readonly maintainsFile?: boolean;
-  /** Called after each step of the scrub. The file is not closed or replaced during the call. */
-  readonly releasePages?: ((path: string) => void) | undefined;
+  /** Size of the writes that may wait for a commit before their producers must wait. */
+  readonly maxBufferedBytes?: number;
   /** Called periodically during the check with the current position and the file's length. */
   readonly onCheckProgress?: (read: number, total: number) => void;
   readonly fs?: Fs;

@@ -114,6 +114,7 @@ export class LmdbBackend implements Backend {
     this.#environment = environment;
     this.#size = environment.size();
     this.#queue = new CommitQueue({
+      maxBytes: options.maxBufferedBytes,
       newTimer: (onDue) => new BatchTimer(options.clock, options, onDue),
       write: async (batch) => {
         const started = options.clock.monotonicMillis();
@@ -280,13 +281,12 @@ export class LmdbBackend implements Backend {
   }
 
   #startScrub(): void {
-    const { clock, metrics, directory, releasePages } = this.#options;
+    const { clock, metrics } = this.#options;
     const scrub = new Scrub(() => metrics?.lastScrubSeconds?.set(clock.wallMillis() / 1000));
     const step = async (): Promise<void> => {
       try {
         await this.#queue.pause();
         wait(this.#environment.hasChecksums ? scrub.step(this.#environment) : SCRUB_REST_MILLIS);
-        releasePages?.(join(directory, LMDB_FILE_NAME));
       } catch (error) {
         this.#queue.fail(error as Error);
       }

@@ -33,8 +33,6 @@ const MAX_SORTED = 2 ** 16;
 const FEW_KEYS = 24;
 /** A step ends after this many keys. */
 const STEP_KEYS = 2 ** 16;
-/** Number of keys that are loaded into the processor's cache together. */
-export const TOUCHED_KEYS = 64;
 
 /**
  * To sort a group, each key is encoded as a 64-bit number. The upper 40 bits are the next five
@@ -57,8 +55,6 @@ interface Group {
 
 /** Collects keys and sorts them without creating an object for each. */
 export class KeyBatch {
-  /** Combines what was loaded ahead, so that the compiler does not remove the loads. */
-  touched = 0;
   #bytes: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
   /** For each position, the offset in `#bytes` at which its key ends and the next key begins. */
   #ends: Uint32Array = new Uint32Array(FIRST_KEYS);
@@ -113,19 +109,6 @@ export class KeyBatch {
 
   keyAt(position: number): KeyText {
     return this.#bytes.toString('latin1', this.#startOf(position), this.#ends[position]);
-  }
-
-  /**
-   * Loads the keys at `order[from, to)` into the processor's cache, at most {@link TOUCHED_KEYS}.
-   * They are scattered, and a longer loop would wait for the memory of each on its own.
-   */
-  touch(order: Uint32Array, from: number, to: number): void {
-    const [bytes, ends] = [this.#bytes, this.#ends];
-    let sum = 0;
-    for (let at = from, end = Math.min(to, from + TOUCHED_KEYS); at < end; at++) {
-      sum ^= bytes[Math.max(0, (ends[order[at] as number] as number) - 1)] as number;
-    }
-    this.touched = sum;
   }
 
   /** Whether the key at an index of the sorted order equals the one before it. */
@@ -235,7 +218,6 @@ export class KeyBatch {
     const places = new Uint32Array(258);
     yield* inParts(0, to - from, (start, end) => {
       for (let index = start; index < end; index++) {
-        if (index % TOUCHED_KEYS === 0) this.touch(order, from + index, to);
         const position = order[from + index] as number;
         const digit = this.#digit(position, depth);
         positions[index] = position;
@@ -275,7 +257,6 @@ export class KeyBatch {
     const unsorted = this.#unsorted;
     const count = to - from;
     for (let index = 0; index < count; index++) {
-      if (index % TOUCHED_KEYS === 0) this.touch(order, from + index, to);
       unsorted[index] = order[from + index] as number;
       this.#writeWord(index, order[from + index] as number, depth);
     }

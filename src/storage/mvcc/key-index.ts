@@ -96,11 +96,6 @@ export class KeyIndex {
     return this.#report(main, sub, history.created, history.version);
   }
 
-  /** Speeds up the next calls of {@link put}, if they are for `keys` in this order. */
-  prefetch(keys: readonly KeyText[]): void {
-    this.#tree.prefetch(keys, touchRecord);
-  }
-
   /**
    * Makes one pass over the index and packs the leaves that were not used during recent passes. The
    * index may be read and written between two steps.
@@ -436,9 +431,4 @@ export class KeyIndex {
     found.version = version;
     return found;
   }
-}
-
-/** Loads the end of a key's history into the CPU cache, because a put appends there. */
-function touchRecord(record: KeyRecord): number {
-  return record instanceof KeyHistory && record.isLive ? record.lastMain : 0;
 }

@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { KeySearch } from './key-search.js';
+import { lowerBound, upperBound } from '../../base/sorted-keys.js';
 
 /** Maximum number of entries in a leaf and of children in an inner node. */
 export const NODE_CAPACITY = 64;
@@ -75,7 +75,7 @@ export interface TreeLeaf<V> {
 }
 
 /** A leaf, with links to its neighbours. */
-export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
+export class Leaf<V> implements TreeLeaf<V> {
   /** If this is set, `keys` and `values` are empty; see {@link load}. */
   deferred: DeferredEntries<V> | undefined = undefined;
   /** Number of passes of `packIdleLeaves` since the last call of {@link load}. */
@@ -92,7 +92,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   previous: Leaf<V> | undefined = undefined;
 
   constructor(keys: KeyText[], values: V[]) {
-    super();
     this.keys = keys;
     this.values = values;
   }
@@ -103,7 +102,7 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
 
   /** Returns the position of `key`, or the position at which it would be inserted. */
   positionOf(key: KeyText): number {
-    return this.search(this.keys, key, true);
+    return lowerBound(this.keys, key);
   }
 
   /** Creates the entries if that was deferred. Call it before each use of the entries. */
@@ -114,7 +113,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
     this.keys = keys;
     this.values = values;
     this.deferred = undefined;
-    this.keysChanged();
   }
 
   /** Replaces the entries with their packed form. The notes and a {@link Clearing} stay valid. */
@@ -122,7 +120,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
     this.deferred = packed;
     this.keys = [];
     this.values = [];
-    this.keysChanged();
   }
 
   setNote(position: number, note: number): void {
@@ -132,7 +129,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   }
 
   insert(position: number, key: KeyText, value: V): void {
-    this.keysChanged();
     this.notes?.copyWithin(position + 1, position, this.keys.length);
     this.notes?.fill(0, position, position + 1);
     if (position === this.keys.length) {
@@ -145,7 +141,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   }
 
   remove(position: number): void {
-    this.keysChanged();
     this.notes?.copyWithin(position, position + 1, this.keys.length);
     this.keys.splice(position, 1);
     this.values.splice(position, 1);
@@ -154,7 +149,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
 
   /** Removes the entries from `position` on and returns them as a new leaf. */
   splitAt(position: number): Leaf<V> {
-    this.keysChanged();
     const right = new Leaf<V>(this.keys.slice(position), this.values.slice(position));
     right.#copyNotes(this.notes?.subarray(position), 0);
     this.notes?.fill(0, position);
@@ -165,7 +159,6 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
 
   /** Appends the entries of the next leaf. */
   append(next: Leaf<V>): void {
-    this.keysChanged();
     this.#copyNotes(next.notes?.subarray(0, next.keys.length), this.keys.length);
     this.keys = this.keys.concat(next.keys);
     this.values = this.values.concat(next.values);
@@ -192,7 +185,7 @@ export class Leaf<V> extends KeySearch implements TreeLeaf<V> {
   }
 }
 
-export class Inner<V> extends KeySearch {
+export class Inner<V> {
   /**
    * `bounds[i]` is greater than all keys in `children[i]`, and not greater than any key in the next
    * child.
@@ -204,19 +197,17 @@ export class Inner<V> extends KeySearch {
   parent: Inner<V> | undefined = undefined;
 
   constructor(bounds: KeyText[], children: Node<V>[]) {
-    super();
     this.bounds = bounds;
     this.children = children;
   }
 
   /** Returns the child that contains `key` or would contain it. */
   childOf(key: KeyText): Node<V> {
-    return this.children[this.search(this.bounds, key, false)] as Node<V>;
+    return this.children[upperBound(this.bounds, key)] as Node<V>;
   }
 
   /** Inserts the child `right` after the child `left`. `bound` separates their keys. */
   insertAfter(left: Node<V>, bound: KeyText, right: Node<V>): void {
-    this.keysChanged();
     const position = this.children.indexOf(left);
     this.bounds.splice(position, 0, bound);
     this.children.splice(position + 1, 0, right);
@@ -224,7 +215,6 @@ export class Inner<V> extends KeySearch {
   }
 
   remove(child: Node<V>): void {
-    this.keysChanged();
     const position = this.children.indexOf(child);
     this.children.splice(position, 1);
     this.bounds.splice(Math.max(0, position - 1), 1);
@@ -232,7 +222,6 @@ export class Inner<V> extends KeySearch {
 
   /** Removes the children from `position` on and returns them as a new node. */
   splitAt(position: number): Inner<V> {
-    this.keysChanged();
     const right = new Inner<V>(this.bounds.slice(position), this.children.slice(position));
     this.bounds = this.bounds.slice(0, position - 1);
     this.children = this.children.slice(0, position);

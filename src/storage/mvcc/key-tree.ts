@@ -1,7 +1,6 @@
 import type { KeyText } from '../../base/bytes.js';
 import { lowerBound, upperBound } from '../../base/sorted-keys.js';
 import { packIdleLeaves } from './idle-leaves.js';
-import { KeyPrefetch } from './key-prefetch.js';
 import {
   type ClearedKeys,
   changeWeight,
@@ -45,7 +44,6 @@ export class KeyTree<V> {
   #cursorPosition = 0;
   /** The key of the last {@link seek}; undefined if the cursor or the tree has changed since. */
   #sought: KeyText | undefined;
-  readonly #prefetch = new KeyPrefetch<V>();
   readonly #weights: Weights<V>;
 
   constructor(weights: Weights<V>) {
@@ -70,12 +68,10 @@ export class KeyTree<V> {
     // Skip the search if the key is the same as last time. Most transactions compare a key and then
     // write it.
     if (key !== this.#sought) {
-      const prefetch = this.#prefetch;
-      const isKnown = prefetch.take(key);
-      const leaf = isKnown ? (prefetch.leaf as Leaf<V>) : this.#findLeaf(key);
+      const leaf = this.#findLeaf(key);
       this.#settle(leaf);
       this.#cursorLeaf = leaf;
-      this.#cursorPosition = isKnown ? prefetch.position : leaf.positionOf(key);
+      this.#cursorPosition = leaf.positionOf(key);
       this.#sought = key;
     }
     const { keys, values } = this.#cursorLeaf;
@@ -89,11 +85,6 @@ export class KeyTree<V> {
       return;
     this.#cursorPosition++;
     this.#sought = key;
-  }
-
-  /** Speeds up the next calls of {@link seek}, if they are for `keys`; see {@link KeyPrefetch}. */
-  prefetch(keys: readonly KeyText[], touch: (value: V) => number): void {
-    this.#prefetch.load(this.#root, keys, touch);
   }
 
   /** See {@link packIdleLeaves}. The position of the cursor is undefined afterwards. */
@@ -402,7 +393,6 @@ export class KeyTree<V> {
 
   #dropLeaf(leaf: Leaf<V>): void {
     if (leaf.parent === undefined) return;
-    this.#prefetch.clear();
     if (leaf.previous !== undefined) {
       leaf.previous.next = leaf.next;
     }

@@ -1,7 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import { NumberTable } from '../../base/number-table.js';
 import type { Steps } from '../../base/steps.js';
-import { KeyBatch, TOUCHED_KEYS } from './key-batch.js';
+import { KeyBatch } from './key-batch.js';
 import type { KeyIndex } from './key-index.js';
 import { type KeyRecord, type StoredRow, withStoredRow } from './key-record.js';
 import { type DeferredLeaf, type Entries, NODE_CAPACITY } from './key-tree-nodes.js';
@@ -132,19 +132,6 @@ export class RestoredRows {
     }
   }
 
-  /** Like {@link KeyBatch.touch}, for the rows from `order[from]` on. */
-  touch(order: Uint32Array, from: number): void {
-    this.#batch.touch(order, from, order.length);
-    this.#touchRevisions(order, from);
-  }
-
-  #touchRevisions(order: Uint32Array, from: number): void {
-    const to = Math.min(order.length, from + TOUCHED_KEYS);
-    let sum = 0;
-    for (let at = from; at < to; at++) sum ^= this.#mains.get(order[at] as number, 0);
-    this.#batch.touched = sum;
-  }
-
   *#fill(
     order: Uint32Array,
     index: KeyIndex,
@@ -156,7 +143,6 @@ export class RestoredRows {
     let hasLease = false;
     for (let at = 0; at < order.length; at++) {
       const position = order[at] as number;
-      if (at % TOUCHED_KEYS === 0) this.#touchRevisions(order, at);
       const isSameKey = this.repeatsAt(at);
       const { main, isTombstone } = this.rowAt(position);
       if (!isSameKey) {
@@ -240,7 +226,6 @@ class RestoredLeaf implements DeferredLeaf<KeyRecord> {
     const { keys, values } = this.#entries;
     for (let at = this.#converted; at < this.#end; at++) {
       const position = this.#order[at] as number;
-      if ((at - this.#converted) % TOUCHED_KEYS === 0) rows.touch(this.#order, at);
       const row = rows.rowAt(position);
       if (rows.repeatsAt(at)) {
         values.push(withStoredRow(values.pop(), row));

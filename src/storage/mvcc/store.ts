@@ -28,7 +28,6 @@ import type {
   PageLimits,
   Revision,
 } from './types.js';
-import { UpcomingKeys } from './upcoming-keys.js';
 import { type WriteContext, WriteTransaction } from './write-transaction.js';
 
 export interface StoreSettings extends CompactionLimits {
@@ -92,11 +91,6 @@ export class MvccStore implements MvccHistory {
     const { backend, clock, logger, onRestoreProgress = ignoreProgress } = options;
     const restored = await restoreState(backend, clock, logger, onRestoreProgress);
     return new MvccStore(options, restored);
-  }
-
-  /** Speeds up the next puts, if they write `keys` in this order. Does not change the store. */
-  prefetch(keys: readonly Buffer[]): void {
-    this.#state.index.prefetch(this.#writes.upcoming.expect(keys));
   }
 
   /** Packs the unused parts of the index, in short steps. Does not change the store's contents. */
@@ -368,7 +362,6 @@ export class MvccStore implements MvccHistory {
       state: this.#state,
       leases: this.#options.leases,
       metrics: this.#metrics,
-      upcoming: new UpcomingKeys(),
       onChange: (change) => this.#onChange(change),
     };
   }

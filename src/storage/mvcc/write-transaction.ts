@@ -1,4 +1,4 @@
-import type { KeyText } from '../../base/bytes.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
 import { finish, type Steps } from '../../base/steps.js';
 import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
 import { allocateValue } from '../backend/row-checksum.js';
@@ -10,7 +10,6 @@ import { MvccReader } from './reader.js';
 import { revisionKeyText } from './revision-key.js';
 import type { MvccState } from './state.js';
 import type { LeaseAttachments, MvccChange, MvccEvent } from './types.js';
-import type { UpcomingKeys } from './upcoming-keys.js';
 
 /** Number of keys deleted per step when their values, which may be large, are also read. */
 const VALUES_PER_STEP = 8;
@@ -23,7 +22,6 @@ export interface WriteContext {
   readonly state: MvccState;
   readonly leases: LeaseAttachments;
   readonly metrics: MvccMetrics;
-  readonly upcoming: UpcomingKeys;
   /** Called by {@link WriteTransaction.end} after the current revision was increased. */
   onChange(change: MvccChange): void;
 }
@@ -76,9 +74,9 @@ export class WriteTransaction extends MvccReader {
   /** Writes a key and returns the revision. With `lease` 0n the key is detached from its lease. */
   put(key: Buffer, value: Buffer, lease: bigint): number {
     this.#requireOpen();
-    const { state, leases, upcoming } = this.#context;
+    const { state, leases } = this.#context;
     const main = this.#main;
-    const text = upcoming.textOf(key);
+    const text = keyText(key);
     const sub = this.#changes++;
     const { created, version } = state.index.put(text, main, sub);
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };

@@ -139,7 +139,7 @@ it('a member that is alone names the damaged keys and the way to restore', {
   expect(existsSync(`${databaseOf(member)}.damaged`)).toBe(false);
 });
 
-it('says why it ends if its database is cut off while it runs', { timeout }, async () => {
+it('reports the crash at the next start if its database is cut off', { timeout }, async () => {
   const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
   onTestFinished(() => cluster.stop());
   const member = cluster.members[0] as ClusterMember;
@@ -149,5 +149,6 @@ it('says why it ends if its database is cut off while it runs', { timeout }, asy
   const bounds = { deadlineMillis: member.client.deadlineIn(2000) };
   await expect(member.client.kv.range({ key: Buffer.from('key') }, bounds)).rejects.toThrow();
   expect(await member.exit).toBe('SIGBUS');
-  await until('the last line arrives', () => /database file may be damaged/.test(member.log));
+  member.start();
+  await until('the crash is reported', () => /database file may be damaged/.test(member.log));
 });

@@ -132,8 +132,7 @@ it.each([1, 2, 3])('a packed index behaves like an unpacked index, seed %i', (se
     const at = compacted + random.integer(main - compacted);
     const choice = random.integer(200);
     if (choice < 130) {
-      // The hints of a prefetch and the cursor may refer to a leaf that is packed afterwards.
-      packed.prefetch([key]);
+      // The cursor may refer to a leaf that is packed afterwards.
       if (choice < 10) packed.get(key, main);
       if (choice < 20) pack();
       both((index) => ({ ...index.put(key, main, 0) }));

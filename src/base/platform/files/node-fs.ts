@@ -20,13 +20,6 @@ const HAS_DURABLE_WRITES = process.platform === 'linux' && fs.constants.O_DSYNC 
  */
 const MAX_DIRECT_BYTES = 16 * 1024;
 
-let noteShortWrite = (): void => {};
-
-/** Sets the function that is called for each short durable write of this thread. */
-export function onShortWrite(listener: () => void): void {
-  noteShortWrite = listener;
-}
-
 /**
  * The file system of the machine. Uses file descriptors directly, because that is faster than
  * Node's FileHandle.
@@ -219,7 +212,6 @@ class DurableFileHandle extends NodeFileHandle {
   ): Promise<void> {
     const [first] = buffers;
     const isShort = buffers.length === 1 && first !== undefined && first.length <= MAX_DIRECT_BYTES;
-    if (isShort) noteShortWrite();
     const started = performance.now();
     if (mayBlock && isShort && this.#pace.isFast) {
       const written = this.#writeNow(first, position);

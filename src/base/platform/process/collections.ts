@@ -1,6 +1,4 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 
 const KINDS = {
   young: constants.NODE_PERFORMANCE_GC_MINOR,
@@ -28,20 +26,6 @@ export function onCollection(
 export type OnFullCollection = (listener: () => void) => () => void;
 
 export const onFullCollection: OnFullCollection = (listener) => onCollection('full', listener);
-
-let gc: ((options?: { readonly type: 'minor' }) => void) | undefined;
-
-/** Runs a garbage collection now. */
-export function collectNow(kind: keyof typeof KINDS): void {
-  if (gc === undefined) {
-    // Only a context that is created under this flag gets the function.
-    setFlagsFromString('--expose-gc');
-    gc = runInNewContext('globalThis.gc');
-    setFlagsFromString('--no-expose-gc');
-  }
-  if (kind === 'young') gc?.({ type: 'minor' });
-  else gc?.();
-}
 
 function kindOf(entry: PerformanceEntry): number | undefined {
   return (entry as { readonly detail?: { readonly kind?: number } }).detail?.kind;

@@ -1,11 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { useNativeCrc32c } from '../../crc32c.js';
-import { onShortWrite } from '../files/node-fs.js';
-import { nodeClock } from '../time/node-clock.js';
-import { EagerOptimization } from './eager-optimization.js';
 import { sizeHeapByLoad } from './heap-sizing.js';
 import { loadNativeCrc32c } from './native-crc32c.js';
-import { setV8Flags } from './v8-flags.js';
 
 /**
  * Size of the pool from which Node.js allocates small buffers, in bytes. Every request needs
@@ -21,19 +17,9 @@ const BUFFER_POOL_BYTES = 64 * 1024;
 export function tuneRuntime(): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   useNativeCrc32c(loadNativeCrc32c());
-  // Node.js defines these globals with getters, which V8 calls on every access. Replace them with
-  // plain properties, which V8 treats as constants.
-  for (const name of ['Buffer', 'performance'] as const) {
-    Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
-  }
   // If many requests are in flight during a garbage collection, V8 may conclude that request
   // objects are long-lived and allocate all later ones in the old generation. Their buffers then
   // stay in memory until a full collection, which costs time and about 100 MB under load.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // An idle process would otherwise run two or three full collections in a row.
-  setV8Flags([20], '--memory-reducer-single-gc');
-  setV8Flags([22, 24, 26], '--memory-reducer-gc-count=1');
   sizeHeapByLoad();
-  const optimization = new EagerOptimization(nodeClock);
-  onShortWrite(() => optimization.noteShortWrite());
 }

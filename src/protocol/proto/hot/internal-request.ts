@@ -161,11 +161,6 @@ export function decodeInternalRaftRequest(bytes: Uint8Array): InternalRequest {
   return { id: legacyId === 0n ? (header?.id ?? 0n) : legacyId, header, kind, request };
 }
 
-/** Whether the first field of an encoded InternalRaftRequest is a put. */
-export function beginsWithPut(bytes: Uint8Array): boolean {
-  return bytes.length > 0 && bytes[0] === tagOf(FIELDS.put);
-}
-
 function decodeHeader(reader: BinaryReader): InternalRequestHeader {
   let id = 0n;
   let username = '';
