@@ -1,3 +1,5 @@
+import { ToolError, type ToolErrorKind } from '../base/tool-error.js';
+
 /** Exit codes of etcdctl and etcdutl (etcd: pkg/cobrautl/error.go). */
 export const ExitCode = {
   Success: 0,
@@ -19,7 +21,7 @@ export const EXIT_BROKEN_PIPE = 141;
 
 interface FailureOptions {
   readonly cause?: unknown;
-  readonly hint?: string;
+  readonly hint?: string | undefined;
 }
 
 /**
@@ -42,6 +44,21 @@ export class CommandFailure extends Error {
 /** Returns the failure for a command line that makes no sense. */
 export function badArguments(message: string, options?: FailureOptions): CommandFailure {
   return new CommandFailure(ExitCode.BadArguments, message, options);
+}
+
+const TOOL_EXIT_CODES: Readonly<Record<ToolErrorKind, number>> = {
+  'invalid-argument': ExitCode.BadArguments,
+  'invalid-input': ExitCode.InvalidInput,
+  io: ExitCode.Io,
+  interrupted: ExitCode.Interrupted,
+  failed: ExitCode.Error,
+};
+
+/** Turns a {@link ToolError} into the failure with its exit code, and returns other errors. */
+export function toolFailure(error: unknown): unknown {
+  if (!(error instanceof ToolError)) return error;
+  const { kind, message, hint, cause = error } = error;
+  return new CommandFailure(TOOL_EXIT_CODES[kind], message, { cause, hint });
 }
 
 /** Thrown to print the help page instead of running the command. */

@@ -1,3 +1,4 @@
+import type { OperationOptions } from '../base/operation.js';
 import { isSystemError } from '../base/platform/errno.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { fileFailure } from './file-failure.js';
@@ -28,6 +29,21 @@ export async function withProgress<T>(
   } finally {
     progress.end();
   }
+}
+
+/** Returns a listener that shows the steps of an operation on stderr, except with JSON output. */
+export function progressDisplay(
+  terminal: Terminal,
+  format: OutputFormat,
+): OperationOptions['onProgress'] {
+  if (isJson(format)) return undefined;
+  let line: ProgressLine | undefined;
+  return ({ step, done, total, isLast }) => {
+    line ??= new ProgressLine(terminal, nodeClock, step);
+    if (!isLast) return line.update(done, total);
+    line.end();
+    line = undefined;
+  };
 }
 
 /** Whether the format is JSON, with which no progress is shown. */

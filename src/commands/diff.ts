@@ -4,7 +4,7 @@ import { type PlainObject, plainObject } from '../base/plain-value.js';
 import { type Colours, coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource, needsUnpacking, requireNoBackups } from '../cli/backup/named-source.js';
+import { namedSource } from '../cli/backup/named-source.js';
 import {
   chosenState,
   ISO_TIME,
@@ -33,9 +33,10 @@ import {
 import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import type { RecoveryTarget } from '../tools/backup/segments/recovery-plan.js';
+import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { Selection } from '../tools/kubernetes/object-selector.js';
+import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
 import type { ContentDifference, SourceState } from '../tools/sources/source-diff.js';
 
@@ -113,7 +114,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const names = isShared ? [older] : [older, newer];
     const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
     const counts = { added: 0, removed: 0, changed: 0 };
-    await this.withSources(names, range, async ([first, second = first]) => {
+    await this.withKeys(names, range, async ([first, second = first]) => {
       if (first === undefined || second === undefined) return;
       const before = await this.stateOf(first, left.state.revision);
       const after = await this.stateOf(second, right.state.revision);

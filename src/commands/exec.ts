@@ -2,12 +2,7 @@ import { constants } from 'node:os';
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import {
-  namedSource,
-  needsUnpacking,
-  requireNoBackups,
-  withLocalPath,
-} from '../cli/backup/named-source.js';
+import { namedSource } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { OfflineCommand } from '../cli/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
@@ -15,6 +10,8 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
 import { ignoringSignals } from '../cli/terminal/interruption.js';
 import type { StartClusterOptions, TestCluster } from '../testing.js';
+import { withSource } from '../tools/open/open-source.js';
+import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
 
 const FLAGS = {
   members: valueFlag('uint', '1', 'number of members of the cluster'),
@@ -87,8 +84,11 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     const state = chosenState(flags);
     if (seed !== '' && ((await needsUnpacking(seed)) || !(await isText(seed)))) {
       const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
-      return withLocalPath(source, (snapshot) =>
-        this.#restoreCluster(snapshot, { members, flags: ['--unsafe-no-fsync', ...serverFlags] }),
+      return withSource(source, async (snapshot) =>
+        this.#restoreCluster(await snapshot.path(), {
+          members,
+          flags: ['--unsafe-no-fsync', ...serverFlags],
+        }),
       );
     }
     requireNoBackups('--seed', state);

@@ -1,12 +1,13 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource, withLocalPath } from '../cli/backup/named-source.js';
+import { namedSource } from '../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileHashKv } from '../tools/offline/keys/file-hash-kv.js';
+import { withSource } from '../tools/open/open-source.js';
 
 const FLAGS = {
   rev: valueFlag('int', '0', 'hash the history up to this revision; 0 means all of it'),
@@ -41,9 +42,9 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
         state,
         readsRevisions: true,
       });
-      const { hash, revision, compactRevision } = await withLocalPath(source, (path) =>
-        this.reading('hashing', (onProgress) =>
-          fileHashKv(nodeFs, path, flags.rev, { onProgress }),
+      const { hash, revision, compactRevision } = await withSource(source, (opened) =>
+        this.reading('hashing', async (onProgress) =>
+          fileHashKv(nodeFs, await opened.path(), flags.rev, { onProgress }),
         ),
       );
       return printer.fileHashKv({ hash, hashRevision: revision, compactRevision });

@@ -5,14 +5,8 @@ import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import {
-  namedSource,
-  needsUnpacking,
-  requireNoBackups,
-  type SourceOptions,
-} from '../cli/backup/named-source.js';
-import { chosenState, isLatest, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import type { HistorySources, SourcePart } from '../cli/backup/stored-history.js';
+import { sourceOptions } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
@@ -23,7 +17,11 @@ import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
+import { isLatest } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
+import type { SourceOptions } from '../tools/open/open-source.js';
+import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import type { HistorySources, SourcePart } from '../tools/open/stored-history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
 import type { KeyChange } from '../tools/sources/key-history.js';
 import {
@@ -117,7 +115,13 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const { name, first } = sourceAndStart(flags, argument);
     const state = chosenState(flags, Number(flags['end-rev']));
     const decoding = await decodeOptions(flags);
-    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const options = sourceOptions({
+      terminal: this.terminal,
+      flags,
+      format,
+      state,
+      readsRevisions: true,
+    });
     const { parts, compacted, problems } = await partsOf(name, first, options);
     const reading: Reading = { count: 0, latest: [], exists: false, compacted, gaps: [] };
     const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
@@ -128,7 +132,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     }
     const scope = selection === undefined ? range : selectionScope(selection);
     for (const part of parts) {
-      await this.withSources([part.source], scope, async ([source]) => {
+      await this.withKeys([part.source], scope, async ([source]) => {
         if (source === undefined) return;
         const revisions = await source.revisions();
         const last = Math.min(part.to ?? revisions.current, revisions.current);
@@ -224,11 +228,11 @@ async function partsOf(
     return { parts: [{ source: undefined, from, to }], problems: [] };
   }
   if (await needsUnpacking(name)) {
-    const { storedHistory } = await import('../cli/backup/stored-history.js');
+    const { storedHistory } = await import('../tools/open/stored-history.js');
     const stored = await storedHistory(name, from, options);
     if (stored !== undefined) return stored;
   }
-  return { parts: [{ source: namedSource(name, options), from, to }], problems: [] };
+  return { parts: [{ source: { ...options, location: name }, from, to }], problems: [] };
 }
 
 /**

@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { namedSource } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
@@ -14,6 +14,7 @@ import {
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
+import { requireNoBackups } from '../tools/open/source-kind.js';
 import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -62,7 +63,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
     const named = name === undefined ? undefined : namedSource(name, options);
-    await this.withSources([named], selectionScope(selection), async ([source]) => {
+    await this.withKeys([named], selectionScope(selection), async ([source]) => {
       if (source === undefined) return;
       const past = await this.stateOf(source, state.revision);
       const { revision } = past;

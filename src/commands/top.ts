@@ -3,7 +3,7 @@ import { type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { type NamedSource, namedSource, requireNoBackups } from '../cli/backup/named-source.js';
+import { namedSource } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
@@ -18,6 +18,8 @@ import type { MemberConnection } from '../cli/top/model/member-probe.js';
 import type { Navigation, Page } from '../cli/top/page.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
+import type { SourceRequest } from '../tools/open/open-source.js';
+import { requireNoBackups } from '../tools/open/source-kind.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { ALL_KEYS, type KeySource } from '../tools/sources/source.js';
 
@@ -97,7 +99,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     }
   }
 
-  async #showFile(named: NamedSource, flags: Values): Promise<void> {
+  async #showFile(named: SourceRequest, flags: Values): Promise<void> {
     const app = await this.#newApp(flags);
     let progress: string | undefined;
     let drawnAt = 0;
@@ -120,7 +122,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       }
       await this.tellDamage(source);
     };
-    await this.withSources([named], ALL_KEYS, work, app && onProgress);
+    await this.withKeys([named], ALL_KEYS, work, app && onProgress);
   }
 
   async #showCluster(name: string | undefined, flags: Values, startsWithKeys: boolean) {

@@ -1,7 +1,7 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource, requireNoBackups, type SourceOptions } from '../cli/backup/named-source.js';
+import { sourceOptions } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
@@ -13,9 +13,11 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/resto
 import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
 import { selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
-import type { RecoveryTarget } from '../tools/backup/segments/recovery-plan.js';
+import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { Selection } from '../tools/kubernetes/object-selector.js';
+import type { SourceOptions } from '../tools/open/open-source.js';
+import { requireNoBackups } from '../tools/open/source-kind.js';
 import type { KeySource } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -84,10 +86,11 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     }
     const decoding = await decodeOptions(flags);
     const { restoreSelection } = await import('../cli/kubernetes/restore-objects.js');
-    const { olderBackups } = await import('../cli/backup/older-backups.js');
-    const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
+    const { olderBackups } = await import('../tools/open/stored-history.js');
+    const names =
+      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     const scope = selectionScope(selection);
-    await this.withSources(names, scope, async ([cluster, source = cluster], session) => {
+    await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
       if (cluster === undefined || source === undefined) return;
       await this.stateOf(source, revision);
       const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
@@ -105,7 +108,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       });
     }
     const options = this.#sourceOptions(flags);
-    const { state, format } = options;
+    const { state } = options;
+    const format = this.requireFormat('simple', 'json');
     if (state.revision === undefined && flags.from === '') {
       throw badArguments('undelete needs --rev: the revision before the deletion');
     }
@@ -120,8 +124,9 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const kubernetes = await import('../cli/kubernetes/restore-objects.js');
     const { RegistryWrites } = await import('../tools/kubernetes/restore/registry-writes.js');
     const decoding = await decodeOptions(flags);
-    const names = flags.from === '' ? [undefined] : [undefined, namedSource(flags.from, options)];
-    await this.withSources(names, range, async ([cluster, other = cluster], session) => {
+    const names =
+      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
+    await this.withKeys(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
       let kept = 0;
       const past = await this.stateOf(other, state.revision);
@@ -164,7 +169,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const state = chosenState(flags);
     if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
     const format = this.requireFormat('simple', 'json');
-    return { terminal: this.terminal, flags, format, state, readsRevisions: true };
+    const input = { terminal: this.terminal, flags, format, readsRevisions: true };
+    return { ...sourceOptions(input), state };
   }
 
   async #target(

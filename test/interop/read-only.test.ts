@@ -1,14 +1,13 @@
 import { once } from 'node:events';
-import { cp, mkdir, readFile } from 'node:fs/promises';
+import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import { isReadOnlyTxn } from '../../src/member/apply/kv/is-read-only.js';
 import { RangeRequest, TxnRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { openSource } from '../../src/tools/open/open-source.js';
 import { ClusterSource } from '../../src/tools/sources/cluster-source.js';
-import { openSource } from '../../src/tools/sources/open-source.js';
 import { ALL_KEYS } from '../../src/tools/sources/source.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { type Running, startBinary } from '../support/run-binary.js';
@@ -133,13 +132,8 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
   it('has a source that rebuilds all revisions from a log, including compacted revisions', async () => {
     const log = join(directory.path, 'wal');
     await cp(join(source.dataDir, 'member', 'wal'), log, { recursive: true });
-    const temporary = join(directory.path, 'temporary');
-    await mkdir(temporary);
-    const replayed = await openSource(log, {
-      fs: nodeFs,
-      temporary,
-      connect: () => Promise.reject(new Error('a directory is no endpoint')),
-    });
+    const opened = await openSource({ location: log });
+    const replayed = await opened.keys();
     const cluster = new ClusterSource({ client: original, name: '' });
     try {
       expect(await replayed.revisions()).toEqual({ current: revision, compacted: 0 });
@@ -158,7 +152,7 @@ describe.skipIf(!hasRealEtcd)('a read-only server', () => {
       const page = await replayed.page({ range: ALL_KEYS, revision: compacted, limit: 1000 });
       expect(page.keyValues).toEqual(then.kvs);
     } finally {
-      await replayed.close();
+      await opened.close();
     }
   });
 

@@ -64,6 +64,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   'tools/maintain': ['base/platform', 'protocol/proto', 'client'],
   'tools/mirror': ['base/platform', 'protocol/proto', 'client', 'tools/sources'],
   'tools/offline': ['base/platform', 'protocol/proto', 'storage', 'tools/kubernetes'],
+  'tools/open': ['base/platform', 'client', 'tools/backup', 'tools/offline', 'tools/sources'],
   'tools/sources': [
     'base/platform',
     'protocol/proto',
@@ -136,6 +137,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/maintain',
     'tools/mirror',
     'tools/offline',
+    'tools/open',
     'tools/sources',
     'server',
     'server/proxy',
@@ -163,6 +165,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/kubernetes/restore',
     'tools/maintain',
     'tools/offline',
+    'tools/open',
     'tools/sources',
     'server',
     'server/proxy',

@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { type Flag, type Flags, standsAlone } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
-import { suggestionsFor } from './suggestions.js';
+import { suggestionsFor } from '../../base/suggestions.js';
 
 /** A word of the command line: a command (`id` is set), a group of subcommands, or both. */
 export interface CommandNode {

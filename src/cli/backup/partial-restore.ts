@@ -1,7 +1,5 @@
-import { join } from 'node:path';
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import {
@@ -10,10 +8,11 @@ import {
   keyDifferences,
 } from '../../tools/backup/partial/key-differences.js';
 import { isRestored, restoreKeys } from '../../tools/backup/partial/restore-keys.js';
+import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import { RegistryWrites } from '../../tools/kubernetes/restore/registry-writes.js';
+import type { Source } from '../../tools/open/open-source.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { DatabaseSource } from '../../tools/sources/database-source.js';
 import { LeaseCopies } from '../../tools/sources/lease-copies.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import type { Session } from '../connection/session.js';
@@ -28,8 +27,8 @@ import {
 } from '../kubernetes/restore-objects.js';
 import { objectCount } from '../kubernetes/restore-report.js';
 import { JsonObject } from '../printers/go-json.js';
+import type { Progress } from '../reading.js';
 import type { Terminal } from '../terminal/terminal.js';
-import type { RecoveredSnapshot, RecoverOptions } from './recovered-snapshot.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 
 /** Number of lines that are written together. */
@@ -49,13 +48,13 @@ export interface PutBackOptions {
   /** The names of the flags on the command line. */
   readonly given: ReadonlySet<string>;
   readonly session: Session;
-  /** A temporary directory. */
-  readonly directory: string;
+  /** The source of the snapshot. */
+  readonly source: Source;
   readonly decoding: DecodeOptions;
   readonly terminal: Terminal;
   readonly isJson: boolean;
   readonly write: (text: string) => Promise<void>;
-  readonly reading: RecoverOptions['reading'];
+  readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
 }
 
 /**
@@ -64,71 +63,61 @@ export interface PutBackOptions {
  * @throws CommandFailure for errors, including keys that were not restored
  */
 export async function putBackKeys(options: PutBackOptions): Promise<void> {
-  const { snapshot, flags, session, directory, reading } = options;
+  const { snapshot, flags, session, source, reading } = options;
   const range = prefixRange(argumentBytes(flags.prefix));
   const client = await session.client(flags.into.split(','));
   const callOptions = () => session.deadline();
   const cluster = new ClusterSource({ client, name: flags.into, callOptions, scope: range });
-  const temporary = join(directory, 'keys');
-  await nodeFs.makeDirectory(temporary, { mode: 0o700 });
   await reading('reading the backup', async (onProgress) => {
-    const { path } = snapshot;
-    const backup = await DatabaseSource.open({
-      fs: nodeFs,
-      path,
+    const backup = await source.keys({
       name: 'the backup',
-      temporary,
       scope: range,
       onProgress,
       // Unpacking has compared the file with the hash in its manifest.
       checksHash: snapshot.manifest === undefined,
     });
-    try {
-      const { header } = await client.kv.range({ ...range, countOnly: true }, callOptions());
-      const shownRevision = header?.revision ?? 0;
-      const { current, compacted } = await backup.revisions();
-      const stored = { source: backup, revision: current, compacted };
-      const differences = () =>
-        keyDifferences(stored, { source: cluster, revision: shownRevision }, range);
-      const refused = await showDifferences(differences(), options);
-      await requireSound(backup);
-      if (flags['dry-run']) return;
-      const leases = carriesLeases(options, header?.clusterId ?? 0n)
-        ? new LeaseCopies(backup, { lease: client.lease, callOptions })
-        : undefined;
-      // A cluster without namespaces has no controllers at work, and gets an exact copy.
-      const objects = new RegistryWrites({
-        past: stored,
-        witness: { source: cluster, revision: shownRevision },
-        options: options.decoding,
-        keepsLeased: flags['with-leases'] || flags['without-leases'],
-      });
-      const failed = await writeKeys(differences(), options, leases, {
-        filter: (writes) => otherWrites(objects, writes),
-        kv: client.kv,
-        lease: client.lease,
-        supplyLease: leases?.supply,
-        callOptions,
-        dropsLostLeases: flags['without-leases'],
-        overwrites: flags.overwrite,
-        deletesCreated: flags['delete-created'],
-        shownRevision,
-      });
-      const reports = await restoreTaken(objects, range, { ...options, cluster, client });
-      if (reports.length > 0) {
-        const text = `${objectCount(restoredCount(reports))} restored\n`;
-        await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
-      }
-      // The leases are read only while keys are written.
-      await requireSound(backup);
-      requireComplete(reports);
-      if (refused + failed === 0) return;
-      const hint = refused === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
-      const message = `${refused + failed} keys were not put back`;
-      throw new CommandFailure(ExitCode.Error, message, hint);
-    } finally {
-      await backup.close();
+    const { header } = await client.kv.range({ ...range, countOnly: true }, callOptions());
+    const shownRevision = header?.revision ?? 0;
+    const { current, compacted } = await backup.revisions();
+    const stored = { source: backup, revision: current, compacted };
+    const differences = () =>
+      keyDifferences(stored, { source: cluster, revision: shownRevision }, range);
+    const refused = await showDifferences(differences(), options);
+    await requireSound(backup);
+    if (flags['dry-run']) return;
+    const leases = carriesLeases(options, header?.clusterId ?? 0n)
+      ? new LeaseCopies(backup, { lease: client.lease, callOptions })
+      : undefined;
+    // A cluster without namespaces has no controllers at work, and gets an exact copy.
+    const objects = new RegistryWrites({
+      past: stored,
+      witness: { source: cluster, revision: shownRevision },
+      options: options.decoding,
+      keepsLeased: flags['with-leases'] || flags['without-leases'],
+    });
+    const failed = await writeKeys(differences(), options, leases, {
+      filter: (writes) => otherWrites(objects, writes),
+      kv: client.kv,
+      lease: client.lease,
+      supplyLease: leases?.supply,
+      callOptions,
+      dropsLostLeases: flags['without-leases'],
+      overwrites: flags.overwrite,
+      deletesCreated: flags['delete-created'],
+      shownRevision,
+    });
+    const reports = await restoreTaken(objects, range, { ...options, cluster, client });
+    if (reports.length > 0) {
+      const text = `${objectCount(restoredCount(reports))} restored\n`;
+      await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
     }
+    // The leases are read only while keys are written.
+    await requireSound(backup);
+    requireComplete(reports);
+    if (refused + failed === 0) return;
+    const hint = refused === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
+    const message = `${refused + failed} keys were not put back`;
+    throw new CommandFailure(ExitCode.Error, message, hint);
   });
 }
 

@@ -1,5 +1,5 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import type { RecoveryTarget } from '../../tools/backup/segments/recovery-plan.js';
+import type { RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
 import { badArguments } from '../exit.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
@@ -62,9 +62,4 @@ export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
   const isReal = day !== undefined && new Date(day).toJSON()?.startsWith(day);
   if (isReal && !Number.isNaN(timeMillis)) return { timeMillis };
   throw badArguments(`invalid --time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
-}
-
-/** Whether a state is the default one. */
-export function isLatest({ revision, timeMillis }: RecoveryTarget): boolean {
-  return revision === undefined && timeMillis === undefined;
 }

@@ -51,9 +51,9 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
   protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
 
   /** Runs `work` with a session and closes the session afterwards. */
-  protected async withSession(
-    work: (session: Session, printer: Printer) => Promise<void>,
-  ): Promise<void> {
+  protected async withSession<T>(
+    work: (session: Session, printer: Printer) => Promise<T>,
+  ): Promise<T> {
     const { flags, given } = this.parsedArguments;
     const session = await Session.open({
       terminal: this.terminal,
@@ -72,7 +72,7 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
         bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,
       };
-      await work(session, await createPrinter(format, session.flags.hex, options));
+      return await work(session, await createPrinter(format, session.flags.hex, options));
     } catch (error) {
       throw await session.explained(callFailure(error));
     } finally {

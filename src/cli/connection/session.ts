@@ -8,7 +8,7 @@ import { ClientConfigError, diagnosesOf, errorText } from '../../client/errors.j
 import type { Connector } from '../../client/transport/connection-options.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 import { goLogTime } from '../catalog/go-log.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { UnsupportedFormatError } from '../printers/printer.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
@@ -214,7 +214,8 @@ export function callFailure(
   exitCode: number = ExitCode.Error,
   message: (text: string) => string = (text) => text,
 ): CommandFailure {
-  if (error instanceof CommandFailure) return error;
+  const known = toolFailure(error);
+  if (known instanceof CommandFailure) return known;
   if (error instanceof UnsupportedFormatError) {
     return new CommandFailure(ExitCode.BadFeature, error.message);
   }

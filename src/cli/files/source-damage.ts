@@ -1,18 +1,12 @@
 import type { KeySource } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/**
- * Returns a line for each damage in what has been read from a source.
- * @param nameOf returns the name under which the user knows a file
- */
-export async function damageLines(
-  source: KeySource,
-  nameOf: (file: string) => string = (file) => file,
-): Promise<string[]> {
+/** Returns a line for each damage in what has been read from a source. */
+export async function damageLines(source: KeySource): Promise<string[]> {
   await source.checked?.();
   return source.damage.map(({ file, offset, reason }) => {
     const place = offset === undefined ? '' : ` (offset ${offset})`;
-    return `${nameOf(file)} is damaged: ${reason}${place}`;
+    return `${file} is damaged: ${reason}${place}`;
   });
 }
 

@@ -30,7 +30,7 @@ export async function selectorOfLog(
   });
   let { selector, unknownKinds } = scan.result();
   if (unknownKinds.length > 0 || !scan.hasRegistry) {
-    const { logHasDatabase } = await import('../../tools/sources/open-source.js');
+    const { logHasDatabase } = await import('../../tools/sources/log-database.js');
     if (await logHasDatabase(nodeFs, path)) {
       const { defined } = selector;
       const stored = await withSourceOfLog(path, (source) =>

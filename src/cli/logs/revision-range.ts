@@ -1,6 +1,5 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { requireSound } from '../files/source-damage.js';
@@ -88,21 +87,8 @@ export async function withSourceOfLog<T>(
   path: string,
   work: (source: KeySource) => Promise<T>,
 ): Promise<T> {
-  const { openSource } = await import('../../tools/sources/open-source.js');
-  const temporary = await temporaryDirectory('etcdkit-');
-  try {
-    const source = await openSource(path, {
-      fs: nodeFs,
-      temporary: temporary.path,
-      connect: () =>
-        Promise.reject(new CommandFailure(ExitCode.Error, `${path}: no such directory`)),
-    });
-    try {
-      return await work(source);
-    } finally {
-      await source.close();
-    }
-  } finally {
-    await temporary.remove();
-  }
+  const { withSource } = await import('../../tools/open/open-source.js');
+  return withSource({ location: path }, async (source) =>
+    work(await source.keys({ checksHash: false })),
+  );
 }

@@ -1,5 +1,5 @@
 import { errorMessage, isError } from '../../base/errors.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /**
@@ -9,11 +9,12 @@ import type { Terminal } from '../terminal/terminal.js';
  * @returns the exit code
  */
 export function reportFailure(
-  error: unknown,
+  thrown: unknown,
   terminal: Terminal,
   debug: boolean,
   prefix = 'Error: ',
 ): number {
+  const error = toolFailure(thrown);
   const message = errorMessage(error);
   if (message !== '') terminal.error(`${prefix}${message}\n`);
   if (error instanceof CommandFailure) {

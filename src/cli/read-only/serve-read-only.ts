@@ -9,8 +9,9 @@ import { silentLogger } from '../../base/logger.js';
 import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ServeEnd, ServeHost } from '../../server/serve.js';
+import { withSource } from '../../tools/open/open-source.js';
 import { parseArguments } from '../args/flag-set.js';
-import { namedSource, withLocalPath } from '../backup/named-source.js';
+import { namedSource } from '../backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../backup/source-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -113,7 +114,8 @@ export async function serveReadOnly(
     });
     const directory = temporary.path;
     const request = { atRevision: state.revision, withoutAuth, directory, cluster, onProgress };
-    const copied = await withLocalPath(namedSource(source, options), async (path) => {
+    const copied = await withSource(namedSource(source, options), async (opened) => {
+      const path = await opened.path();
       const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
         (error: unknown) => {
           const message = `${source}: ${errorMessage(error)}`;

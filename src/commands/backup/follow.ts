@@ -77,7 +77,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     this.requireFormat('simple', 'json');
     const rules = await keepRules(flags.keep);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { openStore } = await import('../../cli/backup/backup-location.js');
+    const { openStore } = await import('../../tools/backup/open-store.js');
     const { Follower } = await import('../../tools/backup/segments/follower.js');
     const { callFailure } = await import('../../cli/connection/session.js');
     const { GaveUpError } = await import('../../tools/backup/segments/outage.js');

@@ -36,14 +36,14 @@ export default class BackupList extends OfflineCommand<NoFlags> {
     const path = singleArgument(positionals, 'backup list requires exactly one argument');
     const format = this.requireFormat('simple', 'json', 'table');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { openStore } = await import('../../cli/backup/backup-location.js');
+    const { openStore } = await import('../../tools/backup/open-store.js');
     const { readCatalog } = await import('../../tools/backup/catalog.js');
     const { storedChanges } = await import('../../tools/backup/segments/stored-changes.js');
     const read = async () => {
       const store = await openStore(path);
       const entries = await readCatalog(store);
       if (entries.length === 0) {
-        const { noBackups } = await import('../../cli/backup/no-backups.js');
+        const { noBackups } = await import('../../tools/backup/no-backups.js');
         const { message, isUnused } = await noBackups(path, store);
         if (!isUnused) throw new CommandFailure(ExitCode.Error, message);
         this.terminal.error(`Warning: ${message}\n`);

@@ -5,9 +5,8 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { type SourceOptions, unpacking, withSourceName } from '../../cli/backup/named-source.js';
+import { sourceOptions } from '../../cli/backup/named-source.js';
 import type { PutBackOptions } from '../../cli/backup/partial-restore.js';
-import type { RecoveredSnapshot } from '../../cli/backup/recovered-snapshot.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
@@ -21,12 +20,14 @@ import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { isJson, withProgress } from '../../cli/reading.js';
 import { RpcError } from '../../protocol/proto/errors.js';
+import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { type Source, type SourceOptions, withSource } from '../../tools/open/open-source.js';
 
 /** Where the backup came from, and how its values are read. */
 interface Origin {
-  readonly location: string;
-  readonly sourceOptions: SourceOptions;
+  readonly source: Source;
+  readonly options: SourceOptions;
   readonly decoding: DecodeOptions;
 }
 
@@ -57,28 +58,19 @@ export default class BackupRestore extends RestoreCommand {
     const state = chosenState(flags);
     // A restore into a directory prints its text for all formats but JSON.
     const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
-    const sourceOptions = { terminal: this.terminal, flags, format, state };
+    const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     const decoding = await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { recoverSnapshot } = await import('../../cli/backup/recovered-snapshot.js');
-    const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
-    const temporary = await temporaryDirectory('etcdkit-backup-');
-    try {
-      const snapshot = await unpacking(sourceOptions, (settings) =>
-        recoverSnapshot({ ...settings, location, state, directory: temporary.path }),
-      );
-      const restoring =
-        flags.into === ''
-          ? this.#restore(snapshot, input)
-          : this.#putBack(snapshot, flags, temporary.path, { location, sourceOptions, decoding });
-      await restoring.catch((error: unknown) => {
-        throw withSourceName(backupFailure(error), snapshot.path, location);
-      });
-    } catch (error) {
-      throw backupFailure(error);
-    } finally {
-      await temporary.remove();
-    }
+    await withSource({ ...options, location, isBackup: true }, async (source) => {
+      const { backup } = source;
+      if (backup === undefined) throw new Error('the backup was not unpacked');
+      try {
+        if (flags.into === '') await this.#restore(backup, input);
+        else await this.#putBack(backup, flags, { source, options, decoding });
+      } catch (error) {
+        throw backupFailure(error);
+      }
+    });
   }
 
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */
@@ -137,8 +129,7 @@ export default class BackupRestore extends RestoreCommand {
   async #putBack(
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
-    directory: string,
-    { location, sourceOptions, decoding }: Origin,
+    { source, options: reading, decoding }: Origin,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
     const { putBackSelection } = await import('../../cli/backup/selected-restore.js');
@@ -161,14 +152,14 @@ export default class BackupRestore extends RestoreCommand {
         flags,
         given,
         session,
-        directory,
+        source,
         isJson: isJson(this.format),
         write: (text) => this.write(text),
         reading: (label, work) => this.#reading(label, work),
       };
       const selection = selectionToPutBack(flags, given);
       if (selection === undefined) await putBackKeys(options);
-      else await putBackSelection(selection, location, sourceOptions, options);
+      else await putBackSelection(selection, reading, options);
     } catch (error) {
       throw error instanceof RpcError ? await session.explained(callFailure(error)) : error;
     } finally {

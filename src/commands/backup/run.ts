@@ -97,7 +97,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 
   /** Reads the keys and opens the store. If that fails, the metrics show a failed backup. */
   async #open(flags: FlagValues<typeof FLAGS>): Promise<Omit<Plan, 'session' | 'rules'>> {
-    const { openStore } = await import('../../cli/backup/backup-location.js');
+    const { openStore } = await import('../../tools/backup/open-store.js');
     const { to, 'metrics-file': metricsFile } = flags;
     try {
       const keys = await encryptionKeysOf(flags, this.terminal);
@@ -124,7 +124,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   async #runOnSchedule(plan: Plan, schedule: Schedule, signal: AbortSignal): Promise<void> {
     const { runOnSchedule } = await import('../../tools/backup/schedule.js');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { openStore } = await import('../../cli/backup/backup-location.js');
+    const { openStore } = await import('../../tools/backup/open-store.js');
     await runOnSchedule({
       schedule,
       clock: nodeClock,

@@ -4,18 +4,18 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import type { BackupTarget } from '../../cli/backup/backup-location.js';
 import { decryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG, recordOutcome } from '../../cli/backup/metrics-flag.js';
-import { chosenState, isLatest, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { OutputFormat } from '../../cli/printers/output-format.js';
 import type { Terminal } from '../../cli/terminal/terminal.js';
+import type { BackupTarget } from '../../tools/backup/backup-location.js';
 import type { BackupDamage } from '../../tools/backup/damage.js';
 import type { DecryptionKeys } from '../../tools/backup/encryption-keys.js';
-import type { RecoveryTarget } from '../../tools/backup/segments/recovery-plan.js';
+import { isLatest, type RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import type { CheckResult } from '../../tools/backup/verify-backup.js';
 
 const FLAGS = {
@@ -59,7 +59,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.BadArguments, '--all excludes --rev and --time');
     }
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    const { backupTargets } = await import('../../cli/backup/backup-location.js');
+    const { backupTargets } = await import('../../tools/backup/backup-location.js');
     const states = new Set<Outcome['state']>();
     try {
       const keys = await decryptionKeysOf(flags, this.terminal);
@@ -235,10 +235,11 @@ async function chosenTargets(
 ): Promise<readonly BackupTarget[]> {
   const [first] = targets;
   if (first === undefined || isLatest(state)) return targets.slice(-1);
-  const { planState, requireLatest, storedChains } = await import(
-    '../../cli/backup/recovered-snapshot.js'
+  const { requireLatest, storedChains } = await import(
+    '../../tools/backup/restore/recovered-snapshot.js'
   );
+  const { planRecovery } = await import('../../tools/backup/segments/recovery-plan.js');
   if (first.manifest === undefined) requireLatest(location, state);
-  const plan = await planState(first.store, await storedChains(location, targets), state, keys);
+  const plan = await planRecovery(first.store, await storedChains(location, targets), state, keys);
   return targets.filter(({ manifest }) => manifest === plan.manifest);
 }

@@ -82,8 +82,9 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const { SelectionScan } = await import('../../tools/kubernetes/selection-scan.js');
     const selection = selectionOf(flags);
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
-    const usage = await this.withDatabases([source], ([path = '']) =>
-      this.reading('adding up', (onProgress) =>
+    const usage = await this.withAnySource(source, async (opened) => {
+      const path = await opened.path();
+      return this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
           prefix: latin1(flags.prefix),
           separator: latin1(flags.separator),
@@ -92,8 +93,8 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
           scan,
           onProgress,
         }),
-      ),
-    );
+      );
+    });
     if (scan !== undefined) {
       const selected = scan.result();
       requireKnownKinds(selected);

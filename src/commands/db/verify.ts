@@ -1,7 +1,7 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
@@ -9,6 +9,7 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { verdictJson, verdictText } from '../../cli/files/verdict-text.js';
 import { databasePath } from '../../tools/offline/database/database.js';
 import { verifyFile } from '../../tools/offline/database/verify-file.js';
+import { withSource } from '../../tools/open/open-source.js';
 
 /** `db verify`, which only etcdkit has: checks a database file. */
 export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
@@ -34,8 +35,9 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const [file, verdict] = await withLocalPath(source, (path) =>
+    const [file, verdict] = await withSource(source, (opened) =>
       this.reading('verifying', async (onProgress) => {
+        const path = await opened.path();
         const found = await databasePath(nodeFs, path);
         return [path === name ? found : name, await verifyFile(nodeFs, found, onProgress)] as const;
       }),

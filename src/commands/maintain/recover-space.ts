@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
@@ -8,9 +7,11 @@ import type { Session } from '../../cli/connection/session.js';
 import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
 import { columns } from '../../cli/printers/columns.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
+import { progressDisplay } from '../../cli/reading.js';
 import type { ClusterState, ConnectedMember } from '../../tools/maintain/members.js';
 import { recoverySteps } from '../../tools/maintain/plan.js';
 import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
+import { withSource } from '../../tools/open/open-source.js';
 
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
@@ -76,10 +77,14 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
     const voters = members.filter(({ isLearner }) => !isLearner);
     const source = voters.find(({ id }) => id !== leader) ?? voters[0];
     const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
-    return this.withTemporary(async (temporary) => {
-      const path = join(temporary, 'snapshot.db');
-      const { maintenance } = source?.client ?? (await session.client());
-      await this.saveSnapshot(maintenance, path, source?.name ?? '');
+    const location = {
+      name: source?.name ?? '',
+      client: source?.client ?? (await session.client()),
+    };
+    const callOptions = () => session.deadline();
+    const onProgress = progressDisplay(this.terminal, this.format);
+    return withSource({ location, callOptions, onProgress }, async (opened) => {
+      const path = await opened.path();
       return this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, { separator: '/', depth: PREFIX_DEPTH, onProgress }),
       );

@@ -3,7 +3,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { twoArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { type NamedSource, namedSource } from '../../cli/backup/named-source.js';
+import { sourceOptions } from '../../cli/backup/named-source.js';
 import { UNPACK_FLAGS } from '../../cli/backup/source-flags.js';
 import { SourceCommand } from '../../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
@@ -12,6 +12,7 @@ import { diffTrouble, EXIT_DIFFERENT } from '../../cli/files/diff-exit.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
 import type { KeyDifference } from '../../tools/offline/keys/database-diff.js';
 import type { LiveEntry } from '../../tools/offline/keys/live-entries.js';
+import type { Source } from '../../tools/open/open-source.js';
 
 const FLAGS = {
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
@@ -41,10 +42,12 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     const names = twoArguments(positionals, 'snapshot diff requires exactly two arguments');
     const format = this.requireFormat('simple', 'json');
     const asJson = format === 'json';
-    const sources = names.map((name) =>
-      namedSource(name, { terminal: this.terminal, flags, format }),
-    );
-    const counts = await this.#compare(sources, asJson, flags.revisions).catch((error) => {
+    const options = sourceOptions({ terminal: this.terminal, flags, format });
+    const counts = await this.withAnySource({ ...options, location: names[0] }, (before) =>
+      this.withAnySource({ ...options, location: names[1] }, (after) =>
+        this.#compare(before, after, asJson, flags.revisions),
+      ),
+    ).catch((error) => {
       throw diffTrouble(error);
     });
     if (counts.added + counts.removed + counts.changed > 0) {
@@ -52,31 +55,27 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     }
   }
 
-  async #compare(sources: readonly NamedSource[], asJson: boolean, comparesRevisions: boolean) {
+  async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
     const { liveEntries } = await import('../../tools/offline/keys/live-entries.js');
     const { differences } = await import('../../tools/offline/keys/database-diff.js');
     const counts = { added: 0, removed: 0, changed: 0 };
-    await this.withDatabases(sources, ([before = '', after = ''], temporary) =>
-      this.reading('comparing', async (onProgress) => {
-        const entriesOf = async (path: string, name: string) => {
-          const directory = `${temporary}/${name}`;
-          await nodeFs.makeDirectory(directory, { mode: 0o700 });
-          return liveEntries(nodeFs, path, { temporary: directory, onProgress });
-        };
-        const left = await entriesOf(before, 'before');
-        const right = await entriesOf(after, 'after');
-        let waiting: string[] = [];
-        for await (const difference of differences(left, right, { comparesRevisions })) {
-          counts[difference.kind]++;
-          waiting.push(asJson ? differenceJson(difference) : differenceText(difference));
-          if (waiting.length < BATCH_LINES) continue;
-          await this.write(`${waiting.join('\n')}\n`);
-          waiting = [];
-        }
-        waiting.push(summary(counts, asJson));
+    const paths = [await before.path(), await after.path()] as const;
+    await this.reading('comparing', async (onProgress) => {
+      const entriesOf = async (source: Source, path: string) =>
+        liveEntries(nodeFs, path, { temporary: await source.temporaryDirectory(), onProgress });
+      const left = await entriesOf(before, paths[0]);
+      const right = await entriesOf(after, paths[1]);
+      let waiting: string[] = [];
+      for await (const difference of differences(left, right, { comparesRevisions })) {
+        counts[difference.kind]++;
+        waiting.push(asJson ? differenceJson(difference) : differenceText(difference));
+        if (waiting.length < BATCH_LINES) continue;
         await this.write(`${waiting.join('\n')}\n`);
-      }),
-    );
+        waiting = [];
+      }
+      waiting.push(summary(counts, asJson));
+      await this.write(`${waiting.join('\n')}\n`);
+    });
     return counts;
   }
 }

@@ -1,10 +1,11 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { RESTORE_FLAGS } from '../../cli/backup/member-flags.js';
-import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { RestoreCommand } from '../../cli/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { withSource } from '../../tools/open/open-source.js';
 
 const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 
@@ -39,7 +40,8 @@ export default class SnapshotRestore extends RestoreCommand {
       format: this.format,
       state: chosenState(flags),
     });
-    await withLocalPath(source, async (path) => {
+    await withSource(source, async (opened) => {
+      const path = await opened.path();
       await this.restore(path, flags);
       await this.tellAlarms(path);
     });

@@ -2,7 +2,7 @@ import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { namedSource, withLocalPath } from '../../cli/backup/named-source.js';
+import { namedSource } from '../../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { OfflineCommand } from '../../cli/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
@@ -24,6 +24,7 @@ import {
   snapshotStatus,
   summaryBefore36,
 } from '../../tools/offline/snapshots/snapshot-status.js';
+import { withSource } from '../../tools/open/open-source.js';
 
 /** `snapshot status` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_FLAGS> {
@@ -54,7 +55,9 @@ keys, its size, and its storage version.`;
         format,
         state: chosenState(flags),
       });
-      const status = await withLocalPath(source, (path) => this.#status(path, !isJson(format)));
+      const status = await withSource(source, async (opened) =>
+        this.#status(await opened.path(), !isJson(format)),
+      );
       return printer.snapshotStatus(status);
     });
   }

@@ -15,7 +15,7 @@ export interface ConnectedMember {
   readonly id: bigint;
   readonly name: string;
   readonly isLearner: boolean;
-  readonly client: Pick<Client, 'kv' | 'maintenance'>;
+  readonly client: Client;
   /** The quota from the member's metrics; undefined if its status has it, or if it is unknown. */
   readonly quotaBytes?: number | undefined;
 }

@@ -38,6 +38,8 @@ export interface DatabaseSourceOptions {
   readonly path: string;
   /** The name that the user typed. Default: the path. */
   readonly name?: string | undefined;
+  /** The file that {@link KeySource.damage} names, if `path` is a temporary copy of it. */
+  readonly original?: string | undefined;
   /** A private directory for temporary files. */
   readonly temporary: string;
   /** Limits the keys that can be read. A smaller scope is faster. Default: all keys. */
@@ -88,7 +90,10 @@ export class DatabaseSource implements KeySource {
   }
 
   get damage(): readonly SourceDamage[] {
-    return this.#database.damage;
+    const { path, original = path } = this.#options;
+    return this.#database.damage.map((each) =>
+      each.file === path ? { ...each, file: original } : each,
+    );
   }
 
   async checked(): Promise<void> {

@@ -1,19 +1,14 @@
+import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { type CatalogEntry, readCatalog } from '../catalog.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
 import { type Manifest, ManifestError } from '../manifest.js';
+import type { RecoveryTarget } from '../recovery-target.js';
 import type { BackupStore } from '../store.js';
 import { type Chain, chainOf, completeMillis } from './chain.js';
 import type { Segment } from './segment.js';
 import type { TimeRecord } from './segment-content.js';
 import { listSegments, SegmentReader } from './segment-store.js';
-
-/** Which state to restore. If no field is set, the latest state is restored. */
-export interface RecoveryTarget {
-  readonly revision?: number | undefined;
-  /** In milliseconds since the Unix epoch. */
-  readonly timeMillis?: number | undefined;
-}
 
 /** What to read to restore a state. */
 export interface RecoveryPlan {
@@ -27,14 +22,12 @@ export interface RecoveryPlan {
 }
 
 /** The backups do not contain the requested state. */
-export class RecoveryError extends Error {
+export class RecoveryError extends ToolError {
   override readonly name = 'RecoveryError';
-  /** What the user can restore instead. */
-  readonly hint: string | undefined;
 
+  /** @param hint what the user can restore instead */
   constructor(message: string, hint?: string) {
-    super(message);
-    this.hint = hint;
+    super('failed', message, { hint });
   }
 }
 

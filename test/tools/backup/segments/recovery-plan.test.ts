@@ -4,12 +4,10 @@ import { nodeRandom } from '../../../../src/base/platform/random/node-random.js'
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { DirectoryStore } from '../../../../src/tools/backup/directory-store.js';
 import type { Manifest } from '../../../../src/tools/backup/manifest.js';
+import type { RecoveryTarget } from '../../../../src/tools/backup/recovery-target.js';
 import { chainOf } from '../../../../src/tools/backup/segments/chain.js';
 import { OpenSegment } from '../../../../src/tools/backup/segments/open-segment.js';
-import {
-  planRecovery,
-  type RecoveryTarget,
-} from '../../../../src/tools/backup/segments/recovery-plan.js';
+import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import type { Segment } from '../../../../src/tools/backup/segments/segment.js';
 import {
   listSegments,

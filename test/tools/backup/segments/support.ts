@@ -8,6 +8,7 @@ import type {
   DecryptionKeys,
   EncryptionKeys,
 } from '../../../../src/tools/backup/encryption-keys.js';
+import type { RecoveryTarget } from '../../../../src/tools/backup/recovery-target.js';
 import { runBackup } from '../../../../src/tools/backup/run-backup.js';
 import { Follower } from '../../../../src/tools/backup/segments/follower.js';
 import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
@@ -15,7 +16,6 @@ import { rebuildDatabase } from '../../../../src/tools/backup/segments/rebuild-d
 import {
   planRecovery,
   type RecoveryPlan,
-  type RecoveryTarget,
   readChains,
 } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';

@@ -2,11 +2,11 @@ import { basename, dirname } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
 import { quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { readCatalog, readEntry } from '../../tools/backup/catalog.js';
-import { backupOf, type Manifest, ManifestError } from '../../tools/backup/manifest.js';
-import { isBucket, isUrl, openStore } from '../../tools/backup/open-store.js';
-import { type BackupStore, StoreError } from '../../tools/backup/store.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { ToolError } from '../../base/tool-error.js';
+import { readCatalog, readEntry } from './catalog.js';
+import { backupOf, type Manifest, ManifestError } from './manifest.js';
+import { isBucket, isUrl, openStore } from './open-store.js';
+import { type BackupStore, StoreError } from './store.js';
 
 /** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
 const NAME_IN_BUCKET = /^(s3:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
@@ -15,9 +15,7 @@ const FILE_EXTENSION = /\.(?:db|gz|age|json)$/i;
 /** Number of files that the message about a place without backups names. */
 const SHOWN_FILES = 3;
 
-export { openStore };
-
-/** A backup that the command line selects, either directly or by naming its store. */
+/** A backup that the user selects, either directly or by naming its store. */
 export interface BackupTarget {
   readonly store: BackupStore;
   /** The name of the backup, or of a file without a manifest. */
@@ -26,7 +24,7 @@ export interface BackupTarget {
   /** The manifest, or why it cannot be used; undefined if the snapshot has no manifest. */
   readonly manifest: Manifest | ManifestError | undefined;
   /**
-   * True if the command line names this backup directly, not just its store, and the backup has a
+   * True if the user names this backup directly, not just its store, and the backup has a
    * manifest.
    */
   readonly isNamed?: boolean | undefined;
@@ -35,7 +33,7 @@ export interface BackupTarget {
 /**
  * Returns the backups in a store, oldest first. If the location is a file, returns only the backup
  * that the file belongs to.
- * @throws CommandFailure if there are no backups; StoreError
+ * @throws ToolError if there are no backups; StoreError
  */
 export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {
   const object = objectAt(location);
@@ -56,7 +54,7 @@ export async function backupTargets(location: string): Promise<readonly BackupTa
   const others = (await store.list()).slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
   const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
   const message = `there are no backups in ${location}`;
-  throw new CommandFailure(ExitCode.Error, message, others.length === 0 ? {} : { hint });
+  throw new ToolError('failed', message, others.length === 0 ? {} : { hint });
 }
 
 /** A file, and the location of its store. */

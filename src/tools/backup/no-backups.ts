@@ -1,9 +1,9 @@
 import { basename, join } from 'node:path';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { isBucket } from '../../tools/backup/open-store.js';
-import { type BackupStore, StoreError } from '../../tools/backup/store.js';
-import { suggestionsFor } from '../args/suggestions.js';
+import { suggestionsFor } from '../../base/suggestions.js';
+import { isBucket } from './open-store.js';
+import { type BackupStore, StoreError } from './store.js';
 
 /** How many names a message shows. */
 const MAX_SHOWN = 5;

@@ -1,29 +1,23 @@
 import { join } from 'node:path';
-import { isErrno } from '../../base/platform/errno.js';
-import { fileErrorText } from '../../base/platform/files/file-error-text.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { BackupDamage } from '../../tools/backup/damage.js';
-import { BackupKeyError, type DecryptionKeys } from '../../tools/backup/encryption-keys.js';
-import { type Manifest, manifestFile } from '../../tools/backup/manifest.js';
-import { type Chain, chainOf } from '../../tools/backup/segments/chain.js';
-import { rivalOf } from '../../tools/backup/segments/history-plan.js';
-import { rebuildDatabase } from '../../tools/backup/segments/rebuild-database.js';
-import {
-  planRecovery,
-  RecoveryError,
-  type RecoveryPlan,
-  type RecoveryTarget,
-  readChains,
-} from '../../tools/backup/segments/recovery-plan.js';
-import type { Segment } from '../../tools/backup/segments/segment.js';
-import { listSegments, SegmentDamage } from '../../tools/backup/segments/segment-store.js';
-import type { BackupStore } from '../../tools/backup/store.js';
-import { unpackBackup } from '../../tools/backup/unpack.js';
-import { refuseUnusedDatabase } from '../../tools/offline/database/unused-database.js';
-import { badArguments, CommandFailure, ExitCode } from '../exit.js';
-import type { Progress } from '../reading.js';
-import { type BackupTarget, backupTargets } from './backup-location.js';
-import { isLatest } from './source-flags.js';
+import { type OperationOptions, runStep } from '../../../base/operation.js';
+import { isErrno } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { refuseUnusedDatabase } from '../../offline/database/unused-database.js';
+import { type BackupTarget, backupTargets } from '../backup-location.js';
+import { BackupDamage } from '../damage.js';
+import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';
+import { type Manifest, manifestFile } from '../manifest.js';
+import { isLatest, type RecoveryTarget } from '../recovery-target.js';
+import { type Chain, chainOf } from '../segments/chain.js';
+import { rivalOf } from '../segments/history-plan.js';
+import { rebuildDatabase } from '../segments/rebuild-database.js';
+import { planRecovery, type RecoveryPlan, readChains } from '../segments/recovery-plan.js';
+import type { Segment } from '../segments/segment.js';
+import { listSegments, SegmentDamage } from '../segments/segment-store.js';
+import type { BackupStore } from '../store.js';
+import { unpackBackup } from '../unpack.js';
 
 /** A snapshot file, unpacked from a backup or rebuilt from several files. */
 export interface RecoveredSnapshot {
@@ -40,13 +34,12 @@ export interface RecoveredSnapshot {
   readonly isChosen: boolean;
 }
 
-export interface UnpackSettings {
-  readonly keys: DecryptionKeys;
+export interface UnpackSettings extends OperationOptions {
+  readonly keys?: DecryptionKeys | undefined;
   /** Size limit of a snapshot without a manifest. */
-  readonly maxBytes: number;
-  readonly warn: (warning: string) => void;
-  /** Shows the progress of a step. */
-  readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
+  readonly maxBytes?: number | undefined;
+  /** Gets lines for the user: warnings, and which backup was chosen. */
+  readonly onNotice?: ((line: string) => void) | undefined;
 }
 
 interface UnpackOptions extends UnpackSettings {
@@ -64,7 +57,7 @@ export interface RecoverOptions extends UnpackOptions {
 /**
  * Writes a state of the cluster to a snapshot file. The default is the
  * latest state in the store or, if the location is a single backup, the state in that backup.
- * @throws CommandFailure, StoreError, and the errors of damaged databases
+ * @throws ToolError, StoreError, and the errors of damaged databases
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
   const { location, keys, state, readsRevisions } = options;
@@ -85,14 +78,14 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
     latest.isNamed === true && isLatest(state)
       ? chainsOf(targets, [])
       : await storedChains(location, targets);
-  const plan = await planState(store, chains, state, keys);
+  const plan = await planRecovery(store, chains, state, keys);
   const { manifest, revision } = plan;
   const chosen = chains.find((chain) => chain.manifest === manifest);
   const rival = chosen && state.revision !== undefined && rivalOf(chains, chosen, revision);
   if (rival) {
     const [used, other] = [manifest, rival.manifest].map(({ file }) => store.locate(file.name));
-    options.warn(
-      `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`,
+    options.onNotice?.(
+      `Warning: the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`,
     );
   }
   const path = await unpackPlan(store, plan, options);
@@ -102,15 +95,18 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
   return { path, manifest, revision, ...latestKnown(known), isChosen: latest.isNamed !== true };
 }
 
-/** @throws CommandFailure if a state is chosen, which needs a manifest */
+/** @throws ToolError if a state is chosen, which needs a manifest */
 export function requireLatest(location: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;
-  throw badArguments(`${location} has no manifest, so no revision or time can be chosen in it`);
+  throw new ToolError(
+    'invalid-argument',
+    `${location} has no manifest, so no revision or time can be chosen in it`,
+  );
 }
 
 /**
  * Returns the backups that have a manifest, each with its stored changes.
- * @throws CommandFailure if they belong to several clusters; StoreError
+ * @throws ToolError if they belong to several clusters; StoreError
  */
 export async function storedChains(
   location: string,
@@ -124,18 +120,6 @@ function chainsOf(targets: readonly BackupTarget[], segments: readonly Segment[]
   return targets.flatMap(({ manifest }) =>
     manifest === undefined || manifest instanceof Error ? [] : [chainOf(manifest, segments)],
   );
-}
-
-/** @throws CommandFailure if the backups do not have the state; BackupKeyError, StoreError */
-export function planState(
-  store: BackupStore,
-  chains: readonly Chain[],
-  state: RecoveryTarget,
-  keys: DecryptionKeys,
-): Promise<RecoveryPlan> {
-  return planRecovery(store, chains, state, keys).catch((error: unknown) => {
-    throw planFailure(error);
-  });
 }
 
 /** Writes the planned state to a snapshot file, and returns its path. */
@@ -160,18 +144,19 @@ const NO_MANIFEST = {
 
 async function unpack(
   { store, name, file, manifest }: BackupTarget,
-  { keys, maxBytes, directory, reading }: UnpackOptions,
+  options: UnpackOptions,
 ): Promise<string> {
+  const { keys, maxBytes, directory } = options;
   const path = join(directory, 'snapshot.db');
   try {
     if (manifest instanceof Error) throw new BackupDamage(manifest.message);
-    await reading('unpacking', (onProgress) =>
+    await runStep('unpacking', options, (onProgress) =>
       unpackBackup({ fs: nodeFs, store, file, manifest, keys, maxBytes, path, onProgress }).catch(
         (error: unknown) => {
           if (!isErrno(error, 'ENOSPC')) throw error;
           const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
           const message = fileErrorText('write', path, error);
-          throw new CommandFailure(ExitCode.Io, message, { cause: error, hint });
+          throw new ToolError('io', message, { cause: error, hint });
         },
       ),
     );
@@ -179,7 +164,7 @@ async function unpack(
   } catch (error) {
     if (error instanceof BackupKeyError) {
       const message = `the backup ${name} cannot be read: ${error.message}`;
-      throw new CommandFailure(ExitCode.InvalidInput, message, { cause: error });
+      throw new ToolError('invalid-input', message, { cause: error });
     }
     if (!(error instanceof BackupDamage)) throw error;
     const message = `the backup ${name} is damaged: ${error.message}`;
@@ -188,8 +173,7 @@ async function unpack(
     const isMissing = manifest instanceof Error && manifest.isMissing;
     const removal = isMissing ? '' : `remove ${store.locate(manifestFile(name))} and `;
     const hint = `its snapshot may still be sound: to restore it without the manifest, ${removal}name ${store.locate(file)}`;
-    const options = { cause: error, ...(hasSnapshot ? { hint } : {}) };
-    throw new CommandFailure(ExitCode.Error, message, options);
+    throw new ToolError('failed', message, { cause: error, hint: hasSnapshot ? hint : undefined });
   }
 }
 
@@ -198,30 +182,22 @@ async function rebuild(
   plan: RecoveryPlan,
   { store }: BackupTarget,
   snapshot: string,
-  { keys, directory, reading }: UnpackOptions,
+  options: UnpackOptions,
 ): Promise<string> {
+  const { keys, directory, signal } = options;
   const path = join(directory, 'rebuilt.db');
   try {
-    await reading('adding later changes', (onProgress) =>
-      rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, onProgress }),
+    await runStep('adding later changes', options, (onProgress) =>
+      rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, onProgress, signal }),
     );
   } catch (error) {
     if (!(error instanceof BackupDamage)) throw error;
     const sound = error instanceof SegmentDamage ? error.soundRevision : plan.manifest.revision;
     const hint = `the changes before it can be restored with --rev=${sound}`;
-    throw new CommandFailure(ExitCode.Error, error.message, { cause: error, hint });
+    throw new ToolError('failed', error.message, { cause: error, hint });
   }
   await nodeFs.remove(snapshot);
   return path;
-}
-
-function planFailure(error: unknown): unknown {
-  if (error instanceof BackupDamage) {
-    return new CommandFailure(ExitCode.Error, error.message, { cause: error });
-  }
-  if (!(error instanceof RecoveryError)) return error;
-  const hint = error.hint === undefined ? {} : { hint: error.hint };
-  return new CommandFailure(ExitCode.Error, error.message, { cause: error, ...hint });
 }
 
 function latestKnown(
@@ -231,7 +207,7 @@ function latestKnown(
   return { knownRevision: last?.end.revision ?? 0, knownMillis: last?.untilMillis };
 }
 
-/** @throws CommandFailure if there are backups of several clusters */
+/** @throws ToolError if there are backups of several clusters */
 function requireOneCluster(location: string, targets: readonly BackupTarget[]): void {
   const clusters = new Set(
     targets.flatMap(({ manifest }) =>
@@ -239,7 +215,8 @@ function requireOneCluster(location: string, targets: readonly BackupTarget[]): 
     ),
   );
   if (clusters.size < 2) return;
-  throw badArguments(
+  throw new ToolError(
+    'invalid-argument',
     `${location} has backups of ${clusters.size} clusters: name the file to restore`,
   );
 }

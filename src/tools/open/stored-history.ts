@@ -1,13 +1,19 @@
-import { historyParts, lineageOf } from '../../tools/backup/segments/history-plan.js';
-import { planWith } from '../../tools/backup/segments/recovery-plan.js';
-import { backupTargets } from './backup-location.js';
-import { type NamedSource, type SourceOptions, unpacking } from './named-source.js';
-import { planState, storedChains, unpackPlan } from './recovered-snapshot.js';
+import { backupTargets } from '../backup/backup-location.js';
+import { isLatest } from '../backup/recovery-target.js';
+import { storedChains, unpackPlan } from '../backup/restore/recovered-snapshot.js';
+import { historyParts, lineageOf } from '../backup/segments/history-plan.js';
+import { planRecovery, planWith } from '../backup/segments/recovery-plan.js';
+import type { KeySource } from '../sources/source.js';
+import { openSource, type SourceOptions, type SourceRequest, unpacking } from './open-source.js';
+import { needsUnpacking } from './source-kind.js';
+
+/** Each must be unpacked, so a mistyped name must not visit all backups of a year. */
+const MAX_OLDER_BACKUPS = 30;
 
 /** A source, and the revisions to read from it. */
 export interface SourcePart {
-  /** Undefined for the cluster of `--endpoints`. */
-  readonly source: NamedSource | undefined;
+  /** Undefined for the cluster that the caller is connected to. */
+  readonly source: SourceRequest | undefined;
   readonly from: number;
   /** Undefined for the current revision. */
   readonly to: number | undefined;
@@ -25,14 +31,14 @@ export interface HistorySources {
 /**
  * Returns the backups in a directory or bucket that together have the changes from a revision up
  * to the chosen state, oldest first. Returns undefined if the location is a single file.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export function storedHistory(
   location: string,
   from: number,
   options: SourceOptions,
 ): Promise<HistorySources | undefined> {
-  const { state = {}, terminal } = options;
+  const { state = {}, onNotice } = options;
   return unpacking(options, async (settings) => {
     const targets = await backupTargets(location);
     const [first] = targets;
@@ -47,28 +53,51 @@ export function storedHistory(
     const isStored = newest !== undefined && (state.revision ?? Infinity) <= newest.end.revision;
     const plan = isStored
       ? planWith(newest, state.revision ?? 0)
-      : await planState(store, chains, { timeMillis: state.timeMillis }, settings.keys);
+      : await planRecovery(store, chains, { timeMillis: state.timeMillis }, settings.keys);
     const last = chains.find(({ manifest }) => manifest === plan.manifest);
     if (last === undefined) throw new Error('the plan names an unknown backup');
     const lineage = lineageOf(chains, last);
     const older = chains[chains.indexOf(last) - lineage.length]?.manifest;
     if (older !== undefined) {
-      terminal.error(
-        `left out the backups up to ${older.name}, because the cluster was restored after it; --time reads them\n`,
+      onNotice?.(
+        `left out the backups up to ${older.name}, because the cluster was restored after it; --time reads them`,
       );
     }
     const to = Math.min(plan.revision, state.revision ?? Infinity);
     const planned = historyParts(lineage, { from: Math.min(Math.max(1, from), to), to });
     const parts = planned.map(({ chain, ...range }): SourcePart => {
       const partPlan = planWith(chain, Math.max(chain.manifest.revision, range.to));
-      const localPath: NamedSource['localPath'] = (directory) =>
-        unpacking(options, async () =>
-          unpackPlan(store, partPlan, { ...settings, directory: await directory() }),
-        );
+      const unpack = (directory: string) =>
+        unpacking(options, () => unpackPlan(store, partPlan, { ...settings, directory }));
       const name = store.locate(chain.manifest.file.name);
-      return { source: { name, localPath }, from: Math.max(from, range.from), to: range.to };
+      const source = { location: { name, unpack } };
+      return { source, from: Math.max(from, range.from), to: range.to };
     });
     const oldest = Math.min(...lineage.map(({ manifest }) => manifest.compactRevision));
     return { parts, compacted: Math.max(0, oldest), problems };
   });
+}
+
+/**
+ * Yields the backups of a directory or bucket before the latest, newest first. Each is open until
+ * the next is asked for. Yields none for other sources, or if a state is chosen.
+ * @throws ToolError
+ */
+export async function* olderBackups(
+  location: string,
+  options: SourceOptions,
+): AsyncGenerator<KeySource> {
+  if (!isLatest(options.state ?? {}) || !(await needsUnpacking(location))) return;
+  const { parts = [], problems = [] } = (await storedHistory(location, 0, options)) ?? {};
+  for (const problem of problems) options.onNotice?.(`Warning: ${problem}`);
+  for (const { source } of parts.toReversed().slice(1, 1 + MAX_OLDER_BACKUPS)) {
+    if (source === undefined) continue;
+    const backup = await openSource(source);
+    try {
+      options.onNotice?.(`looking in the older backup ${backup.name}`);
+      yield await backup.keys({ checksHash: false });
+    } finally {
+      await backup.close();
+    }
+  }
 }

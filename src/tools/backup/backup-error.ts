@@ -1,0 +1,45 @@
+import { isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { ToolError, type ToolErrorKind } from '../../base/tool-error.js';
+import {
+  DatabaseChangedError,
+  DatabaseNotFoundError,
+  isDatabaseDamage,
+} from '../offline/database/database.js';
+import { DatabaseRowError } from '../offline/database/row-error.js';
+import { SnapshotChecksumError } from '../offline/database/snapshot-checksum.js';
+import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
+import { BackupDamage } from './damage.js';
+import { BackupKeyError } from './encryption-keys.js';
+import { StoreError, StoreLocationError } from './store.js';
+import { UnpackRefusal } from './unpacking/refusal.js';
+
+/** Turns the known errors of stores, keys, files and databases into a {@link ToolError}. */
+export function backupError(error: unknown): unknown {
+  if (error instanceof StoreError) return failure('io', error.message, error);
+  if (error instanceof StoreLocationError) return failure('invalid-argument', error.message, error);
+  if (error instanceof UnpackRefusal) {
+    const message = `the file is not unpacked: ${error.message}`;
+    return new ToolError('invalid-input', message, { cause: error, hint: error.hint });
+  }
+  if (error instanceof BackupKeyError) return failure('invalid-input', error.message, error);
+  if (error instanceof SnapshotSaveError) {
+    if (isSystemError(error.cause)) return failure('io', error.message, error);
+    return failure('interrupted', `the snapshot is incomplete: ${error.message}`, error);
+  }
+  const isDamage =
+    error instanceof BackupDamage ||
+    isDatabaseDamage(error) ||
+    error instanceof DatabaseRowError ||
+    error instanceof DatabaseChangedError ||
+    error instanceof DatabaseNotFoundError ||
+    error instanceof SnapshotChecksumError;
+  if (isDamage) return failure('failed', error.message, error);
+  if (!isSystemError(error)) return error;
+  const text = fileErrorText(error.syscall ?? 'open', error.path ?? '', error);
+  return failure('io', text, error);
+}
+
+function failure(kind: ToolErrorKind, message: string, cause: unknown): ToolError {
+  return new ToolError(kind, message, { cause });
+}

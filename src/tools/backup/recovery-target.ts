@@ -1,0 +1,11 @@
+/** Which state to restore. If no field is set, the latest state is restored. */
+export interface RecoveryTarget {
+  readonly revision?: number | undefined;
+  /** In milliseconds since the Unix epoch. */
+  readonly timeMillis?: number | undefined;
+}
+
+/** Whether a state is the default one. */
+export function isLatest({ revision, timeMillis }: RecoveryTarget): boolean {
+  return revision === undefined && timeMillis === undefined;
+}

@@ -1,0 +1,236 @@
+import { join } from 'node:path';
+import { isError } from '../../base/errors.js';
+import { runStep } from '../../base/operation.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { TemporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import type { DecryptionKeys } from '../backup/encryption-keys.js';
+import type { RecoveryTarget } from '../backup/recovery-target.js';
+import type { RecoveredSnapshot, UnpackSettings } from '../backup/restore/recovered-snapshot.js';
+import type { DatabaseSourceOptions } from '../sources/database-source.js';
+import { isEndpoint } from '../sources/endpoint-text.js';
+import type { KeySource } from '../sources/source.js';
+import { needsUnpacking, requireNoBackups } from './source-kind.js';
+
+/*
+ * Everything that is read is opened here. An endpoint, a data directory, a log or a plain database
+ * file is read where it is. Everything else is first unpacked into a snapshot. The code for each
+ * kind is loaded when it is needed.
+ */
+
+/** A cluster with a client that the caller closes. */
+export interface ConnectedCluster {
+  readonly name: string;
+  readonly client: Client;
+}
+
+/** One state of one backup, see `storedHistory`. */
+export interface StoredState {
+  readonly name: string;
+  /** Writes a snapshot into an empty directory, and returns its path. */
+  unpack(directory: string): Promise<string>;
+}
+
+export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
+  /** The state to take from a directory or bucket of backups. Default: the latest. */
+  readonly state?: RecoveryTarget | undefined;
+  /** Whether the caller reads `state.revision` by itself, so that any source may have it. */
+  readonly readsRevisions?: boolean | undefined;
+  /** Whether anything but a backup, a store of backups or a snapshot is refused. */
+  readonly isBackup?: boolean | undefined;
+  /** Returns the keys of encrypted backups. It is called only if something must be unpacked. */
+  readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
+  /** Returns a client that the caller closes. Without this function, all locations are paths. */
+  readonly connect?: ((endpoint: string) => Promise<Client>) | undefined;
+  /** Returns the options of a call that starts now. */
+  readonly callOptions?: (() => CallOptions) | undefined;
+}
+
+export interface SourceRequest extends SourceOptions {
+  /** As text: an endpoint, a file, a data or WAL directory, or a directory or bucket of backups. */
+  readonly location: string | ConnectedCluster | StoredState;
+}
+
+export type KeysOptions = Pick<
+  DatabaseSourceOptions,
+  'name' | 'scope' | 'onProgress' | 'checksHash'
+>;
+
+/** An open source. Files may belong to a running server, and are never changed. */
+export interface Source {
+  /** The location as the user knows it. */
+  readonly name: string;
+  /** Set if the location was unpacked. */
+  readonly backup: RecoveredSnapshot | undefined;
+  /**
+   * Opens the keys and their history, until the source is closed.
+   * @throws the errors of `openDatabase` and `replayLog`
+   */
+  keys(options?: KeysOptions): Promise<KeySource>;
+  /** Returns a local file or directory. Of a cluster, each call fetches a snapshot. */
+  path(): Promise<string>;
+  /** Creates an empty, private directory, which is removed when the source is closed. */
+  temporaryDirectory(): Promise<string>;
+  /** Replaces the path of an unpacked snapshot in an error's message with the source's name. */
+  named(error: unknown): unknown;
+  close(): Promise<void>;
+}
+
+/** @throws ToolError, and the errors of `connect` */
+export async function openSource(request: SourceRequest): Promise<Source> {
+  const source = new OpenedSource(request);
+  try {
+    await source.open();
+    return source;
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
+}
+
+/** Runs `work` with a source, and closes it afterwards. */
+export async function withSource<T>(
+  request: SourceRequest,
+  work: (source: Source) => Promise<T>,
+): Promise<T> {
+  const source = await openSource(request);
+  try {
+    return await work(source);
+  } catch (error) {
+    throw source.named(error);
+  } finally {
+    await source.close();
+  }
+}
+
+/**
+ * Runs `work` with the settings for unpacking.
+ * @throws ToolError for all known errors of backups
+ */
+export async function unpacking<T>(
+  options: SourceOptions,
+  work: (settings: UnpackSettings) => Promise<T>,
+): Promise<T> {
+  const { backupError } = await import('../backup/backup-error.js');
+  try {
+    return await work({ ...options, keys: await options.decryptionKeys?.() });
+  } catch (error) {
+    throw backupError(error);
+  }
+}
+
+class OpenedSource implements Source {
+  readonly name: string;
+  backup: RecoveredSnapshot | undefined;
+  readonly #request: SourceRequest;
+  #client: Client | undefined;
+  #unpacked: string | undefined;
+  #temporary: Promise<TemporaryDirectory> | undefined;
+  #directories = 0;
+  readonly #opened: KeySource[] = [];
+
+  constructor(request: SourceRequest) {
+    const { location } = request;
+    this.name = typeof location === 'string' ? location : location.name;
+    this.#request = request;
+  }
+
+  async open(): Promise<void> {
+    const { location, state = {}, readsRevisions, isBackup, connect, signal } = this.#request;
+    signal?.throwIfAborted();
+    if (typeof location !== 'string' && 'unpack' in location) {
+      this.#unpacked = await location.unpack(await this.temporaryDirectory());
+    } else if (typeof location === 'string' && (isBackup || (await needsUnpacking(location)))) {
+      await this.#recover(location, state);
+    } else {
+      requireNoBackups(this.name, readsRevisions ? { timeMillis: state.timeMillis } : state);
+      if (typeof location !== 'string') this.#client = location.client;
+      else if (await isEndpoint(nodeFs, location)) this.#client = await connect?.(location);
+    }
+  }
+
+  async #recover(location: string, state: RecoveryTarget): Promise<void> {
+    const { readsRevisions, isBackup, onNotice } = this.#request;
+    const { recoverSnapshot } = await import('../backup/restore/recovered-snapshot.js');
+    this.backup = await unpacking(this.#request, async (settings) => {
+      const directory = await this.temporaryDirectory();
+      return recoverSnapshot({ ...settings, location, state, readsRevisions, directory });
+    });
+    const { path, manifest, revision, isChosen } = this.backup;
+    this.#unpacked = path;
+    if (isChosen && !isBackup)
+      onNotice?.(`reading revision ${revision} of the backup ${manifest?.name}`);
+  }
+
+  async keys(options: KeysOptions = {}): Promise<KeySource> {
+    const { name = this.name, scope, checksHash = true } = options;
+    if (this.#client !== undefined) {
+      const { ClusterSource } = await import('../sources/cluster-source.js');
+      const { callOptions } = this.#request;
+      return this.#keep(new ClusterSource({ client: this.#client, name, callOptions, scope }));
+    }
+    const { DatabaseSource } = await import('../sources/database-source.js');
+    const { databaseAt } = await import('../sources/log-database.js');
+    const temporary = await this.temporaryDirectory();
+    const path = await databaseAt(nodeFs, await this.path(), temporary);
+    const request = { ...options, fs: nodeFs, path, name, temporary, checksHash };
+    const original = path === this.#unpacked ? this.name : undefined;
+    return this.#keep(await DatabaseSource.open({ ...request, original }));
+  }
+
+  #keep(keys: KeySource): KeySource {
+    this.#opened.push(keys);
+    return keys;
+  }
+
+  async path(): Promise<string> {
+    if (this.#client === undefined) return this.#unpacked ?? this.name;
+    const { maintenance } = this.#client;
+    const { callOptions, signal } = this.#request;
+    // The stream may take arbitrarily long and has no deadline, so check first that the server
+    // answers.
+    await maintenance.status(callOptions?.());
+    const { SnapshotFile } = await import('../offline/snapshots/snapshot-save.js');
+    const path = join(await this.temporaryDirectory(), 'snapshot.db');
+    await runStep(`fetching a snapshot of ${this.name}`, this.#request, async (report) => {
+      const file = await SnapshotFile.create(nodeFs, path);
+      try {
+        for await (const { blob, remainingBytes } of maintenance.snapshot({ signal })) {
+          await file.write(blob);
+          report(file.size, file.size + remainingBytes);
+        }
+        await file.finish();
+      } catch (error) {
+        await file.discard();
+        throw error;
+      }
+    });
+    return path;
+  }
+
+  async temporaryDirectory(): Promise<string> {
+    const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
+    this.#temporary ??= temporaryDirectory('etcdkit-source-');
+    const path = join((await this.#temporary).path, String(this.#directories++));
+    await nodeFs.makeDirectory(path, { mode: 0o700 });
+    return path;
+  }
+
+  named(error: unknown): unknown {
+    const path = this.#unpacked;
+    if (path !== undefined && isError(error) && error.message.includes(path)) {
+      error.message = error.message.replaceAll(path, () => this.name);
+    }
+    return error;
+  }
+
+  async close(): Promise<void> {
+    try {
+      for (const keys of this.#opened.splice(0)) await keys.close();
+    } finally {
+      // A directory that could not be created has already been reported.
+      await (await this.#temporary?.catch(() => undefined))?.remove();
+    }
+  }
+}
