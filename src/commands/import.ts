@@ -9,10 +9,10 @@ import {
   withoutGuards,
   withStrictGuards,
 } from '../cli/keys/import-guards.js';
-import type { RecordOptions, RecordWrite } from '../cli/keys/record-decoder.js';
 import { readRecordFile } from '../cli/keys/record-file.js';
 import { withRepeatableInput } from '../cli/keys/repeatable-input.js';
 import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
+import type { RecordOptions, RecordWrite } from '../tools/import/record-decoder.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 

@@ -14,10 +14,10 @@ import { undoneBySignals } from '../cli/terminal/interruption.js';
 import type { Terminal } from '../cli/terminal/terminal.js';
 import type { App } from '../cli/top/app.js';
 import type { ListingContext } from '../cli/top/listing-page.js';
-import type { MemberConnection } from '../cli/top/model/member-probe.js';
 import type { Navigation, Page } from '../cli/top/page.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
+import type { MemberConnection } from '../tools/monitor/member-probe.js';
 import type { SourceRequest } from '../tools/open/open-source.js';
 import { requireNoBackups } from '../tools/open/source-kind.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
@@ -132,7 +132,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());
       const { ClusterSource } = await import('../tools/sources/cluster-source.js');
-      const { ClusterMonitor } = await import('../cli/top/model/cluster-monitor.js');
+      const { ClusterMonitor } = await import('../tools/monitor/cluster-monitor.js');
       const callOptions = () => session.deadline();
       const source = new ClusterSource({
         client,
@@ -236,7 +236,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #printKeys(source: KeySource, flags: Values): Promise<void> {
-    const { KeyListing } = await import('../cli/top/model/key-listing.js');
+    const { KeyListing } = await import('../tools/monitor/key-listing.js');
     const { listingReport } = await import('../cli/top/reports.js');
     const prefix = latin1(flags.prefix);
     const listing = new KeyListing({ source, prefix, separator: latin1(flags.separator) });

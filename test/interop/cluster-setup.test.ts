@@ -9,7 +9,6 @@ import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import ClusterInit from '../../src/commands/cluster/init.js';
-import { certificateAt } from '../cli/setup/written-files.js';
 import { binaryPath } from '../support/binary.js';
 import {
   hasRealEtcd,
@@ -22,6 +21,7 @@ import { runCommand } from '../support/run-command.js';
 import { stablePort } from '../support/stable-port.js';
 import { tempDir } from '../support/temp-dir.js';
 import { GaveUp, until } from '../support/until.js';
+import { certificateAt } from '../tools/setup/written-files.js';
 
 const RENEWALS = 2;
 const PAUSE_MILLIS = 200;

@@ -82,6 +82,9 @@ const FILE_FOLDERS = [
   'src/server/metrics/process-metrics.ts',
   'src/base/platform/',
   'src/cli/',
+  // These need the owners, modes and links of files.
+  'src/tools/certificates/',
+  'src/tools/setup/',
   // Creates and removes temporary data directories.
   'src/testing.ts',
 ];
@@ -243,6 +246,20 @@ describe('the source files', () => {
         /\bprocess\.(exit|argv|env|stdout|stderr|stdin|on)\b|\bconsole\./.test(code),
       )
       .map(({ path }) => path);
+    expect(wrong).toEqual([]);
+  });
+
+  it('keep terminals, flags and exit codes out of tools/', () => {
+    const ofCommandLine = /^(src\/(cli|commands|base\/flags)\/|node:(tty|readline)|@oclif\/)/;
+    const words = /\b(Terminal|isTTY|FlagValues|CommandFailure|[eE]xitCode)\b|\bflags\[['`]/;
+    const wrong = files
+      .filter((file) => isBelow(file, ['src/tools/']))
+      .flatMap(({ path, imports, code }) =>
+        [
+          ...imports.map(({ target }) => target).filter((target) => ofCommandLine.test(target)),
+          ...(words.exec(code)?.slice(0, 1) ?? []),
+        ].map((found) => `${path} uses ${found}`),
+      );
     expect(wrong).toEqual([]);
   });
 

@@ -1,5 +1,5 @@
+import { unquoteGo } from '../../base/go-unquote.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { unquoteGo } from './go-unquote.js';
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
 

@@ -1,4 +1,5 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { AuthorityFiles, IssuingOptions } from '../../tools/certificates/authority.js';
 import type { ParsedArguments } from '../args/flag-set.js';
 import { badArguments } from '../exit.js';
 
@@ -17,17 +18,6 @@ export const ISSUING_FLAGS = {
   ),
   'peer-authority-key': valueFlag('string', '', 'private key of --peer-authority-cert'),
 };
-
-export interface AuthorityFiles {
-  readonly certFile: string;
-  readonly keyFile: string;
-}
-
-export interface IssuingOptions {
-  readonly days: number;
-  readonly authority: AuthorityFiles | undefined;
-  readonly peerAuthority: AuthorityFiles | undefined;
-}
 
 /** @throws CommandFailure */
 export function issuingOptions(input: ParsedArguments<typeof ISSUING_FLAGS>): IssuingOptions {

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { shownKey } from '../../base/shown-key.js';
 import type { GuardedWrite } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { RecordWrite } from '../../tools/import/record-decoder.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { RecordWrite } from './record-decoder.js';
 
 /** Number of keys that are read from the cluster at the same time. */
 const MAX_READS = 32;

@@ -1,12 +1,12 @@
 import { createReadStream } from 'node:fs';
 import { TextError } from '../../base/decode-text.js';
 import { isSystemError } from '../../base/platform/errno.js';
+import { RecordError } from '../../tools/import/field-values.js';
+import { readRecords } from '../../tools/import/read-records.js';
+import type { RecordOptions, RecordWrite } from '../../tools/import/record-decoder.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { RecordError } from './field-values.js';
-import { readRecords } from './read-records.js';
-import type { RecordOptions, RecordWrite } from './record-decoder.js';
 
 /** Stands for stdin. */
 const STDIN = '-';

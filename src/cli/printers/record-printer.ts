@@ -1,3 +1,4 @@
+import { csvLine } from '../../base/csv.js';
 import { readJson } from '../../base/json-value.js';
 import { isPlainObject, type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
@@ -11,7 +12,6 @@ import {
   type RangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { csvLine } from './csv.js';
 import type { ByteOptions } from './encoding-flags.js';
 import type { JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';

@@ -1,5 +1,5 @@
+import type { ClusterMonitor } from '../../tools/monitor/cluster-monitor.js';
 import { ListCursor } from './list-cursor.js';
-import type { ClusterMonitor } from './model/cluster-monitor.js';
 import type { Navigation, Page } from './page.js';
 import { activityHeading, activityText, allKeysText, clusterLines } from './view/cluster-view.js';
 import type { Line, Size } from './view/line.js';

@@ -3,6 +3,7 @@ import type { WatchClient } from '../../client/watch-client.js';
 import type { Watcher } from '../../client/watcher.js';
 import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { keyVersions } from '../../tools/monitor/key-versions.js';
 import {
   type KeySource,
   keyAt,
@@ -12,7 +13,6 @@ import {
 import { changeText } from '../keys/change-text.js';
 import { leaseId } from '../printers/go-text.js';
 import { shownKey, shownValue } from '../printers/shown-value.js';
-import { keyVersions } from './model/key-versions.js';
 import type { Navigation, Page } from './page.js';
 import { TextPage } from './text-page.js';
 import { countText } from './view/numbers.js';

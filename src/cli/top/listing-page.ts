@@ -1,11 +1,11 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { KeyActivity } from '../../tools/monitor/key-activity.js';
+import { KeyListing, type ListingEntry } from '../../tools/monitor/key-listing.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import { shownKey } from '../printers/shown-value.js';
 import { changesPage, type KeyPagesContext, valuePage } from './key-pages.js';
 import { ListCursor } from './list-cursor.js';
-import { KeyActivity } from './model/key-activity.js';
-import { KeyListing, type ListingEntry } from './model/key-listing.js';
 import type { Page } from './page.js';
 import { type Line, type Size, spread } from './view/line.js';
 import { entryText, listingHeadings } from './view/listing-view.js';

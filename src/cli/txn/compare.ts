@@ -1,12 +1,12 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { clampToSafe, parseGoInt } from '../../base/flags/flag-values.js';
 import { quoteGo } from '../../base/go-format.js';
+import { unquoteGo } from '../../base/go-unquote.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { unquoteGo } from '../args/go-unquote.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const RESULTS: Readonly<Record<string, CompareResult>> = {

@@ -1,16 +1,11 @@
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { ClientCommand } from '../../cli/bases/client-command.js';
 import type { ProgramName } from '../../cli/catalog/programs.js';
-import {
-  INSPECTION_COLUMNS,
-  type Inspection,
-  inspect,
-  inspectionRow,
-  inspectionText,
-} from '../../cli/cert/inspection.js';
 import { tlsOptions } from '../../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { UnsupportedFormatError } from '../../cli/printers/printer.js';
+import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
+import { type Inspection, inspect } from '../../tools/certificates/inspection.js';
 
 /** `cert inspect`, which only etcdkit has: shows the certificates of a file or of a server. */
 export default class CertInspect extends ClientCommand<Record<string, never>> {
@@ -55,4 +50,51 @@ async function render(found: Inspection, format: string): Promise<string | Buffe
     default:
       throw new UnsupportedFormatError(format);
   }
+}
+
+/** Formats the certificates as text. */
+function inspectionText({ certificates }: Inspection): string {
+  return certificates.map(certificateText).join('\n');
+}
+
+function certificateText(facts: CertificateFacts): string {
+  const lines: readonly (readonly [string, string])[] = [
+    ['Subject', facts.subject],
+    ['Issuer', facts.issuer],
+    ['Names', facts.alternativeNames.join(', ')],
+    ['Valid from', facts.notBefore],
+    ['Valid until', `${facts.notAfter} (${daysText(facts.daysLeft)})`],
+    ['Key', facts.key],
+    ['Authority', facts.isAuthority ? 'yes' : 'no'],
+    ['Serial', facts.serial],
+    ['SHA-256', facts.fingerprint],
+  ];
+  return lines.map(([name, value]) => `${`${name}:`.padEnd(13)}${value}\n`).join('');
+}
+
+function daysText(days: number): string {
+  if (days < 0) return 'expired';
+  return days === 1 ? '1 day left' : `${days} days left`;
+}
+
+const INSPECTION_COLUMNS = [
+  'SUBJECT',
+  'ISSUER',
+  'NAMES',
+  'VALID FROM',
+  'VALID UNTIL',
+  'DAYS LEFT',
+  'KEY',
+] as const;
+
+function inspectionRow(facts: CertificateFacts): string[] {
+  return [
+    facts.subject,
+    facts.issuer,
+    facts.alternativeNames.join(','),
+    facts.notBefore,
+    facts.notAfter,
+    String(facts.daysLeft),
+    facts.key,
+  ];
 }

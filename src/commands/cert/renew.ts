@@ -1,10 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BaseCommand } from '../../cli/bases/base-command.js';
 import type { ProgramName } from '../../cli/catalog/programs.js';
 import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cert/issuing-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 
 const FLAGS = {
   ...ISSUING_FLAGS,
@@ -42,44 +41,35 @@ The authority's certificate and key must be among the files, as in the output of
       throw badArguments('cert renew needs the files of certificates, or their directory');
     }
     const isJson = this.requireFormat('simple', 'json') === 'json';
-    const { days, authority, peerAuthority } = issuingOptions(input);
+    const issuing = issuingOptions(input);
     const [withinDays, authorityDays] = (['within-days', 'authority-days'] as const).map((name) =>
       given.has(name) ? checkedDays(name, flags[name]) : undefined,
     );
-    const { dayText, readAuthority } = await import('../../cli/cert/authority.js');
-    const { findPemFiles, replaceCertificates } = await import('../../cli/cert/pem-files.js');
-    const { planRenewal } = await import('../../cli/cert/renewal.js');
-    const named = [authority, peerAuthority].filter((files) => files !== undefined);
-    for (const files of named) await readAuthority(files);
-    const paths = [...positionals, ...named.flatMap((files) => [files.certFile, files.keyFile])];
-    const options = { days, withinDays, authorityDays, nowMillis: Date.now() };
-    const { renewals, warnings } = planRenewal(await findPemFiles(paths), options);
-    for (const warning of warnings) this.terminal.error(`Warning: ${warning}\n`);
-
-    const isDry = flags['dry-run'];
+    const { dayText } = await import('../../tools/certificates/authority.js');
+    const { renewCertificates } = await import('../../tools/certificates/renewal.js');
+    const files = await renewCertificates({
+      ...issuing,
+      paths: positionals,
+      withinDays,
+      authorityDays,
+      nowMillis: Date.now(),
+      isDryRun: flags['dry-run'],
+      onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
+    });
     const results: object[] = [];
+    let needsRestart = false;
     try {
-      for (const { file, certificates, notAfterMillis } of renewals) {
-        const isDue = certificates !== undefined;
-        const oldFile =
-          isDue && !isDry
-            ? await replaceCertificates(file, certificates).catch((cause: unknown) => {
-                const message = fileErrorText('replace', file.name, cause);
-                const hint = 'Old and new certificates work together. Run the command again.';
-                throw new CommandFailure(ExitCode.Error, message, { cause, hint });
-              })
-            : undefined;
-        const status = isDue ? (isDry ? 'due' : 'renewed') : 'not due';
+      for await (const { name, status, notAfterMillis, oldFile, hasNewAuthority } of files) {
+        needsRestart ||= status === 'renewed' && hasNewAuthority;
         const notAfter = new Date(notAfterMillis).toISOString();
-        results.push({ file: file.name, status, not_after: notAfter, old_file: oldFile });
+        results.push({ file: name, status, not_after: notAfter, old_file: oldFile });
         const verb = status === 'due' ? 'would be valid' : 'valid';
-        if (!isJson)
-          this.log('%s: %s, %s until %s', file.name, status, verb, dayText(notAfterMillis));
+        if (!isJson) this.log('%s: %s, %s until %s', name, status, verb, dayText(notAfterMillis));
       }
     } finally {
       if (isJson) this.terminal.out(`${JSON.stringify({ certificates: results })}\n`);
     }
-    if (!isDry && renewals.some(({ hasNewAuthority }) => hasNewAuthority)) {
+    if (needsRestart) {
       this.terminal.error(
         'Members and clients read authorities only when they start: restart them one by one before the old ones expire.\n',
       );

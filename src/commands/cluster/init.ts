@@ -8,13 +8,13 @@ import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cert/issuing-flags.js';
 import { badArguments } from '../../cli/exit.js';
 import { columns } from '../../cli/printers/columns.js';
-import { checkedHost, plannedMembers } from '../../cli/setup/planned-members.js';
+import { checkedHost, plannedMembers } from '../../tools/setup/planned-members.js';
 import {
   clientUrl,
   type Installation,
   isStateDirectory,
   peerUrl,
-} from '../../cli/setup/settings-files.js';
+} from '../../tools/setup/settings-files.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'new or empty directory for the files'),
@@ -81,10 +81,8 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new authorit
       authorityDays: checkedDays('authority-days', flags['authority-days']),
       nowMillis: Date.now(),
     };
-    const { clusterFiles } = await import('../../cli/setup/cluster-files.js');
-    const { writeNewDirectory } = await import('../../cli/setup/new-directory.js');
-    const { files, notAfterMillis, warnings } = await clusterFiles(plan);
-    await writeNewDirectory(directory, files);
+    const { writeClusterFiles } = await import('../../tools/setup/cluster-files.js');
+    const { notAfterMillis, warnings } = await writeClusterFiles(plan);
     for (const warning of warnings) this.terminal.error(`Warning: ${warning}\n`);
 
     const rows = members.map((member) => ({

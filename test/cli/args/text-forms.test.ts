@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { argumentBytes, argumentText, restoreArguments } from '../../../src/base/argument-bytes.js';
 import { parseCsvRecord } from '../../../src/base/flags/go-csv.js';
-import { unquoteGo } from '../../../src/cli/args/go-unquote.js';
+import { unquoteGo } from '../../../src/base/go-unquote.js';
 import { quoteWords } from '../../../src/cli/args/quote-words.js';
 import { splitWords } from '../../../src/cli/args/tokens.js';
 import { CommandFailure } from '../../../src/cli/exit.js';

@@ -1,13 +1,13 @@
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { readRecords } from '../../../src/cli/keys/read-records.js';
 import { withRepeatableInput } from '../../../src/cli/keys/repeatable-input.js';
 import { processTerminal } from '../../../src/cli/terminal/terminal.js';
 import { Client } from '../../../src/client/client.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import { readRecords } from '../../../src/tools/import/read-records.js';
 import { runCommand } from '../../support/run-command.js';
 
 let etcd: TestEtcd;

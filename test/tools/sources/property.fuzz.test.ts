@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { decodeRecord, encodeRecord } from '../../../src/cli/keys/key-records.js';
+import { encodeRecord } from '../../../src/cli/keys/key-records.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../../src/client/bulk-write.js';
 import type { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { decodeRecord } from '../../../src/tools/import/json-records.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
 import { restoringWrites } from '../../../src/tools/sources/restore-keys.js';
 import { prefixRange } from '../../../src/tools/sources/source.js';

@@ -1,5 +1,5 @@
+import type { Activity, ClusterState, MemberState } from '../../../tools/monitor/cluster-state.js';
 import { shownKey } from '../../printers/shown-value.js';
-import type { Activity, ClusterState, MemberState } from '../model/cluster-state.js';
 import { type Line, padded, type Size, type Span, spread, textWidth } from './line.js';
 import { bytesText, countText, millisText, rateText } from './numbers.js';
 

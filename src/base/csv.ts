@@ -1,4 +1,4 @@
-import { isPlainList, type PlainValue, plainJson } from '../../base/plain-value.js';
+import { isPlainList, type PlainValue, plainJson } from './plain-value.js';
 
 /**
  * Matches text that a spreadsheet would treat as a formula, and text that starts with an

@@ -1,6 +1,7 @@
+import { readJson } from '../../base/json-value.js';
+import type { PlainValue } from '../../base/plain-value.js';
 import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
-import { decodeRecord } from './key-records.js';
-import type { RecordDecoder, RecordWrite } from './record-decoder.js';
+import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
 /**
  * Reads JSON objects that follow each other, each on one line or on several, alone or as the items
@@ -86,4 +87,26 @@ class ObjectSplitter {
   #fault(reason: string): RecordError {
     return new RecordError(`line ${this.#firstLine}: it is not a JSON object: ${reason}`);
   }
+}
+
+/** Matches a lease id that JSON.parse would round. */
+const LONG_LEASE = /"lease"\s*:\s*-?\d{16}/;
+
+/**
+ * Decodes the text of a JSON object, such as a line that `get -w jsonl` wrote.
+ * @param decoder the decoder of the file to which the object belongs
+ * @throws RecordError
+ */
+export function decodeRecord(
+  text: string,
+  decoder: RecordDecoder = new RecordDecoder(),
+): RecordWrite[] {
+  let record: PlainValue;
+  try {
+    record = JSON.parse(text);
+  } catch {
+    // The message of JSON.parse would repeat a part of the text, which may be a secret.
+    throw new RecordError('it is not a JSON object: damaged JSON');
+  }
+  return decoder.decode(LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record);
 }

@@ -1,13 +1,13 @@
-import type { Clock } from '../../../base/platform/time/clock.js';
-import type { CallOptions } from '../../../client/caller.js';
-import type { Client } from '../../../client/client.js';
-import { addressOf } from '../../../client/endpoint.js';
-import { diagnosesOf, errorText } from '../../../client/errors.js';
-import { MetricsTimeoutError } from '../../../client/server-metrics.js';
-import { isUnanswered } from '../../../client/unanswered.js';
-import { RpcError } from '../../../protocol/proto/errors.js';
-import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { memberIdOf, parseMetrics, total } from '../../../tools/doctor/metrics.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import { addressOf } from '../../client/endpoint.js';
+import { diagnosesOf, errorText } from '../../client/errors.js';
+import { MetricsTimeoutError } from '../../client/server-metrics.js';
+import { isUnanswered } from '../../client/unanswered.js';
+import { RpcError } from '../../protocol/proto/errors.js';
+import type { StatusResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { memberIdOf, parseMetrics, total } from '../doctor/metrics.js';
 import type { MemberFigures, MemberState } from './cluster-state.js';
 import { quantileBetween, ratePerSecond, type TimedSamples } from './rates.js';
 

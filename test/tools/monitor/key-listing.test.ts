@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { keyBytes } from '../../../src/base/bytes.js';
-import { KeyListing } from '../../../src/cli/top/model/key-listing.js';
+import { KeyListing } from '../../../src/tools/monitor/key-listing.js';
 import { boundsOf, isWithin } from '../../../src/tools/sources/range-bounds.js';
 import type { KeyPage, KeySource, PageRequest } from '../../../src/tools/sources/source.js';
 

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { argumentBytes } from '../../base/argument-bytes.js';
+import { unquoteGo } from '../../base/go-unquote.js';
 import { type PlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
 import { jsonBytes } from '../../protocol/proto/json/json-bytes.js';
-import { unquoteGo } from '../args/go-unquote.js';
 
 /** A file of keys cannot be imported. The message says why. */
 export class RecordError extends Error {

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
-import { KeyActivity } from '../../../src/cli/top/model/key-activity.js';
 import { AsyncQueue } from '../../../src/client/async-queue.js';
 import type { Watcher, WatchUpdate } from '../../../src/client/watcher.js';
+import { KeyActivity } from '../../../src/tools/monitor/key-activity.js';
 import { ALL_KEYS } from '../../../src/tools/sources/source.js';
 
 /** A fake watch that receives its events from the test. */

@@ -1,8 +1,8 @@
-import { type KeyText, keyText } from '../../../base/bytes.js';
-import type { Clock } from '../../../base/platform/time/clock.js';
-import type { WatchClient } from '../../../client/watch-client.js';
-import type { Watcher } from '../../../client/watcher.js';
-import type { SourceRange } from '../../../tools/sources/source.js';
+import { type KeyText, keyText } from '../../base/bytes.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import type { WatchClient } from '../../client/watch-client.js';
+import type { Watcher } from '../../client/watcher.js';
+import type { SourceRange } from '../sources/source.js';
 import type { Activity } from './cluster-state.js';
 import { failureText } from './member-probe.js';
 

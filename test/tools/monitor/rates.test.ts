@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { quantileBetween, ratePerSecond } from '../../../src/cli/top/model/rates.js';
 import { parseMetrics } from '../../../src/tools/doctor/metrics.js';
+import { quantileBetween, ratePerSecond } from '../../../src/tools/monitor/rates.js';
 
 const OLDER = {
   millis: 1_000,

@@ -1,5 +1,6 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
 import { errorMessage } from '../../base/errors.js';
+import { ToolError } from '../../base/tool-error.js';
 import { loadKeyPair, loadPrivateKey } from '../../protocol/tls/key-pair.js';
 import { type Certificate, parseCertificate } from '../../protocol/tls/x509/certificate.js';
 import {
@@ -15,8 +16,6 @@ import {
   CertificatePurpose,
   verifyCertificate,
 } from '../../protocol/tls/x509/verify-certificate.js';
-import { CommandFailure, ExitCode } from '../exit.js';
-import type { AuthorityFiles } from './issuing-flags.js';
 import { readPemFile } from './pem-files.js';
 
 export const MILLIS_PER_DAY = 24 * 3600 * 1000;
@@ -25,6 +24,17 @@ const BACKDATING_MILLIS = 3600 * 1000;
 const SERIAL_BYTES = 16;
 /** The limit of RFC 5280. */
 const MAX_COMMON_NAME = 64;
+
+export interface AuthorityFiles {
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+export interface IssuingOptions {
+  readonly days: number;
+  readonly authority: AuthorityFiles | undefined;
+  readonly peerAuthority: AuthorityFiles | undefined;
+}
 
 /** A certificate and its private key. */
 export interface Issued {
@@ -101,18 +111,18 @@ export function newAuthority(
   return { certificate: parseCertificate(der), key, intermediates: [] };
 }
 
-/** @throws CommandFailure unless the first certificate is that of an authority and has the key */
+/** @throws ToolError unless the first certificate is that of an authority and has the key */
 export async function readAuthority(files: AuthorityFiles): Promise<SigningAuthority> {
   const { name, pem, certificates } = await readPemFile(files.certFile);
   const keyFile = await readPemFile(files.keyFile);
   try {
     loadKeyPair(pem, keyFile.pem);
   } catch (error) {
-    throw new CommandFailure(ExitCode.Error, `${name} and ${keyFile.name}: ${errorMessage(error)}`);
+    throw new ToolError('failed', `${name} and ${keyFile.name}: ${errorMessage(error)}`);
   }
   const [certificate] = certificates;
   if (certificate === undefined || !isAuthority(certificate)) {
-    throw new CommandFailure(ExitCode.Error, `${name} is not the certificate of an authority`);
+    throw new ToolError('failed', `${name} is not the certificate of an authority`);
   }
   const intermediates = certificates.filter((each) => !isSelfIssued(each));
   return { certificate, key: loadPrivateKey(keyFile.pem), intermediates };
@@ -121,7 +131,7 @@ export async function readAuthority(files: AuthorityFiles): Promise<SigningAutho
 /**
  * Makes a key and its certificate. A server's is good for a client too, because members call each
  * other, and etcd's JSON gateway calls its own member.
- * @throws CommandFailure if members would not accept the certificate
+ * @throws ToolError if members would not accept the certificate
  */
 export function issue(
   issuer: Authority,
@@ -149,7 +159,7 @@ export function issue(
 /**
  * Verifies a new certificate as a member will, for each of its purposes. The authority may have
  * expired, or be restricted to other names or purposes.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export function requireAccepted(
   what: string,
@@ -159,7 +169,7 @@ export function requireAccepted(
 ): void {
   if (issuer.notAfterMillis < nowMillis) {
     const message = `the authority of ${what} expired on ${dayText(issuer.notAfterMillis)}`;
-    throw new CommandFailure(ExitCode.Error, message);
+    throw new ToolError('failed', message);
   }
   const roots = new CertificatePool([issuer]);
   const usages = certificate.extendedKeyUsages;
@@ -169,7 +179,7 @@ export function requireAccepted(
       verifyCertificate(certificate, [], { roots, purpose, nowMillis });
     } catch (error) {
       if (!(error instanceof CertificateError)) throw error;
-      throw new CommandFailure(ExitCode.Error, `members would refuse ${what}: ${error.reason}`);
+      throw new ToolError('failed', `members would refuse ${what}: ${error.reason}`);
     }
   }
 }

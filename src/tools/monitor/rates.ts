@@ -1,4 +1,4 @@
-import { type Samples, total } from '../../../tools/doctor/metrics.js';
+import { type Samples, total } from '../doctor/metrics.js';
 
 /** The samples of a server's `/metrics`, and when they were read. */
 export interface TimedSamples {

@@ -3,6 +3,7 @@ import { toUtf8 } from '../../base/decode-text.js';
 import { isError } from '../../base/errors.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { ToolError } from '../../base/tool-error.js';
 import { serverCertificates } from '../../client/server-certificates.js';
 import type { ClientTlsOptions } from '../../client/transport/connection-options.js';
 import { type CertificateFacts, certificateFacts } from '../../protocol/tls/certificate-facts.js';
@@ -23,7 +24,7 @@ const ADDRESS = /^[^/]+:\d+$/;
 /**
  * Reads the certificates of a file. If `target` is a URL, or looks like an address and there is no
  * such file, reads the certificates of the server at that address.
- * @throws Error with a one-line message for users
+ * @throws ToolError, and the errors of the connection
  */
 export async function inspect(
   target: string,
@@ -35,7 +36,8 @@ export async function inspect(
     bytes === undefined
       ? await serverCertificates(target, tls, timeoutMillis)
       : { chain: parseCertificates(bytes), problem: undefined };
-  if (chain.length === 0) throw new Error(`${target}: the file contains no certificate`);
+  if (chain.length === 0)
+    throw new ToolError('failed', `${target}: the file contains no certificate`);
   const now = nodeClock.wallMillis();
   return { certificates: chain.map((one) => certificateFacts(one, now)), problem };
 }
@@ -47,53 +49,6 @@ function readIfThere(path: string): Buffer | undefined {
   } catch (error) {
     const isAbsent = isError(error) && 'code' in error && error.code === 'ENOENT';
     if (isAbsent && ADDRESS.test(path)) return undefined;
-    throw new Error(fileErrorText('open', path, error));
+    throw new ToolError('failed', fileErrorText('open', path, error), { cause: error });
   }
-}
-
-/** Formats the certificates as text. */
-export function inspectionText({ certificates }: Inspection): string {
-  return certificates.map(certificateText).join('\n');
-}
-
-function certificateText(facts: CertificateFacts): string {
-  const lines: readonly (readonly [string, string])[] = [
-    ['Subject', facts.subject],
-    ['Issuer', facts.issuer],
-    ['Names', facts.alternativeNames.join(', ')],
-    ['Valid from', facts.notBefore],
-    ['Valid until', `${facts.notAfter} (${daysText(facts.daysLeft)})`],
-    ['Key', facts.key],
-    ['Authority', facts.isAuthority ? 'yes' : 'no'],
-    ['Serial', facts.serial],
-    ['SHA-256', facts.fingerprint],
-  ];
-  return lines.map(([name, value]) => `${`${name}:`.padEnd(13)}${value}\n`).join('');
-}
-
-function daysText(days: number): string {
-  if (days < 0) return 'expired';
-  return days === 1 ? '1 day left' : `${days} days left`;
-}
-
-export const INSPECTION_COLUMNS = [
-  'SUBJECT',
-  'ISSUER',
-  'NAMES',
-  'VALID FROM',
-  'VALID UNTIL',
-  'DAYS LEFT',
-  'KEY',
-] as const;
-
-export function inspectionRow(facts: CertificateFacts): string[] {
-  return [
-    facts.subject,
-    facts.issuer,
-    facts.alternativeNames.join(','),
-    facts.notBefore,
-    facts.notAfter,
-    String(facts.daysLeft),
-    facts.key,
-  ];
 }

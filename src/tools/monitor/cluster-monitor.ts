@@ -1,9 +1,9 @@
-import { FROM_KEY_END } from '../../../base/key-range.js';
-import type { Clock } from '../../../base/platform/time/clock.js';
-import type { CallOptions } from '../../../client/caller.js';
-import type { Client } from '../../../client/client.js';
-import type { Member } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { prefixOf } from '../../../tools/offline/keys/disk-usage.js';
+import { FROM_KEY_END } from '../../base/key-range.js';
+import type { Clock } from '../../base/platform/time/clock.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { prefixOf } from '../offline/keys/disk-usage.js';
 import type { ClusterState, MemberState } from './cluster-state.js';
 import { KeyActivity } from './key-activity.js';
 import { type ConnectMember, failureText, MemberProbe } from './member-probe.js';

@@ -13,9 +13,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { findPemFiles } from '../../../src/cli/cert/pem-files.js';
-import { planRenewal } from '../../../src/cli/cert/renewal.js';
 import CertRenew from '../../../src/commands/cert/renew.js';
+import { findPemFiles } from '../../../src/tools/certificates/pem-files.js';
+import { planRenewal } from '../../../src/tools/certificates/renewal.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { certificateAt, daysLeft, filesIn, initCluster } from '../setup/written-files.js';

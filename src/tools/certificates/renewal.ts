@@ -1,21 +1,24 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { errorMessage } from '../../base/errors.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { ToolError } from '../../base/tool-error.js';
 import { loadPrivateKey } from '../../protocol/tls/key-pair.js';
 import { type Certificate, parseCertificate } from '../../protocol/tls/x509/certificate.js';
 import { type Authority, reissueCertificate } from '../../protocol/tls/x509/certificate-builder.js';
 import { keyObjectOf } from '../../protocol/tls/x509/public-key.js';
 import { signatureProblem } from '../../protocol/tls/x509/signature.js';
-import { CommandFailure, ExitCode } from '../exit.js';
 import {
   dayText,
+  type IssuingOptions,
   isAuthority,
   isSelfIssued,
   MILLIS_PER_DAY,
   newTerm,
+  readAuthority,
   requireAccepted,
   shortTermWarning,
 } from './authority.js';
-import type { PemFile } from './pem-files.js';
+import { findPemFiles, type PemFile, replaceCertificates } from './pem-files.js';
 
 export interface RenewalOptions {
   readonly days: number;
@@ -41,13 +44,62 @@ export interface RenewalPlan {
   readonly warnings: readonly string[];
 }
 
+export interface RenewRequest extends RenewalOptions, IssuingOptions {
+  /** Files of certificates and keys, or their directories. */
+  readonly paths: readonly string[];
+  readonly isDryRun: boolean;
+  readonly signal?: AbortSignal | undefined;
+  readonly onWarning?: ((warning: string) => void) | undefined;
+}
+
+export interface RenewedFile extends Pick<Renewal, 'notAfterMillis' | 'hasNewAuthority'> {
+  readonly name: string;
+  readonly status: 'renewed' | 'due' | 'not due';
+  /** Where the old contents are kept. */
+  readonly oldFile: string | undefined;
+}
+
+/**
+ * Plans a renewal, and returns its steps. Each step replaces one file.
+ * @throws ToolError, also from a step
+ */
+export async function renewCertificates(
+  request: RenewRequest,
+): Promise<AsyncIterable<RenewedFile>> {
+  const named = [request.authority, request.peerAuthority].filter((files) => files !== undefined);
+  for (const files of named) await readAuthority(files);
+  const paths = [...request.paths, ...named.flatMap((files) => [files.certFile, files.keyFile])];
+  const { renewals, warnings } = planRenewal(await findPemFiles(paths), request);
+  for (const warning of warnings) request.onWarning?.(warning);
+  return replaceFiles(renewals, request);
+}
+
+async function* replaceFiles(
+  renewals: readonly Renewal[],
+  { isDryRun, signal }: RenewRequest,
+): AsyncGenerator<RenewedFile> {
+  for (const { file, certificates, ...facts } of renewals) {
+    signal?.throwIfAborted();
+    const { name } = file;
+    if (certificates === undefined || isDryRun) {
+      yield { ...facts, name, status: certificates ? 'due' : 'not due', oldFile: undefined };
+      continue;
+    }
+    const oldFile = await replaceCertificates(file, certificates).catch((cause: unknown) => {
+      const hint = 'Old and new certificates work together. Run the command again.';
+      throw new ToolError('failed', fileErrorText('replace', name, cause), { cause, hint });
+    });
+    yield { ...facts, name, status: 'renewed', oldFile };
+  }
+}
+
 /**
  * Makes and verifies all new certificates, without writing any.
  *
  * Keys are never replaced. For each handshake a member reads the certificate and then the key, and
  * no order of writes could keep it from getting an old and a new one. With the same key, every mix
  * of old and new files works, during the renewal and after a crash.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export function planRenewal(files: readonly PemFile[], options: RenewalOptions): RenewalPlan {
   const { days, withinDays = Infinity, authorityDays, nowMillis } = options;
@@ -64,7 +116,7 @@ export function planRenewal(files: readonly PemFile[], options: RenewalOptions):
     if (warning !== undefined && term.notAfterMillis <= Math.max(leaf.notAfterMillis, nowMillis)) {
       const message = `${file.name} cannot be extended: its authority is valid only until ${dayText(term.notAfterMillis)}`;
       const hint = 'Renew the authority too, with --authority-days.';
-      throw new CommandFailure(ExitCode.Error, message, { hint });
+      throw new ToolError('failed', message, { hint });
     }
     if (warning !== undefined) warnings.add(warning);
     const renewed = parseCertificate(reissueCertificate(leaf, issuer, term));
@@ -87,7 +139,7 @@ export function planRenewal(files: readonly PemFile[], options: RenewalOptions):
     return [{ file, certificates, notAfterMillis: shown.notAfterMillis, hasNewAuthority }];
   });
   if (renewals.length === 0 && authorityDays === undefined) {
-    throw new CommandFailure(ExitCode.Error, 'found no certificate of a member or a client', {
+    throw new ToolError('failed', 'found no certificate of a member or a client', {
       hint: 'In directories, files named *.crt, *.cer, *.cert, *.pem and *.key are read.',
     });
   }
@@ -110,7 +162,7 @@ function authoritiesIn(files: readonly PemFile[]): Map<string, Authority> {
       const key = loadPrivateKey(pem);
       keys.set(keyId(createPublicKey(key)), key);
     } catch (error) {
-      throw new CommandFailure(ExitCode.Error, `${name}: ${errorMessage(error)}`);
+      throw new ToolError('failed', `${name}: ${errorMessage(error)}`);
     }
   }
   const authorities = new Map<string, Authority>();
@@ -125,7 +177,7 @@ function authoritiesIn(files: readonly PemFile[]): Map<string, Authority> {
   return authorities;
 }
 
-/** @throws CommandFailure if an authority cannot sign its own certificate */
+/** @throws ToolError if an authority cannot sign its own certificate */
 function renewRoots(
   authorities: ReadonlyMap<string, Authority>,
   files: readonly PemFile[],
@@ -138,8 +190,8 @@ function renewRoots(
     for (const certificate of certificates.filter((each) => isAuthority(each) && isDue(each))) {
       const identity = identityOf(certificate);
       const authority = authorities.get(identity);
-      const refusal = (reason: string): CommandFailure =>
-        new CommandFailure(ExitCode.Error, `cannot renew the authority in ${name}: ${reason}`);
+      const refusal = (reason: string): ToolError =>
+        new ToolError('failed', `cannot renew the authority in ${name}: ${reason}`);
       if (!isSelfIssued(certificate)) throw refusal('another authority has signed it');
       if (certificate.isCa !== true) throw refusal('its certificate is of version 1');
       if (authority === undefined) throw refusal('its key is not among the files');
@@ -148,11 +200,11 @@ function renewRoots(
       renewed.set(identity, { certificate: parseCertificate(der), key: authority.key });
     }
   }
-  if (renewed.size === 0) throw new CommandFailure(ExitCode.Error, 'found no authority with a key');
+  if (renewed.size === 0) throw new ToolError('failed', 'found no authority with a key');
   return renewed;
 }
 
-/** @throws CommandFailure */
+/** @throws ToolError */
 function issuerOf(file: PemFile, leaf: Certificate, authorities: readonly Authority[]): Authority {
   const issuer = authorities.find(
     ({ certificate }) =>
@@ -160,8 +212,8 @@ function issuerOf(file: PemFile, leaf: Certificate, authorities: readonly Author
       signatureProblem(leaf, certificate) === undefined,
   );
   if (issuer !== undefined) return issuer;
-  throw new CommandFailure(
-    ExitCode.Error,
+  throw new ToolError(
+    'failed',
     `found no certificate and key of the authority that signed ${file.name}`,
     { hint: 'Name them with --authority-cert and --authority-key. Nothing was changed.' },
   );

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
+import { unprotectedText } from '../../base/csv.js';
 import { plainObject } from '../../base/plain-value.js';
-import { unprotectedText } from '../printers/csv.js';
 import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
 import { COUNT_ONLY, type RecordDecoder, type RecordWrite } from './record-decoder.js';
 

@@ -3,15 +3,16 @@ import { resolve } from 'node:path';
 import type { Certificate } from '../../protocol/tls/x509/certificate.js';
 import { pemText } from '../../protocol/tls/x509/pem.js';
 import {
+  type AuthorityFiles,
   type Holder,
+  type IssuingOptions,
   issue,
   newAuthority,
   readAuthority,
   type SigningAuthority,
   shortTermWarning,
-} from '../cert/authority.js';
-import type { AuthorityFiles, IssuingOptions } from '../cert/issuing-flags.js';
-import type { NewFile } from './new-directory.js';
+} from '../certificates/authority.js';
+import { type NewFile, writeNewDirectory } from './new-directory.js';
 import { isLoopback, type PlannedMember } from './planned-members.js';
 import {
   configurationFile,
@@ -33,20 +34,20 @@ export interface ClusterPlan extends IssuingOptions {
   readonly extraNames: readonly string[];
   readonly authorityDays: number;
   readonly nowMillis: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
-export interface ClusterFiles {
-  readonly files: readonly NewFile[];
+export interface WrittenCluster {
   /** When the first certificate expires. */
   readonly notAfterMillis: number;
   readonly warnings: readonly string[];
 }
 
 /**
- * Makes all files of a cluster, in memory.
- * @throws CommandFailure if a given authority cannot be used
+ * Writes all files of a cluster into a new directory, or none.
+ * @throws ToolError if a given authority or the directory cannot be used
  */
-export async function clusterFiles(plan: ClusterPlan): Promise<ClusterFiles> {
+export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenCluster> {
   const { members, installation, days, nowMillis } = plan;
   const id = randomBytes(8).toString('hex');
   const files: NewFile[] = [];
@@ -104,5 +105,7 @@ export async function clusterFiles(plan: ClusterPlan): Promise<ClusterFiles> {
     warnings.push(`${members.length} members survive no more failures than ${members.length - 1}`);
   }
   const distinct = new Set(warnings.filter((warning) => warning !== undefined));
-  return { files, notAfterMillis, warnings: [...distinct] };
+  plan.signal?.throwIfAborted();
+  await writeNewDirectory(plan.directory, files);
+  return { notAfterMillis, warnings: [...distinct] };
 }

@@ -1,4 +1,4 @@
-import { argumentBytes, argumentText } from '../../base/argument-bytes.js';
+import { argumentBytes, argumentText } from './argument-bytes.js';
 
 const SINGLE: Readonly<Record<string, number>> = {
   a: 0x07,

@@ -1,12 +1,7 @@
-import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
-import { FROM_KEY_END, prefixEnd } from '../../../base/key-range.js';
-import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import {
-  type KeyPage,
-  type KeySource,
-  prefixRange,
-  type SourceRange,
-} from '../../../tools/sources/source.js';
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type KeyPage, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 
 /**
  * Number of keys requested by the first read, and by the first read after a skipped directory.

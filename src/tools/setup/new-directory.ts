@@ -2,8 +2,8 @@ import { mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { shownPath } from '../cert/pem-files.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { ToolError } from '../../base/tool-error.js';
+import { shownPath } from '../certificates/pem-files.js';
 
 /** Holds the files until all are written. Creating it also keeps out a second command. */
 const STAGING = 'incomplete';
@@ -19,7 +19,7 @@ export interface NewFile {
 /**
  * Writes files durably into a directory that is empty or does not exist. After a failure it is
  * empty. After a crash it holds all files, or the directory `incomplete`.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export async function writeNewDirectory(path: string, files: readonly NewFile[]): Promise<void> {
   try {
@@ -30,9 +30,9 @@ export async function writeNewDirectory(path: string, files: readonly NewFile[])
     await nodeFs.syncDirectory(path);
     await nodeFs.syncDirectory(dirname(resolve(path)));
   } catch (cause) {
-    if (cause instanceof CommandFailure) throw cause;
+    if (cause instanceof ToolError) throw cause;
     const message = fileErrorText('write', shownPath(path), cause);
-    throw new CommandFailure(ExitCode.Error, message, { cause });
+    throw new ToolError('failed', message, { cause });
   }
 }
 
@@ -41,7 +41,7 @@ function requireEmpty(path: string, names: readonly string[]): void {
   const hint = names.includes(STAGING)
     ? 'An earlier run did not finish. Remove the directory, and run the command again.'
     : 'Nothing is overwritten. Name a new directory with --to.';
-  throw new CommandFailure(ExitCode.Error, `${shownPath(path)} is not empty`, { hint });
+  throw new ToolError('failed', `${shownPath(path)} is not empty`, { hint });
 }
 
 async function fill(path: string, files: readonly NewFile[]): Promise<void> {

@@ -7,9 +7,9 @@ import { errorMessage } from '../../base/errors.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
 import { type Certificate, parseCertificate } from '../../protocol/tls/x509/certificate.js';
 import { pemBlocks, pemText } from '../../protocol/tls/x509/pem.js';
-import { CommandFailure, ExitCode } from '../exit.js';
 
 /** The largest file of certificates or keys. A system's whole list of authorities has a quarter. */
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -38,23 +38,22 @@ export function shownPath(path: string): string {
   return shownKey(Buffer.from(path));
 }
 
-/** @throws CommandFailure that names the file, if `work` fails */
+/** @throws ToolError that names the file, if `work` fails */
 async function opening<Result>(path: string, work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (cause) {
-    throw new CommandFailure(ExitCode.Error, fileErrorText('open', shownPath(path), cause), {
+    throw new ToolError('failed', fileErrorText('open', shownPath(path), cause), {
       cause,
     });
   }
 }
 
-/** @throws CommandFailure if the file cannot be read or a certificate in it is damaged */
+/** @throws ToolError if the file cannot be read or a certificate in it is damaged */
 export async function readPemFile(path: string): Promise<PemFile> {
   const name = shownPath(path);
   const stats = await opening(path, stat(path));
-  const refusal = (problem: string): CommandFailure =>
-    new CommandFailure(ExitCode.Error, `${name}: ${problem}`);
+  const refusal = (problem: string): ToolError => new ToolError('failed', `${name}: ${problem}`);
   if (!stats.isFile()) throw refusal('not a regular file');
   if (stats.size > MAX_FILE_BYTES) throw refusal('larger than 1 MiB, so not a certificate or key');
   const bytes = await opening(path, readFile(path));
@@ -84,7 +83,7 @@ function certificatesIn(pem: Buffer): Certificate[] {
 /**
  * Reads the named files, and those below the named directories whose names are usual for PEM. A
  * file that several paths lead to is returned once.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]> {
   const found = new Map<string, PemFile>();
@@ -105,7 +104,7 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
     entries += names.length;
     if (entries > MAX_ENTRIES) {
       const message = `more than ${MAX_ENTRIES} files: name the directory of the certificates`;
-      throw new CommandFailure(ExitCode.Error, message);
+      throw new ToolError('failed', message);
     }
     for (const name of names.sort()) {
       const path = join(directory, name);
@@ -117,7 +116,7 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
     if (await isDirectory(path)) await visit(path);
     else if (pemBlocks((await add(path)).pem).length === 0) {
       const message = `${shownPath(path)}: no certificate or key in PEM format`;
-      throw new CommandFailure(ExitCode.Error, message);
+      throw new ToolError('failed', message);
     }
   }
   return [...found.values()];

@@ -1,8 +1,8 @@
-import { RollbackError } from '../../../client/errors.js';
-import { isEtcdError } from '../../../protocol/proto/errors.js';
-import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import type { KeyChange } from '../../../tools/sources/key-history.js';
-import { type KeySource, keyAt } from '../../../tools/sources/source.js';
+import { RollbackError } from '../../client/errors.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { KeyChange } from '../sources/key-history.js';
+import { type KeySource, keyAt } from '../sources/source.js';
 
 /** Why {@link keyVersions} ended. */
 export type VersionsEnd = 'created' | 'compacted';
