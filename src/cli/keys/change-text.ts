@@ -50,9 +50,9 @@ export function contentDiff(
   after: KeyValue | undefined,
   decoding: DecodeOptions,
 ): string[] {
-  const textOf = (keyValue: KeyValue | undefined) =>
-    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', decoding);
-  const lines = valueDiff(textOf(before), textOf(after));
+  const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
+    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
+  const lines = valueDiff(textOf(before), textOf(after, before?.value));
   const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
   return isHidden ? ['the value changed in parts that are not shown'] : lines;
 }

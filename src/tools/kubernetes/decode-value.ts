@@ -22,6 +22,8 @@ const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
 export interface DecodeOptions {
   /** Include the contents of Secrets. By default only their sizes are shown. */
   readonly showSecrets?: boolean | undefined;
+  /** An earlier value of the key. The hidden parts of a Secret that differ from it are marked. */
+  readonly earlier?: Buffer | undefined;
   /** The keys of the API server's EncryptionConfiguration. */
   readonly decryption?: DecryptionKeys | undefined;
   /** If set, it is told about each unknown field of a known type, and the field is left out. */
@@ -70,7 +72,10 @@ export function decodeValue(
   if (decoded === undefined || options.showSecrets === true) return decoded;
   const { kind, storage, object } = decoded;
   const isSecret = storage !== 'encrypted' && (kind === 'Secret' || hasSecretKey);
-  return isSecret ? { ...decoded, object: withoutContents(object) } : decoded;
+  if (!isSecret) return decoded;
+  const earlier =
+    options.earlier && decodeValue(key, options.earlier, { ...options, showSecrets: true });
+  return { ...decoded, object: withoutContents(object, earlier?.object) };
 }
 
 function decode(

@@ -1,51 +1,92 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   isPlainObject,
   type PlainObject,
   type PlainValue,
   plainObject,
 } from '../../base/plain-value.js';
+import { objectAt, valueAt } from './object-fields.js';
 
 const DATA_FIELDS = new Set(['data', 'stringData']);
+/** Only what these lists name is shown, because any program may put secret data anywhere else. */
+const OPEN_FIELDS = new Set(['apiVersion', 'kind', 'type', 'immutable']);
+const OPEN_METADATA = new Set([
+  'name',
+  'generateName',
+  'namespace',
+  'selfLink',
+  'uid',
+  'resourceVersion',
+  'generation',
+  'creationTimestamp',
+  'deletionTimestamp',
+  'deletionGracePeriodSeconds',
+  'ownerReferences',
+  'finalizers',
+  'managedFields',
+]);
+/** Annotations that hold the names of other objects or of hosts. */
+const OPEN_ANNOTATIONS = [
+  /^kubernetes\.io\/service-account\.(name|uid)$/,
+  /^meta\.helm\.sh\/release-(name|namespace)$/,
+  /^helm\.sh\/(hook|hook-weight|hook-delete-policy|resource-policy)$/,
+  /^cert-manager\.io\/((certificate|common|issuer)-name|issuer-(kind|group)|alt-names|ip-sans)$/,
+  /^argocd\.argoproj\.io\/(tracking-id|sync-wave)$/,
+];
+/** A shorter entry, such as a user's name, may be part of a label by chance. */
+const MIN_COPY_LENGTH = 8;
+
 /**
- * Fields that are shown. All others are hidden, because Kubernetes may add fields with secret data.
+ * Returns a Secret with all that may be secret replaced by its size.
+ * @param earlier an earlier version with its contents. What differs from it is marked.
  */
-const OPEN_FIELDS = new Set(['apiVersion', 'kind', 'metadata', 'type', 'immutable']);
-/** Matches an annotation that holds a JSON copy of the whole object, as kubectl writes it. */
-const COPY = /^\s*\{/;
-
-/** Returns a Secret with its contents replaced by their sizes. */
-export function withoutContents(secret: PlainObject): PlainObject {
-  return plainObject(
-    Object.entries(secret).map(([name, value]) => {
-      if (name === 'metadata') return [name, withoutCopies(value)];
-      if (OPEN_FIELDS.has(name)) return [name, value];
-      if (!DATA_FIELDS.has(name) || !isPlainObject(value)) return [name, '<hidden>'];
-      const hidden = Object.entries(value).map(([key, content]): [string, PlainValue] => [
-        key,
-        hiddenText(content, name === 'data'),
-      ]);
-      return [name, plainObject(hidden)];
-    }),
-  );
+export function withoutContents(secret: PlainObject, earlier?: PlainObject): PlainObject {
+  const hidden = (...path: string[]): string => {
+    const [value, before] = [valueAt(secret, ...path), valueAt(earlier, ...path)];
+    const encoding = path[0] === 'data' ? 'base64' : 'utf8';
+    const size = typeof value === 'string' ? `, ${Buffer.byteLength(value, encoding)} bytes` : '';
+    const isChanged = before !== undefined && !isDeepStrictEqual(before, value);
+    return `<hidden${size}${isChanged ? ', changed' : ''}>`;
+  };
+  const contents = contentsOf(secret).concat(contentsOf(earlier));
+  const isCopy = (value: PlainValue): boolean =>
+    typeof value !== 'string' || contents.some((content) => value.includes(content));
+  const metadataField = (field: string, value: PlainValue): PlainValue => {
+    if (OPEN_METADATA.has(field)) return value;
+    if (!isPlainObject(value) || (field !== 'labels' && field !== 'annotations')) {
+      return hidden('metadata', field);
+    }
+    return mapped(value, (name, text) => {
+      const isOpen = field === 'labels' || OPEN_ANNOTATIONS.some((open) => open.test(name));
+      return isOpen && !isCopy(text) ? text : hidden('metadata', field, name);
+    });
+  };
+  return mapped(secret, (field, value) => {
+    if (OPEN_FIELDS.has(field)) return value;
+    if (!isPlainObject(value)) return hidden(field);
+    if (field === 'metadata') return mapped(value, metadataField);
+    return DATA_FIELDS.has(field) ? mapped(value, (name) => hidden(field, name)) : hidden(field);
+  });
 }
 
-function withoutCopies(metadata: PlainValue): PlainValue {
-  if (!isPlainObject(metadata) || !isPlainObject(metadata.annotations)) return metadata;
-  const annotations = Object.entries(metadata.annotations).map(
-    ([name, value]): [string, PlainValue] => {
-      const isCopy = name.endsWith('/last-applied-configuration') || COPY.test(String(value));
-      return [name, isCopy ? hiddenText(value, false) : value];
-    },
-  );
-  return plainObject(
-    Object.entries(metadata).map(([name, value]) => [
-      name,
-      name === 'annotations' ? plainObject(annotations) : value,
-    ]),
-  );
+/** Returns the entries of a Secret, as text and in base64. */
+function contentsOf(secret: PlainObject | undefined): string[] {
+  const textsAt = (field: string): string[] =>
+    Object.values(objectAt(secret, field)).filter((text) => typeof text === 'string');
+  const entries = [
+    ...textsAt('data').map((text) => Buffer.from(text, 'base64')),
+    ...textsAt('stringData').map((text) => Buffer.from(text)),
+  ];
+  // The token of a ServiceAccount has the name of its namespace as an entry.
+  const namespace = valueAt(secret, 'metadata', 'namespace');
+  return entries
+    .filter((bytes) => bytes.length >= MIN_COPY_LENGTH && bytes.toString() !== namespace)
+    .flatMap((bytes) => [bytes.toString(), bytes.toString('base64').replace(/=+$/, '')]);
 }
 
-function hiddenText(content: PlainValue, isBase64: boolean): string {
-  if (typeof content !== 'string') return '<hidden>';
-  return `<hidden, ${Buffer.byteLength(content, isBase64 ? 'base64' : 'utf8')} bytes>`;
+function mapped(
+  object: PlainObject,
+  map: (name: string, value: PlainValue) => PlainValue,
+): PlainObject {
+  return plainObject(Object.entries(object).map(([name, value]) => [name, map(name, value)]));
 }

@@ -152,7 +152,7 @@ describe('a Secret', () => {
         name: 'login',
         annotations: {
           'kubectl.kubernetes.io/last-applied-configuration': `<hidden, ${copy.length} bytes>`,
-          owner: 'web',
+          owner: '<hidden, 3 bytes>',
         },
       },
       data: { password: '<hidden, 28 bytes>' },
