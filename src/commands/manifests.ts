@@ -56,7 +56,9 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
     const selection = selectionOf(flags) ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
-    const { withManifestDirectory } = await import('../cli/kubernetes/manifest-directory.js');
+    const { withManifestDirectory } = await import(
+      '../tools/kubernetes/manifests/manifest-directory.js'
+    );
     const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
     const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
     const { SelectionMatches } = await import('../tools/kubernetes/selection-matches.js');

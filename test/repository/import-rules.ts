@@ -55,7 +55,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/sources',
   ],
   'tools/import': ['protocol/proto', 'client'],
-  'tools/kubernetes': ['protocol/proto'],
+  'tools/kubernetes': ['base/platform', 'protocol/proto'],
   'tools/kubernetes/restore': [
     'protocol/proto',
     'protocol/tls',

@@ -85,6 +85,7 @@ const FILE_FOLDERS = [
   // These need the owners, modes and links of files.
   'src/tools/certificates/',
   'src/tools/setup/',
+  'src/tools/kubernetes/manifests/manifest-directory.ts',
   // Creates and removes temporary data directories.
   'src/testing.ts',
 ];

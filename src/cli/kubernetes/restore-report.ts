@@ -1,20 +1,22 @@
 import type { PlainObject } from '../../base/plain-value.js';
 import { addTo } from '../../tools/kubernetes/restore/object-set.js';
 import type { RestoreResult } from '../../tools/kubernetes/restore/object-writer.js';
+import { isComplete, unmetDependencies } from '../../tools/kubernetes/restore/restore-objects.js';
 import {
+  CHANGED,
   EXISTS_AGAIN,
   type Finding,
   type RestorePlan,
 } from '../../tools/kubernetes/restore/restore-plan.js';
 import {
+  countsOf,
+  MAX_NAMED,
   NAMESPACES,
   type StoredObject,
   shownObject,
   shownText,
+  summaryOf,
 } from '../../tools/kubernetes/restore/stored-object.js';
-
-/** More objects than this that share a line are counted instead of named. */
-const MAX_NAMED = 5;
 
 export interface RestoreReport {
   /** The name of the source. */
@@ -45,7 +47,10 @@ export function planText(source: string, plan: RestorePlan, listsAll: boolean): 
   }
   const replaced = objects.filter((object) => plan.writes.get(object) !== 0);
   if (replaced.length > 0) lines.push(`Overwritten: ${summaryOf(replaced)}`);
-  if (plan.present.length > 0) lines.push(`Already there: ${summaryOf(plan.present)}`);
+  const changed = new Set(plan.changed);
+  const unchanged = plan.present.filter((object) => !changed.has(object));
+  if (unchanged.length > 0) lines.push(`Already there: ${summaryOf(unchanged)}`);
+  if (changed.size > 0) lines.push(`Changed since: ${summaryOf(plan.changed)}: ${CHANGED}`);
   const dependencies = plan.dependencies.map(({ object, neededBy }) => {
     const need = `${shownObject(object)}, for ${shownObject(neededBy)}`;
     return `${plan.writes.has(object) ? 'Also restored' : 'Needed, but not selected'}: ${need}`;
@@ -81,16 +86,6 @@ export function namespacesWarning(plan: RestorePlan): string {
   return `Warning: these keys touch ${count} (${list}), and include what was deleted on purpose; --namespace, --kind and --name select objects\n`;
 }
 
-/** Returns the dependencies that are missing after the restore. */
-function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
-  return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
-}
-
-export function isComplete({ plan, result }: RestoreReport): boolean {
-  const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
-  return lacks.every(({ length }) => length === 0);
-}
-
 /** Says how to go on after incomplete restores. */
 export function incompleteHint(plans: readonly RestorePlan[]): string {
   const next = plans.some((plan) => unmetDependencies(plan).length > 0)
@@ -103,7 +98,7 @@ export function incompleteHint(plans: readonly RestorePlan[]): string {
   if (revision === undefined) return next;
   // Without a revision the last deletion is undone, which would then be that of the new object.
   const flag = other === undefined ? `--rev ${revision}` : '--rev';
-  return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back`;
+  return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back\ndeleting an object also deletes what it owns or contains, and may erase the volumes of such claims`;
 }
 
 export function reportObject(report: RestoreReport): PlainObject {
@@ -112,11 +107,12 @@ export function reportObject(report: RestoreReport): PlainObject {
     list.map(({ object, reason }) => ({ ...objectOf(object), reason }));
   return {
     source,
-    complete: isComplete(report),
+    complete: isComplete(plan, result),
     dry_run: result === undefined,
     restored: result?.restored.length ?? 0,
     steps: plan.steps.map((step) => step.flat().map(objectOf)),
     present: plan.present.length,
+    changed: plan.changed.map(objectOf),
     left_out: findings([...plan.leftOut, ...(result?.replaced ?? [])]),
     dependencies: plan.dependencies.map(({ object, neededBy }) => ({
       ...objectOf(object),
@@ -138,17 +134,6 @@ function findingLines(label: string, findings: readonly Finding[]): string[] {
   const groups = new Map<string, StoredObject[]>();
   for (const { object, reason } of findings) addTo(groups, reason, object);
   return [...groups].map(([reason, objects]) => `${label}: ${summaryOf(objects)}: ${reason}`);
-}
-
-function summaryOf(objects: readonly StoredObject[]): string {
-  return objects.length > MAX_NAMED ? countsOf(objects) : objects.map(shownObject).join(', ');
-}
-
-/** Returns `secrets (3), pods (40)`. */
-function countsOf(objects: readonly StoredObject[]): string {
-  const counts = new Map<string, number>();
-  for (const { resource } of objects) counts.set(resource, (counts.get(resource) ?? 0) + 1);
-  return [...counts].map(([resource, count]) => `${shownText(resource)} (${count})`).join(', ');
 }
 
 function linesText(groups: readonly (readonly string[])[]): string {

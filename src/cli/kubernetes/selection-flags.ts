@@ -6,7 +6,9 @@ import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import type { Resource } from '../../tools/kubernetes/resources.js';
 import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
-import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+
+export { requireKnownKinds } from '../../tools/kubernetes/selection-matches.js';
 
 const NOT_EMPTY = { mayBeEmpty: false };
 
@@ -50,7 +52,7 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
 }
 
 /** Returns the flags that make a selection, as words of a command line. */
-export function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
+function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
   const values = {
     namespace: namespaces.join(),
     kind: kinds.join(),
@@ -78,14 +80,6 @@ export async function findSelectedKeys(
 ): Promise<SelectedKeys> {
   const { selectKeys } = await import('../../tools/sources/selected-objects.js');
   return selectKeys(states, selection, options, defined);
-}
-
-/** @throws CommandFailure if a kind is unknown, so that a typing error in a list does not pass */
-export function requireKnownKinds({ unknownKinds }: Pick<SelectedKeys, 'unknownKinds'>): void {
-  if (unknownKinds.length === 0) return;
-  throw badArguments(`unknown --kind ${unknownKinds.map(shellWord).join()}`, {
-    hint: 'it is neither built into Kubernetes nor a custom resource here; "etcdkit data du --by kind" lists the kinds',
-  });
 }
 
 /**

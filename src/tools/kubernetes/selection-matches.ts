@@ -1,3 +1,5 @@
+import { shellWord } from '../../base/shell-word.js';
+import { ToolError } from '../../base/tool-error.js';
 import type { ObjectKey } from './object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from './object-selector.js';
 
@@ -29,4 +31,16 @@ export class SelectionMatches {
     if (this.#unseenNamespaces.size === 0) return undefined;
     return { ...selection, namespaces: [...this.#unseenNamespaces] };
   }
+}
+
+/** @throws ToolError if a kind is unknown, so that a typing error in a list does not pass */
+export function requireKnownKinds({
+  unknownKinds,
+}: {
+  readonly unknownKinds: readonly string[];
+}): void {
+  if (unknownKinds.length === 0) return;
+  throw new ToolError('invalid-argument', `unknown --kind ${unknownKinds.map(shellWord).join()}`, {
+    hint: 'it is neither built into Kubernetes nor a custom resource here; "etcdkit data du --by kind" lists the kinds',
+  });
 }

@@ -201,18 +201,19 @@ describe('an incomplete restore', () => {
 describe('encrypted Secrets', () => {
   const SECRET = Buffer.alloc(32, 7);
   const PATH = 'secrets/shop/a';
+  const RISK = 'every list of secrets fails';
 
-  function encrypted(path: string, fields: Fields = {}, keyName = 'key1'): Buffer {
+  function encrypted(path: string, fields: Fields = {}, keyName = 'key1', key = SECRET): Buffer {
     const iv = Buffer.alloc(16);
-    const cipher = createCipheriv('aes-256-cbc', SECRET, iv);
+    const cipher = createCipheriv('aes-256-cbc', key, iv);
     const prefix = Buffer.from(`k8s:enc:aescbc:v1:${keyName}:`);
     return Buffer.concat([prefix, iv, cipher.update(objectAt(path, fields)), cipher.final()]);
   }
 
-  async function configuration(provider: string): Promise<string> {
+  async function configuration(provider: string, names = ['key1']): Promise<string> {
     const path = join(await tempDir(), 'encryption.yaml');
     const providers = [
-      { [provider]: { keys: [{ name: 'key1', secret: SECRET.toString('base64') }] } },
+      { [provider]: { keys: names.map((name) => ({ name, secret: SECRET.toString('base64') })) } },
     ];
     const type = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration' };
     await writeFile(
@@ -240,8 +241,33 @@ describe('encrypted Secrets', () => {
       exitCode: 7,
       written: ['namespaces/shop'],
     });
-    const outcome = await scene.undelete('--namespace=shop', await configuration('aescbc'));
+    const old = await scene.undelete('--namespace=shop', await configuration('aescbc'));
+    expect(old).toMatchObject({ exitCode: 7, written: [] });
+    expect(old.stdout).toContain("is not the API server's: it lacks the aescbc key key2");
+    const both = await configuration('aescbc', ['key2', 'key1']);
+    const outcome = await scene.undelete('--namespace=shop', both);
     expect(outcome).toMatchObject({ exitCode: 0, written: [PATH] });
+  });
+
+  it('are refused, or with no configuration doubted, if the cluster has another key of that name', async () => {
+    const other = 'secrets/other/b';
+    const [scene, target] = [await Scene.start(), await Scene.start()];
+    await scene.put({ [PATH]: encrypted(PATH), [other]: encrypted(other) });
+    await target.put({ [other]: encrypted(other, {}, 'key1', Buffer.alloc(32, 8)) });
+    const backups = await scene.backUp();
+    const refused = await target.restore(backups, '--name=a', await configuration('aescbc'));
+    expect(refused).toMatchObject({ exitCode: 7, written: [] });
+    expect((await target.restore(backups, '--name=a')).stdout).toContain(RISK);
+    await scene.delete(PATH);
+    expect((await scene.restore(backups, '--name=a')).stdout).not.toContain(RISK);
+  });
+
+  it.each([
+    ['no other Secret shows the keys', { [PATH]: encrypted(PATH) }],
+    ['all others are encrypted', { [PATH]: {}, 'secrets/other/b': encrypted('secrets/other/b') }],
+  ])('say what is at risk if %s', async (_, objects) => {
+    const { stdout } = await (await deleted(objects)).undelete('--namespace=shop', '--dry-run');
+    expect(stdout).toContain(RISK);
   });
 
   it('follow their owner only with the key', async () => {

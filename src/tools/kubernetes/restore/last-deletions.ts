@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import { prefixRange, type SourceRange } from '../../sources/source.js';
 import type { Selection } from '../object-selector.js';
@@ -69,7 +70,7 @@ export async function requireBeforeDeletion(
 }
 
 /** Returns the values that the last deletion of each key removed. */
-async function lastVersions(
+export async function lastVersions(
   past: Registry,
   range: SourceRange,
   matches: (key: Buffer) => boolean,
@@ -83,7 +84,10 @@ async function lastVersions(
   }
   const objects: StoredObject[] = [];
   for (const [path, revision] of deletions) {
-    const object = await past.get(path, revision - 1);
+    // A compaction keeps a deletion at its own revision, but not the value before it.
+    const object = await past.get(path, revision - 1).catch((error: unknown) => {
+      if (!isEtcdError(error, 'Compacted')) throw error;
+    });
     if (object !== undefined) objects.push(object);
   }
   return objects;

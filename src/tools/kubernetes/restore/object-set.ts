@@ -1,12 +1,17 @@
+import { ToolError } from '../../../base/tool-error.js';
 import type { StoredObject } from './stored-object.js';
 
 /** A restore keeps its objects in memory, so that a compaction cannot stop it half-way. */
-export const MAX_RESTORED_OBJECTS = 250_000;
-export const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
+const MAX_RESTORED_OBJECTS = 250_000;
+const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
 
 /** A restore would be larger than a limit. Nothing of it was written. */
-export class RestoreTooLargeError extends Error {
+export class RestoreTooLargeError extends ToolError {
   override readonly name = 'RestoreTooLargeError';
+
+  constructor(message: string) {
+    super('failed', message, { hint: 'restore in parts, with --namespace or --kind' });
+  }
 }
 
 /** Objects by their paths. */

@@ -20,7 +20,12 @@ import {
 /** Maximum number of past states that are searched for what was deleted with an object. */
 const MAX_STATES = 500;
 
-const EVERYTHING: Selection = { namespaces: [], kinds: [], names: [], registryPrefix: undefined };
+export const EVERYTHING: Selection = {
+  namespaces: [],
+  kinds: [],
+  names: [],
+  registryPrefix: undefined,
+};
 
 /**
  * The objects that a restore is about, each from before the deletion that took it. An object is
@@ -40,6 +45,8 @@ export interface ObjectSearch {
   readonly selection: Selection;
   /** Default: the latest state of a backup if it has the objects, or else before their deletion. */
   readonly revision: number | undefined;
+  /** Whether to look for the deletion even if the latest state of a backup has the objects. */
+  readonly skipsLatest?: boolean;
 }
 
 /**
@@ -50,7 +57,8 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
   const { past, now, selection } = search;
   const finder = new Finder(past, now, selection, () => true);
   const isBackup = past.source !== now.source;
-  const latest = isBackup ? (await past.source.revisions()).current : undefined;
+  const latest =
+    isBackup && !search.skipsLatest ? (await past.source.revisions()).current : undefined;
   const revision = search.revision ?? latest;
   const { namespaces, kinds, names } = selection;
   if (names.length === 0 && namespaces.length > 0) {
@@ -253,6 +261,6 @@ class Finder {
 }
 
 /** Returns the namespace in which the dependents of an object are, or '' if they can be anywhere. */
-function reachOf({ directory, namespace, name }: StoredObject): string {
+export function reachOf({ directory, namespace, name }: StoredObject): string {
   return directory === NAMESPACES ? name : namespace;
 }

@@ -1,14 +1,14 @@
 import { isUtf8 } from 'node:buffer';
 import type { GuardedWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
-import { prefixRange } from '../../sources/source.js';
+import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
 import { type DecodeOptions, decodeValue } from '../decode-value.js';
 import { parseObjectKey } from '../object-key.js';
 import { BITMAPS } from './allocation-bitmap.js';
 import { addTo, ObjectSet } from './object-set.js';
 import { Registry } from './registry.js';
-import { NAMESPACES } from './stored-object.js';
+import { ACCOUNTS, isSameObject, NAMESPACES, type StoredObject } from './stored-object.js';
 
 /** Maximum number of prefixes that are remembered as being no registry. */
 const MAX_REJECTED_PREFIXES = 10_000;
@@ -60,6 +60,35 @@ export class RegistryWrites {
         for (const object of objects.values()) this.taken.get(registry)?.add(object);
       }
       yield others;
+    }
+  }
+
+  /**
+   * Also takes the objects of a range that the cluster has, if they may need others.
+   * @throws RestoreTooLargeError
+   */
+  async takePresent(range: SourceRange, cluster: KeySource): Promise<void> {
+    const { source, revision } = this.#settings.past;
+    for await (const { keyValues } of keyPages(source, { range, revision })) {
+      const needy = new Map<Registry, StoredObject[]>();
+      for (const keyValue of keyValues) {
+        const { key, value, lease } = keyValue;
+        if (lease !== 0n || !isUtf8(key) || decodeValue(key, value) === undefined) continue;
+        const registry = await this.#registryOf(key.toString());
+        const object = registry?.objectOf(keyValue, revision);
+        if (!registry || !object || this.taken.get(registry)?.get(object.path)) continue;
+        if (object.references.length > 0 || object.directory === ACCOUNTS)
+          addTo(needy, registry, object);
+      }
+      for (const [registry, objects] of needy) {
+        const now = new Registry(cluster, registry.prefix, registry.options);
+        const present = await now.getAll(objects.map(({ path }) => path));
+        for (const object of objects) {
+          const current = present.get(object.path);
+          if (current === undefined || current.isTerminating) continue;
+          if (isSameObject(object, current)) this.taken.get(registry)?.add(object);
+        }
+      }
     }
   }
 

@@ -55,9 +55,10 @@ export class Registry {
     return found;
   }
 
-  async *list(directory: string): AsyncGenerator<StoredObject> {
+  /** @param at default: the current revision */
+  async *list(directory: string, at?: number): AsyncGenerator<StoredObject> {
     const range = prefixRange(this.keyOf(`${directory}/`));
-    for await (const { keyValues, revision } of keyPages(this.source, { range })) {
+    for await (const { keyValues, revision } of keyPages(this.source, { range, revision: at })) {
       yield* keyValues.flatMap((keyValue) => this.objectOf(keyValue, revision) ?? []);
     }
   }

@@ -1,13 +1,19 @@
 import { Allocations } from './allocations.js';
 import { EncryptionCheck } from './encryption-check.js';
+import { HarmCheck, retainAdvice } from './harm-check.js';
 import { addTo, type ObjectSet } from './object-set.js';
 import type { PastObjects } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {
+  ACCOUNTS,
   ADDRESSES,
+  CLAIMS,
   containersOf,
+  ENDPOINTS,
+  hasChanged,
   hasLivedOn,
   isContainer,
+  isRemade,
   isSameObject,
   NAMESPACES,
   type OwnerReference,
@@ -20,13 +26,14 @@ import {
   shownText,
   VOLUMES,
 } from './stored-object.js';
+import { namesOf, SubjectIndex } from './subject-index.js';
 import { type Step, writeOrder } from './write-order.js';
 
-const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
 /** Objects that a running controller replaces. */
 const REPLACED_DIRECTORIES = new Set([PODS, SLICES]);
 export const REPLACED = 'their owners replace them';
 export const EXISTS_AGAIN = 'it exists again, as another object';
+export const CHANGED = 'it differs from the present one, which is kept; --overwrite resets it';
 
 /** Something that a user should know about an object. Names in the reason are escaped. */
 export interface Finding {
@@ -35,7 +42,7 @@ export interface Finding {
 }
 
 /** An object that is gone and not selected, but that a selected one needs. */
-export interface Dependency {
+interface Dependency {
   readonly object: StoredObject;
   readonly neededBy: StoredObject;
 }
@@ -51,12 +58,15 @@ export interface RestorePlan {
   readonly allocations: Allocations;
   /** The objects that exist with their UID, and are kept as they are. */
   readonly present: readonly StoredObject[];
+  /** Those of the present objects that users have changed since. */
+  readonly changed: readonly StoredObject[];
   /** Not written, which is no loss. */
   readonly leftOut: readonly Finding[];
   /** Not written, which makes the restore incomplete. */
   readonly refused: readonly Finding[];
   /** Written, but unable to work, which also makes the restore incomplete. */
   readonly impaired: readonly Finding[];
+  /** About the written objects, and about others that are missing or in danger. */
   readonly warnings: readonly Finding[];
   /** Unless they are among the writes, the restore is incomplete. */
   readonly dependencies: readonly Dependency[];
@@ -70,6 +80,8 @@ export interface PlanOptions {
   readonly addsDependencies: boolean;
   /** Whether to leave out the pods of controllers that were never deleted. */
   readonly skipsReplaced: boolean;
+  /** The names that the user has selected. Absent if changed objects are of no interest. */
+  readonly names?: readonly string[];
 }
 
 /**
@@ -89,16 +101,23 @@ class Planner {
   readonly #tooLate: ReadonlySet<string>;
   readonly #allocations: Allocations;
   readonly #encryption: EncryptionCheck;
+  readonly #subjects: SubjectIndex;
   /** What the cluster has at the paths that were looked up. */
   readonly #current = new Map<string, StoredObject | undefined>();
   /** What the past has at the paths, outside the selection, that were looked up. */
   readonly #unselected = new Map<string, StoredObject | undefined>();
   readonly #writes = new Map<StoredObject, number>();
-  readonly #present: StoredObject[] = [];
+  readonly #present = new Set<StoredObject>();
+  /** The objects to write or keep whose needs are still to be found. */
+  readonly #unlinked: StoredObject[] = [];
+  readonly #visited = new Set<StoredObject>();
   readonly #leftOut = new Map<StoredObject, string>();
   readonly #refused = new Map<StoredObject, string>();
   readonly #impaired: Finding[] = [];
+  /** These count only if their object is written or kept in the end. */
   readonly #warnings: Finding[] = [];
+  /** Objects outside the plan that belong to one in it, by their paths. */
+  readonly #missing = new Map<string, Finding & { readonly of: StoredObject }>();
   readonly #dependencies = new Map<StoredObject, Dependency>();
   /** For each object, lists of alternatives: one object of each list must be written. */
   readonly #requirements = new Map<StoredObject, StoredObject[][]>();
@@ -109,7 +128,8 @@ class Planner {
     this.#objects = objects;
     this.#tooLate = tooLate;
     this.#allocations = new Allocations(options.past, options.now);
-    this.#encryption = new EncryptionCheck(options.now);
+    this.#encryption = new EncryptionCheck(options.past, options.now);
+    this.#subjects = new SubjectIndex(options.past);
   }
 
   async plan(): Promise<RestorePlan> {
@@ -118,8 +138,12 @@ class Planner {
     for (const { path } of objects) this.#current.set(path, current.get(path));
     for (const object of objects) await this.#admit(object);
     // This also visits the dependencies that are added on the way.
-    for (const object of this.#writes.keys()) await this.#link(object);
-    this.#dropUnsupported();
+    for (const object of this.#unlinked) {
+      if (this.#writes.has(object)) await this.#link(object);
+      else if (this.#present.has(object)) await this.#linkPresent(object);
+    }
+    await this.#dropHarmful();
+    const changed = await this.#findChanged();
     const writes = this.#writes;
     const predecessors = new Map(
       [...writes.keys()].map((object) => {
@@ -131,18 +155,27 @@ class Planner {
     for (const object of order.cyclic) this.#refuse(object, 'its owners form a cycle');
     const findings = (reasons: ReadonlyMap<StoredObject, string>): Finding[] =>
       [...reasons].map(([object, reason]) => ({ object, reason }));
-    const isWritten = ({ object }: Finding): boolean => writes.has(object);
+    const isThere = (object: StoredObject): boolean =>
+      writes.has(object) || this.#present.has(object);
+    const missing = [...this.#missing.values()].filter(
+      ({ object, of }) => (isThere(of) || this.#visited.has(of)) && !this.#plannedAt(object.path),
+    );
     return {
       now: this.#options.now,
       steps: order.steps,
       writes,
       predecessors,
       allocations: this.#allocations,
-      present: this.#present,
+      present: [...this.#present],
+      changed,
       leftOut: findings(this.#leftOut),
       refused: findings(this.#refused),
-      impaired: this.#impaired.filter(isWritten),
-      warnings: this.#warnings.filter(isWritten),
+      impaired: this.#impaired.filter(({ object }) => isThere(object)),
+      warnings: [
+        ...this.#warnings.filter(({ object }) => isThere(object)),
+        ...missing,
+        ...(await this.#endangeredVolumes()),
+      ],
       dependencies: [...this.#dependencies.values()].filter(
         ({ object, neededBy }) =>
           writes.has(object) || !(this.#leftOut.has(neededBy) || this.#refused.has(object)),
@@ -156,12 +189,13 @@ class Planner {
     const { directory, keyValue, hiddenBy } = object;
     const current = await this.#currentAt(object.path);
     const isSame = current !== undefined && isSameObject(object, current);
-    const isRemade = REMADE_DIRECTORIES.has(directory) || keyValue.lease !== 0n;
     if (isSame && !current.isTerminating) {
-      const isKept = !overwrites || isRemade || current.keyValue.value.equals(keyValue.value);
-      if (isKept) return void this.#present.push(object);
+      if (!overwrites || isRemade(object) || current.keyValue.value.equals(keyValue.value)) {
+        this.#present.add(object);
+        return void this.#unlinked.push(object);
+      }
     }
-    if (isRemade) return this.#leaveOut(object, 'Kubernetes makes them again');
+    if (isRemade(object)) return this.#leaveOut(object, 'Kubernetes makes them again');
     if (directory === ADDRESSES && object.holder !== undefined) {
       return this.#leaveOut(object, 'an address returns with its Service');
     }
@@ -175,31 +209,36 @@ class Planner {
     }
     // The controller that empties a namespace would not notice that the deletion is taken back.
     if (current?.isTerminating && (!overwrites || isContainer(object))) {
-      return this.#refuse(object, 'it is still being deleted; repeat the command when it is gone');
+      const containers = await Promise.all(containersOf(object).map((at) => this.#currentAt(at)));
+      const isFinal = isContainer(object) || containers.some((one) => one?.isTerminating);
+      const remedy =
+        isSame && !isFinal
+          ? '--overwrite takes the deletion back'
+          : 'repeat the command when it is gone';
+      return this.#refuse(object, `it is still being deleted; ${remedy}`);
     }
     if (current !== undefined && !overwrites) {
       const isSibling = current.owners.some(({ uid }) => uid === object.owners[0]?.uid);
       if (isSibling && this.#isReplaceable(object)) return this.#leaveOut(object, REPLACED);
       return this.#refuse(object, EXISTS_AGAIN);
     }
-    const doubt = await this.#encryption.doubt(object);
-    if (doubt !== undefined && hiddenBy?.provider !== 'kms') {
-      const remedy = '--encryption-provider-config shows that the API server has it';
-      return this.#refuse(object, `${doubt}; ${remedy}`);
-    }
+    const { refusal, warning } = await this.#encryption.judge(object);
+    if (refusal !== undefined) return this.#refuse(object, refusal);
     const obstacle = directory === SERVICES ? await this.#allocations.admit(object) : undefined;
     if (obstacle !== undefined) return this.#refuse(object, obstacle);
     if (hiddenBy !== undefined) {
-      const reason = doubt ?? 'not decrypted, so owners and deletionTimestamp are unknown';
+      const reason = 'not decrypted, so owners and deletionTimestamp are unknown';
       this.#warnings.push({ object, reason });
     }
+    if (warning !== undefined) this.#warnings.push({ object, reason: warning });
     this.#writes.set(object, current?.keyValue.modRevision ?? 0);
+    this.#unlinked.push(object);
   }
 
   /** Finds what an object needs. */
   async #link(object: StoredObject): Promise<void> {
     const { directory, namespace, name, node } = object;
-    const service = directory === 'services/endpoints' ? [pathOf(SERVICES, namespace, name)] : [];
+    const service = directory === ENDPOINTS ? [pathOf(SERVICES, namespace, name)] : [];
     for (const path of [...containersOf(object), ...service]) {
       const current = await this.#currentAt(path);
       if (current?.isTerminating) {
@@ -216,11 +255,69 @@ class Planner {
     }
     await this.#linkOwners(object);
     if (!this.#writes.has(object)) return;
-    for (const path of object.references) {
-      await this.#supply(object, path);
-      if (path.startsWith(`${VOLUMES}/`)) await this.#checkVolume(object, path);
-    }
+    await this.#linkReferences(object, object.references);
     if (directory === VOLUMES) await this.#linkClaim(object);
+  }
+
+  /** An object that is there may still lack what it needs, for example after an earlier restore. */
+  async #linkPresent(object: StoredObject): Promise<void> {
+    const current = await this.#currentAt(object.path);
+    if (current === undefined || isRemade(object)) return;
+    for (const path of containersOf(object)) await this.#supply(object, path);
+    await this.#linkReferences(object, current.references);
+  }
+
+  async #linkReferences(object: StoredObject, references: readonly string[]): Promise<void> {
+    for (const path of references) {
+      const supply = await this.#supply(object, path);
+      if (path.startsWith(`${VOLUMES}/`)) await this.#checkVolume(object, path, supply);
+      // An earlier restore may have written the claim of a workload, but not its volume.
+      if (supply === 'present' && [CLAIMS, ACCOUNTS].some((one) => path.startsWith(`${one}/`))) {
+        await this.#visit(await this.#pastAt(path, object.revision));
+      }
+    }
+    for (const user of await this.#subjects.naming(object)) await this.#linkUser(object, user);
+    for (const user of await this.#subjects.deletedBefore(object)) {
+      if ((await this.#currentAt(user.path)) !== undefined) continue;
+      if (!(await this.#hasNamespace(user))) continue;
+      const when = `was deleted before that state; --rev ${user.revision} has it`;
+      this.#noteMissing(user, object, `it named ${shownObject(object)}, and ${when}`);
+    }
+  }
+
+  /** Finds the needs of an unselected object that the cluster has. */
+  async #visit(object: StoredObject | undefined): Promise<void> {
+    if (object === undefined || this.#objects.get(object.path) || this.#visited.has(object)) return;
+    this.#visited.add(object);
+    await this.#linkPresent(object);
+  }
+
+  /** @param user a binding, webhook or APIService that named the object */
+  async #linkUser(object: StoredObject, user: StoredObject): Promise<void> {
+    if (this.#objects.get(user.path) !== undefined || !(await this.#hasNamespace(user))) return;
+    const current = await this.#currentAt(user.path);
+    if (current === undefined && object.directory === ACCOUNTS) {
+      await this.#supply(object, user.path);
+    } else if (current === undefined) {
+      // It would make requests fail as long as the Service has no pods.
+      const advice = 'restore it by its name once the pods run';
+      this.#noteMissing(user, object, `it used ${shownObject(object)}, and is gone; ${advice}`);
+    } else if (namesOf(object).some((name) => current.subjects.includes(name))) {
+      await this.#visit(await this.#pastAt(user.path, object.revision));
+    } else {
+      this.#noteMissing(user, object, `it no longer names ${shownObject(object)}`);
+    }
+  }
+
+  async #hasNamespace({ namespace }: StoredObject): Promise<boolean> {
+    const path = pathOf(NAMESPACES, '', namespace);
+    return (
+      namespace === '' || (this.#plannedAt(path) ?? (await this.#currentAt(path))) !== undefined
+    );
+  }
+
+  #noteMissing(object: StoredObject, of: StoredObject, reason: string): void {
+    if (!this.#missing.has(object.path)) this.#missing.set(object.path, { object, of, reason });
   }
 
   /** The garbage collector keeps an object as long as one of its owners exists. */
@@ -282,10 +379,13 @@ class Planner {
     return node !== undefined && !this.#writes.has(node);
   }
 
-  async #checkVolume(claim: StoredObject, path: string): Promise<void> {
+  async #checkVolume(claim: StoredObject, path: string, supply: Supply): Promise<void> {
+    if (supply === 'unknown') {
+      const reason = `its volume ${shownText(path.slice(VOLUMES.length + 1))} is neither in the cluster nor at revision ${claim.revision}`;
+      this.#warnings.push({ object: claim, reason });
+    }
     const volume = await this.#currentAt(path);
-    const selected = this.#objects.get(path);
-    if (volume === undefined || (selected !== undefined && this.#writes.has(selected))) return;
+    if (volume === undefined || this.#plannedAt(path) !== undefined) return;
     const { holder = claim.path, holderUid = claim.uid, isTerminating } = volume;
     const isTaken = holder !== claim.path || holderUid !== claim.uid;
     if (!isTaken && !isTerminating) return;
@@ -310,6 +410,84 @@ class Planner {
     } else if (isReclaimed) {
       this.#refuse(volume, 'without its claim, Kubernetes would erase it');
     }
+  }
+
+  /** Refuses the writes that would damage the cluster. Each refusal may make others harmful. */
+  async #dropHarmful(): Promise<void> {
+    const { past, now } = this.#options;
+    const check = new HarmCheck({
+      past,
+      now,
+      currentAt: (path) => this.#currentAt(path),
+      plannedAt: (path) => this.#plannedAt(path),
+    });
+    for (;;) {
+      this.#dropUnsupported();
+      const count = this.#writes.size;
+      const displaced = new Set<string>();
+      for (const object of this.#writes.keys()) {
+        const current = await this.#currentAt(object.path);
+        if (current !== undefined && !isSameObject(object, current)) displaced.add(current.uid);
+      }
+      const warnings: Finding[] = [];
+      for (const object of this.#writes.keys()) {
+        for (const { refusal, warning } of await check.judge(object, displaced)) {
+          if (refusal !== undefined) this.#refuse(object, refusal);
+          if (warning !== undefined) warnings.push({ object, reason: warning });
+        }
+      }
+      if (this.#writes.size < count) continue;
+      for (const warning of warnings) this.#warnings.push(warning);
+      return;
+    }
+  }
+
+  /**
+   * Returns the kept objects that have changed. A run must not succeed if such an object was asked
+   * for by name, or if changes are all that it has found.
+   */
+  async #findChanged(): Promise<StoredObject[]> {
+    const { names, now } = this.#options;
+    const changed: StoredObject[] = [];
+    for (const object of names === undefined ? [] : this.#present) {
+      const current = await this.#currentAt(object.path);
+      const isNamed = names?.includes(object.name);
+      if (current === undefined || (object.owners.length > 0 && !isNamed)) continue;
+      if (!hasChanged(object, current, now.options)) continue;
+      if (isNamed || (this.#writes.size === 0 && hasLivedOn(object, current))) {
+        this.#present.delete(object);
+        this.#refuse(object, CHANGED);
+      } else {
+        changed.push(object);
+      }
+    }
+    return changed;
+  }
+
+  /** Returns the volumes that are erased if the user waits for a deletion, or deletes a successor. */
+  async #endangeredVolumes(): Promise<Finding[]> {
+    /** Paths of claims and namespaces. */
+    const doomed = new Set<string>();
+    for (const [object, reason] of this.#refused) {
+      const current = await this.#currentAt(object.path);
+      const isInTheWay = current?.isTerminating || reason === EXISTS_AGAIN;
+      const isHolder = object.directory === CLAIMS || object.directory === NAMESPACES;
+      if (isHolder && (isInTheWay || current === undefined)) doomed.add(object.path);
+    }
+    for (const [path, current] of this.#current) {
+      if (current?.directory === NAMESPACES && current.isTerminating) doomed.add(path);
+    }
+    const findings: Finding[] = [];
+    if (doomed.size === 0) return findings;
+    for await (const volume of this.#options.now.list(VOLUMES)) {
+      const { holder, isReclaimed } = volume;
+      if (holder === undefined || !isReclaimed) continue;
+      const [, namespace = '', name = ''] = holder.split('/');
+      if (!doomed.has(holder) && !doomed.has(pathOf(NAMESPACES, '', namespace))) continue;
+      const danger = `Kubernetes erases it when its claim ${shownText(`${namespace}/${name}`)} is gone`;
+      findings.push({ object: volume, reason: `${danger}; ${retainAdvice(volume)}` });
+    }
+    return findings;
   }
 
   /** Drops the objects that would not stay, because something that they require is not written. */
@@ -351,6 +529,11 @@ class Planner {
   #refuse(object: StoredObject, reason: string): void {
     this.#writes.delete(object);
     this.#refused.set(object, reason);
+  }
+
+  #plannedAt(path: string): StoredObject | undefined {
+    const object = this.#objects.get(path);
+    return object && this.#writes.has(object) ? object : undefined;
   }
 
   async #currentAt(path: string): Promise<StoredObject | undefined> {

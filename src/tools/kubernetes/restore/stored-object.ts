@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
 import { shownKey } from '../../../base/shown-key.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -14,6 +15,10 @@ export const SLICES = 'endpointslices';
 export const ADDRESSES = 'ipaddresses';
 export const CLAIMS = 'persistentvolumeclaims';
 export const VOLUMES = 'persistentvolumes';
+export const ACCOUNTS = 'serviceaccounts';
+export const ENDPOINTS = 'services/endpoints';
+/** More objects than this that share a line are counted instead of named. */
+export const MAX_NAMED = 5;
 
 /** The places of a pod's specification in the built-in kinds. */
 const POD_SPECS = ['spec', 'spec.template.spec', 'spec.jobTemplate.spec.template.spec'];
@@ -25,6 +30,31 @@ const REFERENCES: Readonly<Record<string, readonly string[]>> = {
   runtimeclasses: POD_SPECS.map((spec) => `${spec}.runtimeClassName`),
   ingressclasses: ['spec.ingressClassName'],
 };
+/** For each directory, the fields of a pod's specification that name an object of its namespace. */
+const POD_REFERENCES: Readonly<Record<string, readonly string[]>> = {
+  [ACCOUNTS]: ['serviceAccountName'],
+  [CLAIMS]: ['volumes.persistentVolumeClaim.claimName'],
+  configmaps: [
+    'volumes.configMap.name',
+    'volumes.projected.sources.configMap.name',
+    ...variableSources('configMap'),
+  ],
+  secrets: [
+    'imagePullSecrets.name',
+    'volumes.secret.secretName',
+    'volumes.projected.sources.secret.name',
+    ...variableSources('secret'),
+  ],
+};
+const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
+
+/** What a CustomResourceDefinition demands of its objects. */
+export interface Definition {
+  readonly kind: string | undefined;
+  readonly scope: string | undefined;
+  readonly versions: readonly string[];
+  readonly storedVersions: readonly string[];
+}
 
 export interface OwnerReference {
   readonly group: string;
@@ -45,12 +75,21 @@ export interface StoredObject extends ObjectKey {
   /** Set if the value was not decrypted. All following fields are then empty. */
   readonly hiddenBy: Encryption | undefined;
   readonly uid: string;
+  readonly kind: string;
+  /** The version in which it is stored, without the group: `v1`. */
+  readonly version: string;
   readonly isTerminating: boolean;
   /** Whether its deletion waits until what it owns is deleted. */
   readonly awaitsDependents: boolean;
   readonly owners: readonly OwnerReference[];
-  /** The paths of the cluster-wide objects that it names. */
+  /** The paths of the objects that it names and needs. */
   readonly references: readonly string[];
+  /**
+   * The paths of the ServiceAccounts of a binding, or of the Services of a webhook or APIService.
+   * `serviceaccounts/shop/` stands for all accounts of a namespace.
+   */
+  readonly subjects: readonly string[];
+  readonly definition: Definition | undefined;
   /** Whether it is a ReplicaSet without pods, as those of earlier versions are. */
   readonly isScaledDown: boolean;
   /** The node of a pod. */
@@ -81,12 +120,7 @@ export function storedObject(
   /** The fields of a custom resource may have any meaning. */
   const builtIn = builtInAt(directory) === undefined ? {} : object;
   const of = (wanted: string): PlainValue => (directory === wanted ? object : {});
-  const references = Object.entries(REFERENCES).flatMap(([target, fields]) =>
-    fields.flatMap((field) => textsAt(builtIn, field).map((text) => `${target}/${text}`)),
-  );
-  if (textAt(builtIn, 'roleRef.kind') === 'ClusterRole') {
-    references.push(`clusterroles/${textAt(builtIn, 'roleRef.name')}`);
-  }
+  const isScaledDown = valuesAt(of('replicasets'), 'spec.replicas')[0] === 0;
   const service = of(SERVICES);
   const ports = ['spec.ports.nodePort', 'spec.healthCheckNodePort']
     .flatMap((field) => valuesAt(service, field))
@@ -107,11 +141,15 @@ export function storedObject(
     fault: faultOf(decoded, options),
     hiddenBy: decoded?.storage === 'encrypted' ? decoded.encryption : undefined,
     uid: textAt(object, 'metadata.uid') ?? '',
+    kind: decoded?.kind ?? '',
+    version: decoded?.apiVersion.replace(/^.*\//, '') ?? '',
     isTerminating: textAt(object, 'metadata.deletionTimestamp') !== undefined,
     awaitsDependents: textsAt(object, 'metadata.finalizers').includes('foregroundDeletion'),
     owners: valuesAt(object, 'metadata.ownerReferences').map(ownerOf),
-    references: [...new Set(references)],
-    isScaledDown: valuesAt(of('replicasets'), 'spec.replicas')[0] === 0,
+    references: isScaledDown ? [] : referencesOf(builtIn, namespace),
+    subjects: subjectsOf(builtIn, namespace),
+    definition: directory === DEFINITIONS_DIRECTORY ? definitionOf(object) : undefined,
+    isScaledDown,
     node: textAt(of(PODS), 'spec.nodeName'),
     ports: [...new Set(ports)],
     addresses: [...new Set(addresses)],
@@ -155,9 +193,42 @@ export function hasLivedOn(past: StoredObject, present: StoredObject | undefined
   return isSameKey && isSameObject(past, present);
 }
 
+/** Whether Kubernetes makes such an object again by itself. */
+export function isRemade({ directory, keyValue }: StoredObject): boolean {
+  return REMADE_DIRECTORIES.has(directory) || keyValue.lease !== 0n;
+}
+
+/**
+ * Whether two versions of an object differ in what users write: not in the status, and not in
+ * metadata other than labels and annotations. Values that are not decrypted count as a whole.
+ */
+export function hasChanged(a: StoredObject, b: StoredObject, options: DecodeOptions): boolean {
+  if (a.keyValue.value.equals(b.keyValue.value)) return false;
+  if (isRemade(a) || a.directory === ENDPOINTS || a.directory === SLICES) return false;
+  const contentOf = ({ keyValue: { key, value }, hiddenBy }: StoredObject): unknown => {
+    const decoded = decodeValue(key, value, { ...options, showSecrets: true });
+    if (decoded === undefined || hiddenBy !== undefined) return value;
+    const { status: _, metadata = null, ...content } = decoded.object;
+    return [content, valuesAt(metadata, 'labels'), valuesAt(metadata, 'annotations')];
+  };
+  return !isDeepStrictEqual(contentOf(a), contentOf(b));
+}
+
 /** Returns `RESOURCE NAMESPACE/NAME` in a form that is safe on a terminal. */
 export function shownObject(object: ObjectKey): string {
   return shownText(objectText(object));
+}
+
+/** Names a few objects, and counts many. */
+export function summaryOf(objects: readonly ObjectKey[]): string {
+  return objects.length > MAX_NAMED ? countsOf(objects) : objects.map(shownObject).join(', ');
+}
+
+/** Returns `secrets (3), pods (40)`. */
+export function countsOf(objects: readonly ObjectKey[]): string {
+  const counts = new Map<string, number>();
+  for (const { resource } of objects) counts.set(resource, (counts.get(resource) ?? 0) + 1);
+  return [...counts].map(([resource, count]) => `${shownText(resource)} (${count})`).join(', ');
 }
 
 export function shownText(text: string): string {
@@ -169,6 +240,57 @@ function faultOf(decoded: DecodedValue | undefined, options: DecodeOptions): str
   if (decoded.damage !== undefined) return `the value is damaged: ${decoded.damage}`;
   const hasTried = options.decryption !== undefined && decoded.encryption?.provider !== 'kms';
   return hasTried ? decoded.notDecrypted : undefined;
+}
+
+function variableSources(kind: string): string[] {
+  return ['containers', 'initContainers'].flatMap((list) => [
+    `${list}.envFrom.${kind}Ref.name`,
+    `${list}.env.valueFrom.${kind}KeyRef.name`,
+  ]);
+}
+
+function referencesOf(object: PlainValue, namespace: string): string[] {
+  const pathsIn = (from: PlainValue, table: typeof REFERENCES, where: string): string[] =>
+    Object.entries(table).flatMap(([directory, fields]) =>
+      fields.flatMap((field) => textsAt(from, field).map((name) => pathOf(directory, where, name))),
+    );
+  const pods = POD_SPECS.flatMap((spec) => valuesAt(object, spec));
+  const paths = [
+    ...pathsIn(object, REFERENCES, ''),
+    ...pods.flatMap((pod) => pathsIn(pod, POD_REFERENCES, namespace)),
+  ];
+  const [kind, role] = [textAt(object, 'roleRef.kind'), textAt(object, 'roleRef.name') ?? ''];
+  if (kind === 'ClusterRole') paths.push(pathOf('clusterroles', '', role));
+  if (kind === 'Role') paths.push(pathOf('roles', namespace, role));
+  return [...new Set(paths)];
+}
+
+function subjectsOf(object: PlainValue, namespace: string): string[] {
+  const accounts = valuesAt(object, 'subjects').flatMap((subject) => {
+    const name = textAt(subject, 'name') ?? '';
+    if (textAt(subject, 'kind') === 'ServiceAccount') {
+      return pathOf(ACCOUNTS, textAt(subject, 'namespace') ?? namespace, name);
+    }
+    // The name of an account as a user, or that of the group of a namespace's accounts.
+    const [, where, account = ''] = /^system:serviceaccounts?:([^:]+)(?::(.+))?$/.exec(name) ?? [];
+    return where === undefined ? [] : pathOf(ACCOUNTS, where, account);
+  });
+  const services = ['spec', 'webhooks.clientConfig']
+    .flatMap((field) => valuesAt(object, field))
+    .flatMap((client) => pathAt(client, 'service', SERVICES) ?? []);
+  return [...new Set([...accounts, ...services])];
+}
+
+function definitionOf(object: PlainValue): Definition {
+  return {
+    kind: textAt(object, 'spec.names.kind'),
+    scope: textAt(object, 'spec.scope'),
+    // An API server stores definitions as v1beta1, which may have only the single version.
+    versions: [
+      ...new Set(['spec.versions.name', 'spec.version'].flatMap((at) => textsAt(object, at))),
+    ],
+    storedVersions: textsAt(object, 'status.storedVersions'),
+  };
 }
 
 function ownerOf(reference: PlainValue): OwnerReference {

@@ -1,8 +1,8 @@
 import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isErrno, isSystemError } from '../../base/platform/errno.js';
-import { CommandFailure, ExitCode } from '../exit.js';
-import { fileFailure } from '../file-failure.js';
+import { isErrno, isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { ToolError } from '../../../base/tool-error.js';
 
 /** The files are written here first, so that an interrupted run leaves no tree that looks whole. */
 const STAGING = 'incomplete';
@@ -15,7 +15,7 @@ export type WriteManifest = (path: readonly string[], text: string) => Promise<v
 /**
  * Runs `work`, which writes files into a directory that is new or empty. If `work` fails or writes
  * nothing, the directory is left as it was.
- * @throws CommandFailure
+ * @throws ToolError
  */
 export async function withManifestDirectory<T>(
   directory: string,
@@ -42,7 +42,8 @@ export async function withManifestDirectory<T>(
     }
   } catch (error) {
     if (!isSystemError(error)) throw error;
-    throw fileFailure(error.syscall ?? 'open', error.path ?? directory, error);
+    const message = fileErrorText(error.syscall ?? 'open', error.path ?? directory, error);
+    throw new ToolError('failed', message, { cause: error });
   }
 }
 
@@ -53,7 +54,7 @@ async function requireEmpty(directory: string): Promise<boolean> {
     throw error;
   });
   if (names === undefined || names.length === 0) return names === undefined;
-  throw new CommandFailure(ExitCode.Error, `${directory} is not empty`, {
+  throw new ToolError('failed', `${directory} is not empty`, {
     hint: '"kubectl apply" would also apply what is there: name a new directory',
   });
 }

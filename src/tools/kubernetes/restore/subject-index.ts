@@ -1,0 +1,77 @@
+import { prefixRange } from '../../sources/source.js';
+import { lastVersions } from './last-deletions.js';
+import { addTo } from './object-set.js';
+import type { Registry } from './registry.js';
+import { ACCOUNTS, pathOf, SERVICES, type StoredObject } from './stored-object.js';
+
+/** For each directory, those whose objects may have one of its objects as their subject. */
+const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
+  [ACCOUNTS]: ['clusterrolebindings', 'rolebindings'],
+  [SERVICES]: [
+    'apiregistration.k8s.io/apiservices',
+    'mutatingwebhookconfigurations',
+    'validatingwebhookconfigurations',
+  ],
+};
+
+type BySubject = Map<string, StoredObject[]>;
+
+/**
+ * Finds the past objects that name a given one: the bindings of a ServiceAccount, and the webhooks
+ * and APIServices of a Service. They belong to it, though it does not refer to them.
+ */
+export class SubjectIndex {
+  readonly #past: Registry;
+  /** By directory, and by revision unless it is the index of the deleted objects. */
+  readonly #indexes = new Map<string, BySubject>();
+
+  constructor(past: Registry) {
+    this.#past = past;
+  }
+
+  /** Returns those in the state from which the object was read. */
+  naming(object: StoredObject): Promise<StoredObject[]> {
+    const { revision } = object;
+    return this.#find(object, String(revision), (directory) =>
+      this.#past.list(directory, revision),
+    );
+  }
+
+  /** Returns those that were deleted before that state, as far as the history goes back. */
+  async deletedBefore(object: StoredObject): Promise<StoredObject[]> {
+    const past = this.#past;
+    const deleted = await this.#find(object, 'deleted', async function* (directory) {
+      yield* await lastVersions(past, prefixRange(past.keyOf(`${directory}/`)), () => true);
+    });
+    return deleted.filter(({ revision }) => revision < object.revision);
+  }
+
+  async #find(
+    object: StoredObject,
+    state: string,
+    read: (directory: string) => AsyncIterable<StoredObject>,
+  ): Promise<StoredObject[]> {
+    const found = new Set<StoredObject>();
+    for (const directory of DIRECTORIES[object.directory] ?? []) {
+      const id = `${state} ${directory}`;
+      const index = this.#indexes.get(id) ?? (await bySubject(read(directory)));
+      this.#indexes.set(id, index);
+      for (const subject of namesOf(object))
+        for (const one of index.get(subject) ?? []) found.add(one);
+    }
+    return [...found];
+  }
+}
+
+/** Returns the subjects that stand for an object. */
+export function namesOf({ path, directory, namespace }: StoredObject): string[] {
+  return [path, pathOf(directory, namespace, '')];
+}
+
+async function bySubject(objects: AsyncIterable<StoredObject>): Promise<BySubject> {
+  const index: BySubject = new Map();
+  for await (const object of objects) {
+    for (const subject of object.subjects) addTo(index, subject, object);
+  }
+  return index;
+}
