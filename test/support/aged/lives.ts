@@ -1,0 +1,264 @@
+import { cp, readdir, readFile, truncate } from 'node:fs/promises';
+import { join } from 'node:path';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import { Client } from '../../../src/client/client.js';
+import { openDatabase } from '../../../src/tools/offline/database/database.js';
+import { refusingAddress } from '../loopback.js';
+import { until } from '../until.js';
+import {
+  type AgedCluster,
+  type AgedMember,
+  type RunningMember,
+  spawnAgedMember,
+} from './aged-member.js';
+import type { AgedRecord } from './record.js';
+import { PASSWORD, RecordingClients } from './recording-clients.js';
+import { recutLog } from './recut-log.js';
+
+const FIRST_SEGMENT = '0000000000000000-0000000000000000.wal';
+const MISSING_LEASE = 999n;
+
+/** Runs a new cluster through its life, and returns what its clients were told. */
+export async function live(cluster: AgedCluster, directory: string): Promise<AgedRecord> {
+  const life = new Life(cluster, directory);
+  try {
+    await (cluster.shape === 'cluster' ? life.inCluster() : life.alone());
+  } finally {
+    await life.end();
+  }
+  const { requests, changes, revision, compacted } = life.clients;
+  return { requests, changes, revision, compacted, olderCopies: life.olderCopies };
+}
+
+/** Sends one of each kind of request that readers of a log could get wrong. */
+async function round(clients: RecordingClients, number: number): Promise<void> {
+  const own = `/app/${number}/`;
+  const lease = BigInt(100 + number);
+  for (const name of ['a', 'b', 'c', 'tree/x', 'tree/y']) await clients.put('alice', own + name);
+  await clients.put('bob', '/app/config');
+  await clients.put('root', `/other/large-${number}`, 0n, clients.newValue(4_500));
+  await clients.put('guest', '/app/config');
+  await clients.delete('guest', `${own}a`);
+  await clients.delete('bob', `${own}a`);
+  await clients.delete('guest', `${own}a`);
+  await clients.delete('alice', `${own}a`);
+  await clients.swap('alice', [`${own}lock`], 0);
+  await clients.swap('bob', [`${own}lock`], 0);
+  const read = clients.modRevision('/app/config');
+  await clients.swap('alice', ['/app/config', `${own}d`, `${own}e`], read);
+  await clients.swap('bob', ['/app/config'], read);
+  await clients.swap('bob', ['/app/config'], read, `${own}conflict`);
+  await clients.grant('alice', lease);
+  await clients.put('alice', `${own}session`, lease);
+  await clients.put('alice', `${own}orphan`, MISSING_LEASE);
+  await clients.delete('alice', `${own}tree/`);
+  if (number % 2 === 1) await clients.revoke('root', lease - 1n);
+  if (number > 0) await clients.delete('bob', `/app/${number - 1}/b`);
+  await clients.put('bob', `${own}c`);
+}
+
+class Life {
+  readonly clients = new RecordingClients();
+  readonly olderCopies: AgedRecord['olderCopies'][number][] = [];
+  readonly #cluster: AgedCluster;
+  readonly #directory: string;
+  readonly #running = new Map<AgedMember, RunningMember>();
+  #rounds = 0;
+
+  constructor(cluster: AgedCluster, directory: string) {
+    this.#cluster = cluster;
+    this.#directory = directory;
+  }
+
+  async alone(): Promise<void> {
+    const { clients } = this;
+    const [member] = this.#cluster.members;
+    await this.#start(member);
+    await this.#begin(member);
+    await clients.compact();
+    await this.#round();
+    await this.#stop('SIGTERM', member);
+    await this.#keepCopy();
+    await this.#start(member);
+    await this.#round();
+    await clients.root.maintenance.defragment();
+    await this.#round();
+    await clients.root.auth.userAdd({ name: 'late', password: PASSWORD });
+    await this.#round();
+    await this.#stop('SIGKILL', member);
+    await this.#keepCopy();
+    await this.#start(member);
+    if (this.#purges) {
+      const isPurged = async () =>
+        (await readdir(member.walDirectory)).filter(isSegment).length <= 3;
+      await until('the log is purged', isPurged);
+      if ((await readdir(member.walDirectory)).includes(FIRST_SEGMENT))
+        throw new Error('too short');
+    }
+    await this.#round();
+    await clients.compact();
+    await this.#round();
+    await this.#stop('SIGTERM', member);
+  }
+
+  async inCluster(): Promise<void> {
+    const { clients } = this;
+    const { members } = this.#cluster;
+    const [first, second, third] = members as [AgedMember, AgedMember, AgedMember];
+    await this.#start(...members);
+    await this.#begin(first);
+    await this.#lead(second);
+    await this.#stop('SIGKILL', first);
+    await this.#keepCopy();
+    await this.#round();
+    await this.#round();
+    // A member that restarts has no entries before its snapshot, so it must send the snapshot.
+    await this.#stop('SIGKILL', second, third);
+    await this.#start(first, second, third);
+    await this.#round();
+    const nobody = await refusingAddress();
+    const learner = { peerURLs: [`http://${nobody.text}`], isLearner: true };
+    const { member } = await clients.root.cluster.memberAdd(learner);
+    await clients.root.cluster.memberRemove(member?.ID ?? 0n);
+    nobody.release();
+    await this.#lead(first);
+    await this.#writeInVain(first, [second, third]);
+    await this.#start(second, third);
+    await clients.put('alice', '/app/config');
+    await this.#start(first);
+    await this.#round();
+    await clients.compact();
+    await clients.root.maintenance.defragment();
+    await this.#round();
+    await this.#stop('SIGKILL', ...members);
+  }
+
+  async end(): Promise<void> {
+    this.clients.close();
+    await Promise.all([...this.#running.values()].map((member) => member.stop()));
+  }
+
+  get #purges(): boolean {
+    return this.#cluster.shape === 'purged' || this.#cluster.shape === 'wal-dir';
+  }
+
+  async #begin(member: AgedMember): Promise<void> {
+    await this.clients.put('root', '/app/oldest');
+    await this.clients.put('root', '/app/config');
+    await this.clients.enableAuth();
+    await this.clients.connect(this.#endpoint(member));
+    await this.#round();
+  }
+
+  #round(): Promise<void> {
+    return round(this.clients, this.#rounds++);
+  }
+
+  /** Makes the leader write an entry that no other member gets, and kills all members. */
+  async #writeInVain(leader: AgedMember, followers: readonly AgedMember[]): Promise<void> {
+    const { clients } = this;
+    const index = (await clients.lastIndex()) + 1;
+    const [key, value] = ['/app/config', clients.newValue()];
+    await Promise.all(followers.map((member) => this.#running.get(member)?.stop()));
+    const answer = clients.root.kv.put({ key, value }).then(
+      () => 'acknowledged',
+      () => 'failed',
+    );
+    const name = (await readdir(leader.walDirectory)).filter(isSegment).sort().at(-1) ?? '';
+    const isWritten = async () => (await readFile(join(leader.walDirectory, name))).includes(value);
+    await until('the leader has written the entry', isWritten, 10_000);
+    await this.#running.get(leader)?.stop();
+    clients.close();
+    if ((await answer) !== 'failed') throw new Error('a write without a majority was acknowledged');
+    const outcome = 'not-committed';
+    clients.requests.push({ index, kind: 'put', user: 'root', outcome, keys: [key], value });
+    for (const member of [leader, ...followers]) this.#running.delete(member);
+  }
+
+  /** Starts members, and connects the clients to the first of them. */
+  async #start(...members: AgedMember[]): Promise<void> {
+    const flags = ['--snapshot-count=25', '--strict-reconfig-check=false'];
+    if (this.#purges) flags.push('--max-wals=3');
+    for (const member of members) {
+      this.#running.set(member, await spawnAgedMember(this.#cluster, member, flags));
+    }
+    for (const member of members) await this.#running.get(member)?.untilServing();
+    const endpoint = this.#endpoint(members[0] as AgedMember);
+    await until('the cluster has its version', async () => {
+      const { etcdserver, etcdcluster } = (await (
+        await fetch(`http://${endpoint}/version`)
+      ).json()) as Record<string, string>;
+      return etcdcluster?.slice(0, 4) === etcdserver?.slice(0, 4);
+    });
+    await this.clients.connect(endpoint);
+  }
+
+  /** Stops members once their databases have all changes. */
+  async #stop(signal: NodeJS.Signals, ...members: AgedMember[]): Promise<void> {
+    for (const member of members) {
+      await this.#asRoot(member, async ({ kv, maintenance }) => {
+        await kv.range({ key: '/' });
+        await maintenance.hash();
+      });
+    }
+    await Promise.all(members.map((member) => this.#running.get(member)?.stop(signal)));
+    for (const member of members) {
+      this.#running.delete(member);
+      await recutLog(member.walDirectory);
+      await trimDatabase(member.dataDirectory);
+    }
+  }
+
+  /** Makes a member the leader, and connects the clients to it. */
+  async #lead(wanted: AgedMember): Promise<void> {
+    const status = (member: AgedMember) =>
+      this.#asRoot(member, ({ maintenance }) => maintenance.status());
+    const id = (await status(wanted)).header?.memberId ?? 0n;
+    for (const member of this.#running.keys()) {
+      const { header, leader } = await status(member);
+      if (leader === id || leader !== header?.memberId) continue;
+      await this.#asRoot(member, ({ maintenance }) => maintenance.moveLeader(id));
+    }
+    await until(`${wanted.name} leads`, async () => (await status(wanted)).leader === id);
+    await this.clients.connect(this.#endpoint(wanted));
+  }
+
+  async #asRoot<T>(member: AgedMember, work: (client: Client) => Promise<T>): Promise<T> {
+    const client = new Client({
+      endpoints: [this.#endpoint(member)],
+      environment: {},
+      user: 'root',
+      password: PASSWORD,
+      callTimeoutMillis: 30_000,
+      dialTimeoutMillis: 30_000,
+    });
+    try {
+      return await work(client);
+    } finally {
+      client.close();
+    }
+  }
+
+  async #keepCopy(): Promise<void> {
+    const { dataDirectory, walDirectory } = this.#cluster.members[0];
+    const directory = join(this.#directory, `older-${this.olderCopies.length}`);
+    await cp(dataDirectory, directory, { recursive: true });
+    await cp(walDirectory, join(directory, 'member', 'wal'), { recursive: true });
+    this.olderCopies.push({ revision: this.clients.revision, directory });
+  }
+
+  #endpoint(member: AgedMember): string {
+    return this.#running.get(member)?.endpoint ?? '';
+  }
+}
+
+/** bbolt grows its file by 16 MB at a time. Only the pages in use are kept. */
+async function trimDatabase(dataDirectory: string): Promise<void> {
+  const database = await openDatabase(nodeFs, dataDirectory);
+  await database.close();
+  if (database.kind === 'bbolt') await truncate(database.path, database.bytes);
+}
+
+function isSegment(name: string): boolean {
+  return name.endsWith('.wal');
+}
