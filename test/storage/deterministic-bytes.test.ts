@@ -28,9 +28,9 @@ afterEach(() => {
 function lateDisk(fs: MemoryFs): Fs {
   const open: Fs['open'] = async (path, options) => {
     const file = await fs.open(path, options);
-    const write: FileHandle['write'] = async (buffers, position, writeOptions) => {
+    const write: FileHandle['write'] = async (buffers, position) => {
       for (let turn = 0; turn < 3; turn++) await nextTurn();
-      await file.write(buffers, position, writeOptions);
+      await file.write(buffers, position);
     };
     return new Proxy(file, {
       get(target, name) {

@@ -29,6 +29,11 @@ export class AppendQueue {
     this.#options = options;
   }
 
+  /** The write in progress. */
+  get writing(): Promise<void> | undefined {
+    return this.#writing;
+  }
+
   push(append: StorageAppend): void {
     this.#appends.push(append);
     this.#isDue ||= append.mustSync || append.responses.length > 0;
@@ -71,10 +76,7 @@ export class AppendQueue {
       entries = entries.length === 0 ? append.entries : entries.concat(append.entries);
     }
     if (snapshots.length > 0) return this.#saveAfter(snapshots, hardState, entries);
-    // A short write is allowed to block the event loop as long as the disk is fast. The responses
-    // have to wait for the write anyway, the messages to other members have already been sent, and
-    // a write in another thread would take longer.
-    return this.#options.wal.save(hardState, entries, { mayBlock: true });
+    return this.#options.wal.save(hardState, entries);
   }
 
   async #saveAfter(

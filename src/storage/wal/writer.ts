@@ -3,7 +3,7 @@ import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { type Gauge, type Histogram, silentGauge, silentHistogram } from '../../base/metrics.js';
-import type { FileHandle, Fs, WriteOptions } from '../../base/platform/files/fs.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import { createWalDirectory } from './create.js';
@@ -175,12 +175,8 @@ export class WalWriter {
    *
    * @throws {WalError} the first failure of this writer
    */
-  save(
-    hardState: HardState | undefined,
-    entries: readonly EntryFields[],
-    options?: WriteOptions,
-  ): Promise<void> {
-    return this.#inTurn(() => this.#save(hardState ?? EMPTY_HARD_STATE, entries, options));
+  save(hardState: HardState | undefined, entries: readonly EntryFields[]): Promise<void> {
+    return this.#inTurn(() => this.#save(hardState ?? EMPTY_HARD_STATE, entries));
   }
 
   /**
@@ -272,11 +268,7 @@ export class WalWriter {
     }
   }
 
-  async #save(
-    state: HardState,
-    entries: readonly EntryFields[],
-    options: WriteOptions | undefined,
-  ): Promise<void> {
+  async #save(state: HardState, entries: readonly EntryFields[]): Promise<void> {
     this.#throwIfFailed();
     const isEmpty = isEmptyHardState(state);
     if (isEmpty && entries.length === 0) return;
@@ -294,7 +286,7 @@ export class WalWriter {
     const records = entries.length + (isEmpty ? 0 : 1);
     const seconds = (this.#clock.monotonicMillis() - started) / 1000;
     this.#metrics.writeSeconds.observe(seconds / records, records);
-    if (mustSync || this.#encoder.length > MAX_UNWRITTEN_BYTES) await this.#write(options);
+    if (mustSync || this.#encoder.length > MAX_UNWRITTEN_BYTES) await this.#write();
     if (this.#offset >= this.#segmentBytes) await this.#cut();
   }
 
@@ -312,12 +304,12 @@ export class WalWriter {
    * Writes the encoded records. Unless `unsafeNoFsync` is set, the file was opened with
    * `durableWrites`, so the records are on disk when the write returns.
    */
-  async #write(options?: WriteOptions): Promise<void> {
+  async #write(): Promise<void> {
     this.#throwIfFailed();
     const bytes = this.#encoder.length;
     if (bytes === 0) return;
     const started = this.#clock.monotonicMillis();
-    await this.#file.write(this.#encoder.parts(), this.#offset, options);
+    await this.#file.write(this.#encoder.parts(), this.#offset);
     this.#offset += bytes;
     this.#metrics.writtenBytes.inc(bytes);
     this.#encoder.clear();

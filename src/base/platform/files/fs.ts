@@ -22,14 +22,6 @@ export interface FileStat {
   readonly mode: number;
 }
 
-export interface WriteOptions {
-  /**
-   * Whether a short durable write may block the thread if the disk has been fast so far. Nothing
-   * else runs in the meantime. Default false.
-   */
-  readonly mayBlock?: boolean;
-}
-
 /** An open file. Offsets and lengths are in bytes. All methods reject with an `ErrnoException`. */
 export interface FileHandle {
   readonly path: string;
@@ -44,7 +36,7 @@ export interface FileHandle {
    * sync, unless the file was opened with `durableWrites`. After an error, any part of the data may
    * have been written.
    */
-  write(buffers: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void>;
+  write(buffers: readonly Uint8Array[], position: number): Promise<void>;
   /** Makes data and length durable, like fdatasync. */
   datasync(): Promise<void>;
   /** Makes data and metadata durable, like fsync. */

@@ -2,8 +2,7 @@ import * as fs from 'node:fs';
 import * as fsPromises from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
-import type { FileHandle, FileStat, Fs, OpenOptions, WriteOptions } from './fs.js';
-import { WritePace } from './write-pace.js';
+import type { FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 
 const DEFAULT_FILE_MODE = 0o600;
 const PERMISSION_BITS = 0o7777;
@@ -14,11 +13,6 @@ const PERMISSION_BITS = 0o7777;
  * it is known to flush the drive's cache as well.
  */
 const HAS_DURABLE_WRITES = process.platform === 'linux' && fs.constants.O_DSYNC !== undefined;
-/**
- * Maximum length of a write that may block this thread. Longer writes contain many requests. They
- * go through the thread pool, so that this thread can process further requests in the meantime.
- */
-const MAX_DIRECT_BYTES = 16 * 1024;
 
 /**
  * The file system of the machine. Uses file descriptors directly, because that is faster than
@@ -27,10 +21,8 @@ const MAX_DIRECT_BYTES = 16 * 1024;
 export const nodeFs: Fs = {
   async open(path, options) {
     const descriptor = await openDescriptor(path, options);
-    if (options.durableWrites !== true) return new NodeFileHandle(path, descriptor, false);
-    return HAS_DURABLE_WRITES
-      ? new DurableFileHandle(path, descriptor)
-      : new NodeFileHandle(path, descriptor, true);
+    const syncsAfterWrite = options.durableWrites === true && !HAS_DURABLE_WRITES;
+    return new NodeFileHandle(path, descriptor, syncsAfterWrite);
   },
 
   async readDirectory(path) {
@@ -186,48 +178,6 @@ class NodeFileHandle implements FileHandle {
         error ? reject(withPath(error, this.path)) : resolve(count),
       );
     });
-  }
-}
-
-/**
- * A file whose writes are durable when their promise resolves. Short writes with `mayBlock` are
- * made directly in this thread if the disk is fast. A trip to the thread pool needs two thread
- * switches, which take longer than a write to a fast disk. On a machine with few processors, each
- * switch may also have to wait for a free processor. If the disk becomes slow, {@link WritePace}
- * detects this after a few writes, and later writes go through the thread pool.
- */
-class DurableFileHandle extends NodeFileHandle {
-  readonly #descriptor: number;
-  readonly #pace = new WritePace();
-
-  constructor(path: string, descriptor: number) {
-    super(path, descriptor, false);
-    this.#descriptor = descriptor;
-  }
-
-  override async write(
-    buffers: readonly Uint8Array[],
-    position: number,
-    { mayBlock = false }: WriteOptions = {},
-  ): Promise<void> {
-    const [first] = buffers;
-    const isShort = buffers.length === 1 && first !== undefined && first.length <= MAX_DIRECT_BYTES;
-    const started = performance.now();
-    if (mayBlock && isShort && this.#pace.isFast) {
-      const written = this.#writeNow(first, position);
-      if (written < first.length) await super.write([first.subarray(written)], position + written);
-    } else {
-      await super.write(buffers, position);
-    }
-    this.#pace.note(performance.now() - started);
-  }
-
-  #writeNow(bytes: Uint8Array, position: number): number {
-    try {
-      return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
-    } catch (error) {
-      throw withPath(error as NodeJS.ErrnoException, this.path);
-    }
   }
 }
 
