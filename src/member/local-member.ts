@@ -9,7 +9,7 @@ import { ANONYMOUS, type Caller } from './auth/caller.js';
 import { Leadership } from './leadership/leadership.js';
 import { LeadershipTransfer } from './leadership/leadership-transfer.js';
 import { MemberLeases } from './member-leases.js';
-import type { MemberParts, MemberSettings } from './member-parts.js';
+import type { CatchingUp, MemberParts, MemberSettings } from './member-parts.js';
 import { MemberPeers } from './member-peers.js';
 import { MemberRemovedError } from './member-removed-error.js';
 import { MemberSnapshots } from './member-snapshots.js';
@@ -45,6 +45,9 @@ export class LocalMember extends MemberState {
   readonly #transfer: LeadershipTransfer;
   /** The timer that stops this member after its removal from the cluster. */
   #removedStop: Timer | undefined;
+  #catchingUp: CatchingUp | undefined;
+  /** The change of the recovery record that is in progress. Never rejects. */
+  #recording: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #stopError: EtcdError | undefined;
 
@@ -52,6 +55,7 @@ export class LocalMember extends MemberState {
     super(parts);
     const { settings, clock, cluster } = parts;
     this.#parts = parts;
+    this.#catchingUp = parts.catchingUp;
     this.#storageVersion = new StorageVersion(parts.backend);
     this.#leadership = new Leadership({
       localMemberId: cluster.localMemberId,
@@ -72,6 +76,7 @@ export class LocalMember extends MemberState {
       member: this,
       leadership: this.#leadership,
       ticks: this.#loop.ticks,
+      diskWaits: () => this.#loop.diskWaits,
     });
   }
 
@@ -90,6 +95,11 @@ export class LocalMember extends MemberState {
 
   get isLeader(): boolean {
     return this.#leadership.isLocal;
+  }
+
+  /** Whether the member had lost entries, and does not have them again yet. */
+  get isCatchingUp(): boolean {
+    return this.#catchingUp !== undefined;
   }
 
   get transport(): PeerTransport {
@@ -257,6 +267,7 @@ export class LocalMember extends MemberState {
     await this.#loop.stop(error);
     this.lessor.demote();
     await this.#snapshots.settle();
+    await this.#recording;
     try {
       await this.store.close();
     } finally {
@@ -298,7 +309,10 @@ export class LocalMember extends MemberState {
       space: this.space,
       snapshots: this.#snapshots,
       onLeaderConfirmed: (term) => this.#confirmLeader(term),
-      onApplied: () => this.#campaignIfAlone(),
+      onApplied: () => {
+        this.#finishCatchingUp();
+        this.#campaignIfAlone();
+      },
     });
     return new RaftLoop(
       {
@@ -314,6 +328,10 @@ export class LocalMember extends MemberState {
         readTimeoutMillis: this.requestTimeoutMillis,
         readMetrics: metrics,
         onSoftState: (state) => this.#leadership.note(state, node.raft.core.term),
+        onLostEntries: (evidence) => {
+          const fail = (error: unknown): void => this.#fail(error);
+          this.#recording = this.#parts.recordLoss(evidence).then(fail, fail);
+        },
         onFatal: (error) => this.#fail(error),
       },
       snapshotIndex,
@@ -413,6 +431,13 @@ export class LocalMember extends MemberState {
     );
   }
 
+  #finishCatchingUp(): void {
+    const catchingUp = this.#catchingUp;
+    if (catchingUp === undefined || this.#parts.consistentIndex.term < catchingUp.term) return;
+    this.#catchingUp = undefined;
+    this.#recording = catchingUp.finish().catch((error: unknown) => this.#fail(error));
+  }
+
   /** Stops the removed member after a delay, so that its last messages reach the others. */
   #stopAsRemoved(): void {
     this.#removedStop ??= this.#parts.clock.setTimer(REMOVED_STOP_MILLIS, () =>
@@ -427,6 +452,7 @@ export class LocalMember extends MemberState {
    */
   #campaignIfAlone(): void {
     if (this.leaderId !== NONE || this.appliedIndex < this.committedIndex) return;
+    if (this.isCatchingUp) return;
     const { voters } = this.#changes.confState;
     if (voters.length === 1 && voters[0] === this.cluster.localMemberId) {
       this.#parts.clock.defer(() => this.#loop.campaign());

@@ -10,6 +10,7 @@ import type { Leadership } from './leadership/leadership.js';
 import { LeaseKeeper } from './lease/lease-keeper.js';
 import { type LeaseTime, RemoteLeases } from './lease/remote-leases.js';
 import type { MemberParts } from './member-parts.js';
+import { type DiskWaits, StallWatch } from './raft-loop/stall-watch.js';
 import type { Ticker } from './raft-loop/ticker.js';
 
 /** The parts of `LocalMember` that leases need. */
@@ -43,6 +44,7 @@ export interface MemberLeasesOptions {
   readonly member: LeaseHolder;
   readonly leadership: Leadership;
   readonly ticks: Pick<Ticker, 'wasSteady'>;
+  readonly diskWaits: () => DiskWaits;
 }
 
 /**
@@ -148,6 +150,7 @@ export class MemberLeases {
    *   of `signal` if it is aborted
    */
   async renewHere(id: bigint, signal: AbortSignal): Promise<number> {
+    this.#options.parts.lessor.prolong(id);
     await this.#ensureLeadership();
     return this.#keeper.renew(id, signal);
   }
@@ -180,8 +183,9 @@ export class MemberLeases {
   }
 
   #newKeeper(): LeaseKeeper {
-    const { parts, member } = this.#options;
+    const { parts, member, diskWaits } = this.#options;
     const { lessor, clock, logger, metrics, auth } = parts;
+    const stalls = new StallWatch();
     return new LeaseKeeper({
       lessor,
       clock,
@@ -194,6 +198,7 @@ export class MemberLeases {
       checkpoint: (request) =>
         member.propose('leaseCheckpoint', request, LeaseCheckpointRequest.encode(request).finish()),
       catchUp: () => member.linearizableRead(),
+      isStalled: () => stalls.look(diskWaits()) > 0,
       expired: metrics?.leaseExpired,
     });
   }

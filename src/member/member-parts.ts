@@ -63,6 +63,14 @@ export interface SnapshotFiles {
   readonly install: (snapshot: Snapshot) => Promise<void>;
 }
 
+/** The last step of the recovery of a log: catching up with the leader. */
+export interface CatchingUp {
+  /** The member has caught up when it has applied an entry of this term. */
+  readonly term: number;
+  /** Records that the member has caught up. */
+  readonly finish: () => Promise<void>;
+}
+
 /** The parts of a member. The caller creates them; the member then owns them and closes them. */
 export interface MemberParts extends ReplicatedState {
   readonly settings: MemberSettings;
@@ -79,6 +87,12 @@ export interface MemberParts extends ReplicatedState {
   readonly createTransport: CreatePeerTransport;
   readonly calls: PeerCalls;
   readonly metrics?: MemberMetrics | undefined;
+  readonly catchingUp?: CatchingUp | undefined;
+  /**
+   * Records the leader's evidence that the log has lost entries, for the next start. Returns the
+   * error with which the member stops.
+   */
+  readonly recordLoss: (evidence: Error) => Promise<Error>;
   /** Called once if the member fails and must stop. */
   readonly onFatal: (error: unknown) => void;
 }

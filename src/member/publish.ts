@@ -84,13 +84,14 @@ async function publishAttributes(
 /**
  * Waits until there is a leader and this member has applied the entry that added it. Until then,
  * this member does not know its peers, so it cannot choose an entry format that all of them can
- * read: a 3.4 member panics on entries of later releases.
+ * read: a 3.4 member panics on entries of later releases. A member that recovers its log knows them
+ * only when it has caught up.
  */
 async function untilMember(member: LocalMember): Promise<void> {
   const { clock, cluster } = member;
   for (;;) {
     await member.whenLeader();
-    if (cluster.member(cluster.localMemberId) !== undefined) return;
+    if (cluster.member(cluster.localMemberId) !== undefined && !member.isCatchingUp) return;
     await new Promise<void>((resolve) => clock.setTimer(MEMBER_POLL_MILLIS, resolve));
   }
 }

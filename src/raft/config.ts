@@ -71,6 +71,11 @@ export interface RaftConfig {
   readonly disableConfChangeValidation?: boolean;
   /** Whether a leader steps down when it is removed or becomes a learner. */
   readonly stepDownOnRemoval?: boolean;
+  /**
+   * The member neither votes nor campaigns until its log has an entry of this term. For a member
+   * that has lost entries. Default 0.
+   */
+  readonly abstainUntilTerm?: number;
 }
 
 export type ResolvedRaftConfig = Required<RaftConfig>;
@@ -93,6 +98,7 @@ export function resolveConfig(config: RaftConfig): ResolvedRaftConfig {
     disableProposalForwarding: false,
     disableConfChangeValidation: false,
     stepDownOnRemoval: false,
+    abstainUntilTerm: 0,
     ...config,
     maxCommittedSizePerReady: config.maxCommittedSizePerReady ?? config.maxSizePerMessage,
   };

@@ -72,16 +72,27 @@ export class RaftCore {
   /** Estimated size in bytes of proposals that are not applied yet. */
   uncommittedSize = 0;
 
+  /** See {@link RaftConfig.abstainUntilTerm}. */
+  abstainUntilTerm: number;
+  /** Whether the member's disk hangs, so that it must not lead. */
+  isStalled = false;
+
   constructor(config: ResolvedRaftConfig) {
     this.id = config.id;
     this.config = config;
     this.logger = config.logger;
+    this.abstainUntilTerm = config.abstainUntilTerm;
     this.log = new RaftLog(config.storage, config.logger, config.maxCommittedSizePerReady);
     this.tracker = new ProgressTracker(config.maxInflightMessages, config.maxInflightBytes);
   }
 
   get isLearner(): boolean {
     return this.tracker.get(this.id)?.isLearner === true;
+  }
+
+  /** Whether the log may lack entries that were committed with this member's help. */
+  get abstains(): boolean {
+    return this.abstainUntilTerm > 0 && this.log.lastTerm() < this.abstainUntilTerm;
   }
 
   hardState(): HardState {
@@ -103,6 +114,7 @@ export class RaftCore {
 
   /** Whether this member could become leader. */
   isPromotable(): boolean {
+    if (this.isStalled || this.abstains) return false;
     const own = this.tracker.get(this.id);
     return own !== undefined && !own.isLearner && this.log.unstable.snapshot === undefined;
   }

@@ -39,3 +39,6 @@ export class RaftInvariantError extends Error {
     this.name = 'RaftInvariantError';
   }
 }
+
+/** The leader has committed entries that this member acknowledged but does not have. */
+export class LogTooShortError extends RaftInvariantError {}

@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import { entriesSize, limitSize } from './entry-size.js';
-import { RaftError, RaftInvariantError } from './errors.js';
+import { LogTooShortError, RaftError, RaftInvariantError } from './errors.js';
 import type { Storage } from './storage.js';
 import { type Entry, NO_ENTRIES, type Snapshot } from './types.js';
 import { Unstable } from './unstable.js';
@@ -152,7 +152,7 @@ export class RaftLog {
     if (index <= this.committed) return;
     const last = this.lastIndex();
     if (index > last) {
-      throw new RaftInvariantError(
+      throw new LogTooShortError(
         `tocommit(${index}) is out of range [lastIndex(${last})]. ` +
           'Was the raft log corrupted, truncated, or lost?',
       );

@@ -95,6 +95,8 @@ export class Raft {
    */
   step(message: Message): void {
     const { core } = this;
+    const isBallot = message.type === MessageType.Vote || message.type === MessageType.PreVote;
+    if (isBallot && core.abstains) return;
     if (message.term > core.term) {
       if (ignoresVoteRequest(core, message)) return;
       this.#adoptHigherTerm(message);

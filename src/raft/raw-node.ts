@@ -5,7 +5,7 @@ import type { RaftConfig } from './config.js';
 import type { RaftCore } from './core.js';
 import { entriesSize } from './entry-size.js';
 import { RaftError, RaftInvariantError } from './errors.js';
-import { propose, proposeData } from './leader.js';
+import { propose, proposeData, resign } from './leader.js';
 import { Raft } from './raft.js';
 import type { Ready, StorageAppend, StorageApply } from './ready.js';
 import { type RaftStatus, raftStatus } from './status.js';
@@ -220,6 +220,17 @@ export class RawNode {
    */
   transferLeader(transferee: bigint): void {
     this.#local(MessageType.TransferLeader, transferee);
+  }
+
+  /** Reports whether the member's disk hangs. While it does, the member does not lead. */
+  reportStall(isStalled: boolean): void {
+    this.#core.isStalled = isStalled;
+    if (isStalled && this.#core.role === Role.Leader) resign(this.#core);
+  }
+
+  /** Stops voting and campaigning for good. */
+  abstain(): void {
+    this.#core.abstainUntilTerm = Number.POSITIVE_INFINITY;
   }
 
   /** Makes a follower forget its leader, so that it can immediately vote for another member. */

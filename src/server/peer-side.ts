@@ -159,6 +159,7 @@ function endpointSource({
       return membership.promote(id, authorization, signal);
     },
     waitApplied: (timeoutMillis) => member.whenApplied(timeoutMillis),
+    prolongLease: (id) => member.lessor.prolong(id),
     renewLease: (id, signal) => member.leases.renewHere(id, signal),
     leaseTimeToLive(id, wantsKeys) {
       if (!member.lessor.isPrimary) throw etcdError('NotPrimaryLessor');

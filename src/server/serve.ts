@@ -9,6 +9,7 @@ import type {
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { type ConnectDiscovery, DiscoveryError } from '../member/bootstrap/v3-discovery.js';
 import { MemberRemovedError } from '../member/local-member.js';
+import { LostEntriesError } from '../member/repair/lost-entries-error.js';
 import type { TransportKind } from '../protocol/grpc/create-transport.js';
 import { damageIn } from '../storage/backend/backend.js';
 import {
@@ -109,7 +110,8 @@ async function serve(config: ServerConfig, logger: Logger, host: ServeHost): Pro
     // Like etcd, exit with 0 if the member was removed from its cluster.
     if (end.error instanceof MemberRemovedError) return { kind: 'exit', code: 0 };
     if (restarts.follow(end.error)) {
-      logger.warn('starting again to check and repair the database');
+      const part = end.error instanceof LostEntriesError ? 'log' : 'database';
+      logger.warn(`starting again to check and repair the ${part}`);
       continue;
     }
     if (end.hasServed) logger.fatal('server ended', { error: failureText(end.error) });
@@ -224,6 +226,10 @@ function explainStart(error: unknown, config: ServerConfig, logger: Logger): voi
   }
   if (error instanceof JoinError) {
     logger.fatal('cannot join the cluster', { error: error.message });
+    return;
+  }
+  if (error instanceof Error && error.cause instanceof LostEntriesError) {
+    logger.fatal('the log has lost entries', { error: failureText(error) });
     return;
   }
   if (damageIn(error) !== undefined) {

@@ -47,7 +47,7 @@ import { openLimits } from './open-limits.js';
 import { PeerSide } from './peer-side.js';
 import { nodePlatform, type ServerPlatform } from './platform.js';
 import type { PprofEndpoints } from './profiling/pprof-endpoints.js';
-import { REPAIR_HANDLERS } from './repair-handlers.js';
+import { repairHandlers } from './repair-handlers.js';
 import { ServerPorts } from './server-ports.js';
 import { requiresLeader } from './services/checks.js';
 import { OpenStreams } from './services/open-streams.js';
@@ -413,7 +413,7 @@ async function openOwnMember(
     calls: peerSide.calls,
     metrics: partMetrics(metrics),
     onFatal: (error) => shutdown.fail(error),
-    onRepair: () => ports.serveClients(REPAIR_HANDLERS),
+    onRepair: (part) => ports.serveClients(repairHandlers(part)),
     signal: setup.signal,
   });
   const opened = await shutdown.cleanups.own(opening, ({ member }) => member.stop());

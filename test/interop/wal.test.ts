@@ -10,11 +10,11 @@ import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Snapshotter } from '../../src/storage/snap/snapshotter.js';
 import { decodeV2Store, encodeV2Store } from '../../src/storage/snap/v2-store-json.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../src/storage/wal/reader.js';
-import { readWalWithRepair } from '../../src/storage/wal/repair.js';
 import { WalWriter } from '../../src/storage/wal/writer.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import { type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
 import type { RealRelease } from '../support/real-programs.js';
+import { readWalWithRepair } from '../support/repaired-log.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const SEGMENT_BYTES = 16_384;

@@ -21,3 +21,54 @@ it.each([false, true])(
   },
   30_000 + SEEDS * SEED_MILLIS,
 );
+
+it.each([3, 5])(
+  'members whose logs have holes or lost ends recover, and lose no write (%i members)',
+  async (members) => {
+    const profile: Partial<Profile> = {
+      members,
+      faults: ['log-damage', 'log-damage', 'crash', 'crash-at-message', 'isolate', 'transfer'],
+      faultMillis: 1000,
+      thinkMillis: 150,
+    };
+    let recoveries = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      recoveries += (await runSeed(seed, { profile })).recoveries;
+    }
+    expect(recoveries).toBeGreaterThanOrEqual(SEEDS / 2);
+  },
+  30_000 + SEEDS * SEED_MILLIS,
+);
+
+it(
+  'a member recovers if only its leader knows that it has lost entries',
+  async () => {
+    const profile: Partial<Profile> = { members: 3, faults: ['rollback'], thinkMillis: 150 };
+    let recoveries = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      recoveries += (await runSeed(seed, { profile })).recoveries;
+    }
+    expect(recoveries).toBeGreaterThanOrEqual(SEEDS / 4);
+  },
+  30_000 + SEEDS * SEED_MILLIS,
+);
+
+it(
+  'a lease that is being renewed survives disks that hang and processes that pause',
+  async () => {
+    const profile: Partial<Profile> = {
+      members: 3,
+      faults: ['hung-disk', 'hung-disk', 'pause', 'slow-disk'],
+      faultMillis: 2500,
+      durationMillis: 15_000,
+      thinkMillis: 150,
+      holdsLease: true,
+    };
+    let heldMillis = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      heldMillis += (await runSeed(seed, { profile })).heldMillis;
+    }
+    expect(heldMillis).toBeGreaterThan(SEEDS * 5000);
+  },
+  30_000 + SEEDS * SEED_MILLIS,
+);

@@ -5,8 +5,10 @@ import {
 } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
+import { storedIndexOf } from '../../src/member/apply/consistent-index.js';
 import { BackendDamageError, type RowSource } from '../../src/storage/backend/backend.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
+import { damageLog, LOG_DAMAGES } from '../support/log-damage.js';
 import type { SimulatedProcess } from './process.js';
 
 /** The behavior of a disk; may be changed during a run. */
@@ -51,6 +53,18 @@ const MOST_SKIPPED = 20;
 
 /** Maximum time until a running member finds damage, in ms. */
 const FINDING_MILLIS = 500;
+
+/** Interval at which a blocked operation checks whether its disk works again, in ms. */
+const HUNG_LOOK_MILLIS = 100;
+
+/** The parts of a member's disks that hang. */
+export type Hang = 'all' | 'database';
+
+/** The contents of a member's disks at an earlier time. */
+export interface DiskImage {
+  readonly fs: MemoryFs;
+  readonly backend: Commit;
+}
 
 type Tables = Parameters<MemoryDisk['store']>[0];
 
@@ -102,10 +116,22 @@ class SlowMemoryDisk extends MemoryDisk {
 /** An in-memory backend whose commits resolve when its simulated disk has written them. */
 class SlowMemoryBackend extends MemoryBackend {
   readonly #disk: SlowMemoryDisk;
+  readonly #isFull: () => boolean;
 
-  constructor(disk: SlowMemoryDisk, clock: Clock, batchIntervalMillis: number) {
+  /** @param isFull whether the buffer of uncommitted writes is full */
+  constructor(
+    disk: SlowMemoryDisk,
+    clock: Clock,
+    batchIntervalMillis: number,
+    isFull: () => boolean,
+  ) {
     super({ disk, clock, batchIntervalMillis });
     this.#disk = disk;
+    this.#isFull = isFull;
+  }
+
+  override backpressure(): Promise<void> | undefined {
+    return this.#isFull() ? this.commit() : undefined;
   }
 
   override async commit(): Promise<void> {
@@ -127,6 +153,7 @@ class SlowMemoryBackend extends MemoryBackend {
 /** The disks of a member: one for the log and the snapshots, and one for the backend. */
 export class SimulatedDisk {
   conditions: DiskConditions = { ...GOOD_DISK };
+  hang: Hang | undefined;
   readonly #random: Random;
   wasRepaired = false;
   #backend = new MemoryDisk();
@@ -175,8 +202,34 @@ export class SimulatedDisk {
     const file = await this.#fs.open(path, { create: true, write: true });
     await file.close();
     await this.#fs.syncDirectory(directory);
-    const disk = new SlowMemoryDisk(this.#backend, () => this.#pace('sync'));
-    return new SlowMemoryBackend(disk, process, 1 + this.#random.integer(100));
+    const disk = new SlowMemoryDisk(this.#backend, () => this.#pace('sync', 'database'));
+    return new SlowMemoryBackend(disk, process, 1 + this.#random.integer(100), () => this.isHung);
+  }
+
+  get isHung(): boolean {
+    return this.hang !== undefined;
+  }
+
+  /** Damages the log of a member that is down. Returns what was done, if anything. */
+  damageLog(directory: string): Promise<string | undefined> {
+    this.#process = undefined;
+    const damage = LOG_DAMAGES[this.#random.integer(LOG_DAMAGES.length)] ?? 'zeroed block';
+    const applied = storedIndexOf(new MemoryBackend({ disk: this.#backend }));
+    return damageLog(this.#fs, directory, damage, applied, this.#random);
+  }
+
+  /** Copies the disks of a member that is down. */
+  image(): DiskImage {
+    const fs = this.#fs.crash(this.#random, 'keep');
+    this.#fs = this.#fs.crash(this.#random, 'keep');
+    return { fs, backend: this.#backend.load() };
+  }
+
+  /** Replaces the disks of a member that is down. */
+  restore({ fs, backend }: DiskImage): void {
+    this.#fs = fs;
+    this.#backend = new MemoryDisk();
+    this.#backend.store(backend.tables, backend.liveBytes, backend.allocatedBytes);
   }
 
   get isDamaged(): boolean {
@@ -215,11 +268,13 @@ export class SimulatedDisk {
     this.#fs.limitSpace(Number.POSITIVE_INFINITY);
   }
 
-  async #pace(operation: FsOperation): Promise<void> {
-    if (this.#process === undefined || !SLOW_OPERATIONS.has(operation)) return;
+  async #pace(operation: FsOperation, part: Hang = 'all'): Promise<void> {
+    const process = this.#process;
+    if (process === undefined || !SLOW_OPERATIONS.has(operation)) return;
+    while (this.hang === 'all' || this.hang === part) await process.sleep(HUNG_LOOK_MILLIS);
     const { operationMillis, stallRate, stallMillis } = this.conditions;
     const isStalled = operation === 'sync' && stallRate > 0 && this.#random.float() < stallRate;
     const longest = isStalled ? stallMillis : operationMillis;
-    await this.#process.sleep(this.#random.float() * longest);
+    await process.sleep(this.#random.float() * longest);
   }
 }

@@ -14,6 +14,8 @@ const RESTART_MILLIS = 30;
 /** Maximum duration of a temporary fault, in ms. */
 const LASTING_MILLIS = 2500;
 const STALL_MILLIS = 1500;
+/** Maximum time for which a disk hangs, in ms. */
+const HANG_MILLIS = 10_000;
 /** Maximum free space that is left on a disk that fills up, in bytes. */
 const FREE_BYTES = 20_000;
 
@@ -51,6 +53,7 @@ export interface FaultsOptions {
   readonly network: SimulatedNetwork;
   readonly members: () => readonly SimulatedMember[];
   readonly changeMembers: () => void;
+  readonly onRollback?: (member: SimulatedMember) => void;
   readonly trace: (text: string) => void;
 }
 
@@ -97,6 +100,7 @@ export class Faults {
     for (const member of members()) {
       member.process?.resume();
       member.disk.conditions = { ...GOOD_DISK };
+      member.disk.hang = undefined;
       member.disk.fill(Number.POSITIVE_INFINITY);
       member.start();
     }
@@ -146,6 +150,16 @@ export class Faults {
       case 'damage':
         this.#damage(member);
         return;
+      case 'hung-disk':
+        this.#hang(member);
+        return;
+      case 'log-damage':
+        if (!this.#mayLoseLog(member) || member.isLogDamaged || member.isTorn) return;
+        member.damageLog().catch((error: unknown) => scheduler.fail(error));
+        return;
+      case 'rollback':
+        this.#rollBack(member);
+        return;
       case 'bad-network':
         this.#badNetwork();
         return;
@@ -165,21 +179,19 @@ export class Faults {
   }
 
   #crash(member: SimulatedMember, mode: CrashMode): void {
-    member.crash(this.#mayGarble(member, mode) ? mode : 'keep');
+    const isAllowed =
+      mode === 'garble'
+        ? this.#mayLoseLog(member)
+        : mode !== 'tear' || !this.#options.members().some(({ isLogDamaged }) => isLogDamaged);
+    member.crash(isAllowed ? mode : 'keep');
   }
 
-  /**
-   * Whether the member may crash in this mode. After `garble` it may be unable to start again, so a
-   * majority must remain intact.
-   */
-  #mayGarble(member: SimulatedMember, mode: CrashMode): boolean {
-    if (mode !== 'garble') return true;
+  /** A member whose log is damaged recovers from the others, so a majority must remain intact. */
+  #mayLoseLog(member: SimulatedMember): boolean {
     const all = this.#options.members();
-    if (all.length < 3) return false;
-    const lost = all.filter(
-      (other) => other === member || other.isSpoilt || other.isGarbled || other.isDamaged,
-    );
-    return lost.length <= Math.floor((all.length - 1) / 2);
+    const lost = all.filter((other) => other === member || !isSound(other));
+    const voters = Math.min(all.length, this.#options.profile.members);
+    return !member.isDamaged && lost.length <= (all.length > voters ? 1 : (voters - 1) / 2);
   }
 
   /**
@@ -187,9 +199,48 @@ export class Faults {
    * the others must be sound, and a majority must remain even if this one never recovers.
    */
   #damage(member: SimulatedMember): void {
-    const all = this.#options.members().filter(({ isRemoved }) => !isRemoved);
-    const isSafe = all.every((each) => !each.isSpoilt && !each.isGarbled && !each.isDamaged);
-    if (isSafe && all.length >= 3) member.damageDatabase();
+    const all = this.#options.members();
+    if (all.every(isSound) && all.length >= 3) member.damageDatabase();
+  }
+
+  /** Makes a disk hang, most often the leader's. */
+  #hang(any: SimulatedMember): void {
+    const { members, random, trace } = this.#options;
+    if (members().some(({ disk }) => disk.isHung)) return;
+    const leader = members().find(({ local }) => local?.isLeader === true);
+    const { name, disk } = random.integer(4) === 0 ? any : (leader ?? any);
+    disk.hang = this.#pick(['all', 'all', 'database'] as const);
+    trace(`the disk of ${name} hangs: ${disk.hang}`);
+    this.#later(HANG_MILLIS, () => {
+      disk.hang = undefined;
+    });
+  }
+
+  /**
+   * Copies a follower's disks, and later replaces them with the copy. Only the leader can notice
+   * that. No algorithm survives the unnoticed loss of a vote or of an entry that counts towards a
+   * majority, so the term must be the same, and all other members must have the entries.
+   */
+  #rollBack(member: SimulatedMember): void {
+    const { members, onRollback } = this.#options;
+    const term = member.local?.term;
+    if (!member.isServing || member.local?.isLeader !== false || !members().every(isSound)) return;
+    const saved = member.life?.opened.node.raft.core.log.storage.initialState().hardState;
+    if (saved === undefined || saved.term !== term) return;
+    member.crash('keep');
+    const image = member.disk.image();
+    this.#later(2 * DOWN_MILLIS, () => {
+      const core = member.life?.opened.node.raft.core;
+      if (core?.term !== saved.term || core.vote !== saved.vote || !members().every(isSound))
+        return;
+      const isEverywhere = members().every(({ life }) => {
+        const storage = life?.opened.node.raft.core.log.storage;
+        return storage?.term(core.log.lastIndex()) === core.log.lastTerm();
+      });
+      if (!isEverywhere) return;
+      member.rollBack(image);
+      onRollback?.(member);
+    });
   }
 
   #crashMode(): CrashMode {
@@ -265,4 +316,8 @@ export class Faults {
   #pick<Item>(items: readonly Item[]): Item {
     return items[this.#options.random.integer(items.length)] as Item;
   }
+}
+
+function isSound({ isDamaged, isLogDamaged, isTorn }: SimulatedMember): boolean {
+  return !isDamaged && !isLogDamaged && !isTorn;
 }

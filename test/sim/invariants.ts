@@ -72,6 +72,7 @@ export class Invariants {
   readonly #entries = new Map<number, KnownEntry>();
   readonly #committed: (Committed | undefined)[] = [];
   readonly #revisions: (number | undefined)[] = [];
+  readonly #recovered = new Set<bigint>();
 
   constructor(scheduler: Scheduler, chronicle: Chronicle) {
     this.#scheduler = scheduler;
@@ -81,6 +82,16 @@ export class Invariants {
   /** Number of terms that had a leader. */
   get leaderTerms(): number {
     return this.#leaders.size;
+  }
+
+  /** Number of members that started without a vote, because their log had lost entries. */
+  get recoveries(): number {
+    return this.#recovered.size;
+  }
+
+  /** Called when a member has lost entries without any trace on its disks. */
+  forgetEntries(id: bigint): void {
+    Object.assign(this.#vouchedBy(id), { lastTerm: 0, lastIndex: 0 });
   }
 
   get committedIndex(): number {
@@ -128,10 +139,10 @@ export class Invariants {
 
   /**
    * Checks that a restarted member still has its earlier votes and all entries that it
-   * acknowledged.
+   * acknowledged. A member without those entries must abstain from elections.
    */
   #checkStart({ name, id, node }: Observed): void {
-    const { term, vote, log } = node.raft.core;
+    const { term, vote, log, abstains } = node.raft.core;
     const vouched = this.#vouchedBy(id);
     const promised = this.#votes.get(`${id}/${term}`);
     if (term < vouched.term || (promised !== undefined && promised !== vote)) {
@@ -140,6 +151,10 @@ export class Invariants {
         `${name} starts in term ${term} with a vote for ${vote}; it was in term ${vouched.term} ` +
           `and voted for ${promised}`,
       );
+    }
+    if (abstains) {
+      this.#recovered.add(id);
+      return;
     }
     const lastIndex = log.lastIndex();
     const lastTerm = log.term(lastIndex) ?? 0;

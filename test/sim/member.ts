@@ -14,6 +14,7 @@ import {
 import type { LocalMember } from '../../src/member/local-member.js';
 import type { PeerCalls } from '../../src/member/ports/peer-calls.js';
 import { publish } from '../../src/member/publish.js';
+import { LostEntriesError } from '../../src/member/repair/lost-entries-error.js';
 import { VersionMonitor } from '../../src/member/version-monitor.js';
 import type { RpcMethod } from '../../src/protocol/grpc/transport.js';
 import type { Follower } from '../../src/server/follow/follower.js';
@@ -23,8 +24,7 @@ import { leaseService } from '../../src/server/services/lease-service.js';
 import { ReadObserver } from '../../src/server/services/reads/read-observer.js';
 import { watchService } from '../../src/server/services/watch-service.js';
 import { damageIn } from '../../src/storage/backend/backend.js';
-import { isWalFault } from '../../src/storage/wal/wal-error.js';
-import { SimulatedDisk } from './disk.js';
+import { type DiskImage, SimulatedDisk } from './disk.js';
 import type { Observed } from './invariants.js';
 import type { SimulatedNetwork } from './network.js';
 import { SimulatedProcess } from './process.js';
@@ -95,9 +95,8 @@ export class SimulatedMember {
   readonly #initialCluster: () => InitialCluster;
   #life: Life | undefined;
   #process: SimulatedProcess | undefined;
-  #isSpoilt = false;
-  /** Whether a crash may have corrupted the end of the member's log. */
-  #isGarbled = false;
+  #isLogDamaged = false;
+  #isTorn = false;
   /** Whether the member's disk may fail. If so, errors from the member are expected. */
   #mayFail = false;
   /**
@@ -148,14 +147,17 @@ export class SimulatedMember {
     return this.#life?.opened.member;
   }
 
-  /** Whether the member's log is corrupted, so that the member can never start again. */
-  get isSpoilt(): boolean {
-    return this.#isSpoilt;
+  /** Whether the log may be damaged, and the member has not served since. */
+  get isLogDamaged(): boolean {
+    return this.#isLogDamaged;
   }
 
-  /** Whether a crash may have corrupted the log, and the member has not read the log since. */
-  get isGarbled(): boolean {
-    return this.#isGarbled;
+  /**
+   * Whether a power loss may have torn the log, and the member has not served since. If the torn
+   * write has entries that it calls committed, the member needs a majority to recover.
+   */
+  get isTorn(): boolean {
+    return this.#isTorn;
   }
 
   /** Whether the database was damaged, and the member has not served from a new one since. */
@@ -170,7 +172,7 @@ export class SimulatedMember {
 
   /** Starts the process. The member opens its disks and is ready some time later. */
   start(): void {
-    if (this.#process !== undefined || this.#isSpoilt || this.#isRemoved) return;
+    if (this.#process !== undefined || this.#isRemoved) return;
     const { scheduler, random, clockDrift, trace } = this.#context;
     this.#lives++;
     const rate = 1 + (2 * random.float() - 1) * clockDrift;
@@ -207,7 +209,6 @@ export class SimulatedMember {
     };
     this.#life = life;
     this.#hasJoined = true;
-    this.#isGarbled = false;
     member.start();
     versions.start();
     const attributes = { name: this.name, clientUrls: [`http://${this.name}:2379`] };
@@ -220,6 +221,8 @@ export class SimulatedMember {
     if (!life.isStopping) follower?.start();
     life.isServing = true;
     this.#hasServed = true;
+    this.#isLogDamaged = false;
+    this.#isTorn = false;
     this.#isDamaged = this.disk.isDamaged;
     this.#context.trace(`${process.name} serves`);
   }
@@ -308,6 +311,23 @@ export class SimulatedMember {
     this.disk.damage();
   }
 
+  /** Ends the process, and makes a hole in the log or removes its end. */
+  async damageLog(): Promise<void> {
+    if (!this.#hasServed) return;
+    this.crash('keep');
+    this.#isLogDamaged = true;
+    const damage = await this.disk.damageLog(DIRECTORIES.wal);
+    this.#context.trace(`the log of ${this.name} is damaged: ${damage}`);
+  }
+
+  /** Ends the process, and replaces the disks with an older copy. */
+  rollBack(image: DiskImage): void {
+    this.crash('keep');
+    this.#isLogDamaged = true;
+    this.disk.restore(image);
+    this.#context.trace(`the disks of ${this.name} are rolled back`);
+  }
+
   /** Limits the free disk space until the process ends. */
   fillDisk(freeBytes: number): void {
     if (this.#process === undefined) return;
@@ -354,7 +374,8 @@ export class SimulatedMember {
     process.kill();
     this.disk.crash(mode);
     this.#mayFail = false;
-    this.#isGarbled ||= mode === 'garble';
+    this.#isLogDamaged ||= mode === 'garble';
+    this.#isTorn ||= mode === 'tear';
     this.#life = undefined;
     this.#process = undefined;
     this.#context.onEnded(this);
@@ -365,19 +386,20 @@ export class SimulatedMember {
     if (this.#process !== process) return;
     this.#context.trace(`${process.name} gives up: ${String(error)}`);
     if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
-    else if (!this.#mayFail && damageIn(error) === undefined)
+    else if (!this.#mayFail && damageIn(error) === undefined && !this.#hasNoticedLoss(error))
       this.#refuse('gives up', process, error);
     this.#end(process, this.#modeAfterFailure());
+  }
+
+  /** A member starts again when its leader shows that the log has lost entries. */
+  #hasNoticedLoss(error: unknown): boolean {
+    return this.#isLogDamaged && error instanceof LostEntriesError;
   }
 
   #endOpening(process: SimulatedProcess, error: unknown): void {
     if (this.#process !== process) return;
     this.#context.trace(`${process.name} does not start: ${String(error)}`);
-    const isNoise = (['crc-mismatch', 'undecodable', 'unexpected-eof'] as const).some((fault) =>
-      isWalFault(error, fault),
-    );
-    if (this.#isGarbled && isNoise) this.#isSpoilt = true;
-    else if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
+    if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
     else if (String(error).includes('to allow another repair')) this.disk.forgetRepairs();
     else if (!this.#mayFail && !this.#isJoining) this.#refuse('does not start', process, error);
     this.#end(process, this.#modeAfterFailure());

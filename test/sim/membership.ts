@@ -6,11 +6,7 @@ import { formatId } from '../../src/member/membership/member.js';
 import { type Life, peerUrlOf, SimulatedMember, type SimulationContext } from './member.js';
 import { NO_PROCESS } from './scheduler.js';
 
-/**
- * The operator keeps at least this number of voters, so that the cluster survives the failure of
- * one voter. A voter whose log may be corrupted is removed even if that leaves one voter fewer than
- * this minimum.
- */
+/** The operator keeps this many voters, so that the cluster survives the failure of one. */
 const LEAST_VOTERS = 3;
 const MOST_MEMBERS = 6;
 /** How long the operator waits for a change, in ms. */
@@ -116,20 +112,17 @@ export class MembershipOperator {
     });
   }
 
-  /**
-   * Chooses a member to remove: a voter whose log may be corrupted, otherwise any member. Returns
-   * undefined if too few voters would remain, or if there is no leader.
-   */
+  /** Chooses a member to remove, preferably one whose log is damaged. */
   #victim(): SimulatedMember | undefined {
     const { random } = this.#options;
     const cluster = this.#leader()?.cluster;
     if (cluster === undefined) return undefined;
     const present = this.present();
     const voters = present.filter(({ id }) => cluster.member(id)?.isLearner === false);
-    const lost = voters.filter(({ isSpoilt, isGarbled }) => isSpoilt || isGarbled);
-    if (lost.length > 0) return voters.length >= LEAST_VOTERS ? lost[0] : undefined;
     if (voters.length <= LEAST_VOTERS) return undefined;
-    return present[random.integer(present.length)];
+    return (
+      voters.find(({ isLogDamaged }) => isLogDamaged) ?? present[random.integer(present.length)]
+    );
   }
 
   #leader(): LocalMember | undefined {

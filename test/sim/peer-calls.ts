@@ -48,7 +48,11 @@ export class SimulatedPeerCalls implements PeerCalls {
     });
 
   renewLease: PeerCalls['renewLease'] = (urls, id, timeout) =>
-    this.#ask(urls, timeout, (local) => local.leases.renewHere(id, new AbortController().signal));
+    this.#ask(urls, timeout, async (local) => {
+      local.lessor.prolong(id);
+      await local.whenApplied(1000);
+      return local.leases.renewHere(id, new AbortController().signal);
+    });
 
   leaseTimeToLive: PeerCalls['leaseTimeToLive'] = (urls, id, wantsKeys, timeout) =>
     this.#ask(urls, timeout, async (local) => {

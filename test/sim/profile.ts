@@ -18,10 +18,16 @@ const FAULTS = [
   'transfer',
   'member-change',
 ] as const;
-export type Fault = (typeof FAULTS)[number] | 'damage';
+export type Fault = (typeof FAULTS)[number] | 'damage' | 'hung-disk' | 'log-damage' | 'rollback';
 
-/** Databases are damaged in one of this many runs. */
+/** Each of the rare faults occurs in one of this many runs. */
 const DAMAGE_SEEDS = 6;
+/** The rare faults, by the remainder of the seed. */
+const RARE_FAULTS: Readonly<Record<number, readonly Fault[]>> = {
+  0: ['hung-disk', 'hung-disk'],
+  1: ['log-damage', 'log-damage', 'rollback'],
+  4: ['damage', 'damage'],
+};
 
 /**
  * The settings of one simulation: the cluster, its clients and the faults. All are drawn at random
@@ -60,6 +66,8 @@ export interface Profile {
   readonly crashModes: readonly CrashMode[];
   readonly clockDrift: number;
   readonly usesLeases: boolean;
+  /** Whether a client keeps one lease alive all the time. */
+  readonly holdsLease: boolean;
   readonly usesCompaction: boolean;
   /**
    * Interval at which the leader writes the remaining TTL of leases to the Raft log, in ms. If
@@ -108,13 +116,14 @@ export function profileOf(seed: number, random: Random): Profile {
     walSegmentBytes: pick(random, [4096, 16_384, 262_144]),
     faults: [
       ...(chance(random, 5) ? [] : faultsOf(random, members, isBusy)),
-      ...(seed % DAMAGE_SEEDS === 4 && members > 1 ? (['damage', 'damage'] as const) : []),
+      ...(members > 1 ? (RARE_FAULTS[seed % DAMAGE_SEEDS] ?? []) : []),
     ],
     ignoresStateRequests: seed % (2 * DAMAGE_SEEDS) === 4,
     faultMillis: pick(random, [300, 1000, 2500]),
     crashModes: some(random, ['keep', 'lose', 'tear', 'garble'] as const),
     clockDrift: chance(random, 30) ? 0.05 : 0,
     usesLeases: chance(random, 60),
+    holdsLease: seed % DAMAGE_SEEDS === 0,
     usesCompaction: chance(random, 40),
     leaseCheckpointMillis: pick(random, [undefined, undefined, 700]),
     persistsLeaseCheckpoints: chance(random, 50),

@@ -12,6 +12,7 @@ import { Faults } from './faults.js';
 import { checkHistory } from './history-checker.js';
 import { Invariants } from './invariants.js';
 import { checkLeases } from './lease-checker.js';
+import { LeaseHolder } from './lease-holder.js';
 import { peerUrlOf, SimulatedMember, type SimulationContext } from './member.js';
 import { MembershipOperator } from './membership.js';
 import { SimulatedNetwork } from './network.js';
@@ -39,6 +40,10 @@ export interface RunReport {
   readonly snapshots: number;
   /** Number of members whose damaged database was replaced. */
   readonly repairs: number;
+  /** Number of members that replaced a log which had lost entries. */
+  readonly recoveries: number;
+  /** For how long a client kept one lease alive, in virtual ms. */
+  readonly heldMillis: number;
   /** Number of members added. */
   readonly joined: number;
   /** Number of members that were removed and have noticed it. */
@@ -99,6 +104,7 @@ class Simulation {
   readonly #clients: SimulatedClient[] = [];
   readonly #watchers: WatchingClient[] = [];
   readonly #records: OperationRecord[] = [];
+  #holder: LeaseHolder | undefined;
   readonly #faults: Faults;
   readonly #operator: MembershipOperator;
   readonly #trace = new Trace(this.#scheduler);
@@ -138,6 +144,7 @@ class Simulation {
       network: this.#network,
       members: () => this.#members.filter(({ isRemoved }) => !isRemoved),
       changeMembers: () => this.#operator.change(),
+      onRollback: ({ id }) => this.#invariants.forgetEntries(id),
       trace: (text) => this.#trace.note(text),
     });
   }
@@ -162,6 +169,8 @@ class Simulation {
       leaderTerms: this.#invariants.leaderTerms,
       snapshots: this.#snapshots,
       repairs: this.#members.filter(({ disk }) => disk.wasRepaired).length,
+      recoveries: this.#invariants.recoveries,
+      heldMillis: this.#holder?.heldMillis ?? 0,
       joined: this.#members.length - this.#profile.members,
       removed: this.#members.filter(({ isRemoved }) => isRemoved).length,
       virtualMillis: this.#scheduler.now,
@@ -174,6 +183,7 @@ class Simulation {
     for (const watcher of this.#watchers) watcher.start();
     await Promise.all([
       ...this.#clients.map((client) => client.work(durationMillis)),
+      this.#holder?.work(durationMillis),
       this.#faults.work(durationMillis),
     ]);
     this.#faults.heal();
@@ -250,9 +260,8 @@ class Simulation {
     );
   }
 
-  /** Returns the members of the cluster, except those with a corrupted log. */
   #present(): SimulatedMember[] {
-    return this.#operator.present().filter(({ isSpoilt }) => !isSpoilt);
+    return this.#operator.present();
   }
 
   #checkWatch(watch: WatchingClient): boolean {
@@ -330,17 +339,23 @@ class Simulation {
 
   #makeClients(): void {
     const members = (): readonly SimulatedMember[] => this.#members;
-    for (let at = 0; at < this.#profile.clients; at++) {
-      this.#clients.push(
-        new SimulatedClient({
-          name: `c${at}`,
-          profile: this.#profile,
-          network: this.#network,
-          random: this.#random,
-          members,
-          records: this.#records,
-        }),
-      );
+    const newClient = (name: string): SimulatedClient =>
+      new SimulatedClient({
+        name,
+        profile: this.#profile,
+        network: this.#network,
+        random: this.#random,
+        members,
+        records: this.#records,
+      });
+    for (let at = 0; at < this.#profile.clients; at++) this.#clients.push(newClient(`c${at}`));
+    if (this.#profile.holdsLease) {
+      this.#holder = new LeaseHolder({
+        client: newClient('holder'),
+        network: this.#network,
+        chronicle: this.#chronicle,
+        members: () => this.#members.filter(({ isRemoved }) => !isRemoved),
+      });
     }
     for (let at = 0; at < this.#profile.watchers; at++) {
       this.#watchers.push(
@@ -412,9 +427,8 @@ function isLong({ ttlSeconds }: Lease): boolean {
   return ttlSeconds >= LONG_TTL_SECONDS;
 }
 
-function stateOf({ local, isServing, isSpoilt, isRemoved, process }: SimulatedMember): string {
+function stateOf({ local, isServing, isRemoved, process }: SimulatedMember): string {
   if (local === undefined) {
-    if (isSpoilt) return 'log corrupted';
     if (isRemoved) return 'removed';
     return process === undefined ? 'down' : 'starting';
   }

@@ -24,6 +24,7 @@ export function peerSource(answers: Partial<PeerEndpointSource> = {}): PeerEndpo
       throw etcdError('MemberNotFound');
     },
     waitApplied: async () => {},
+    prolongLease: () => {},
     renewLease: async () => {
       throw etcdError('LeaseNotFound');
     },

@@ -8,6 +8,7 @@ import { Quota } from '../alarm/quota.js';
 import { Authorizer } from '../auth/authorizer.js';
 import { LocalMember } from '../local-member.js';
 import { raftLogger } from '../raft-loop/raft-logger.js';
+import { finishRecovery, recordLoss } from '../repair/recovery-record.js';
 import { WatchHub } from '../watch/watch-hub.js';
 import type { LogSource } from './log-source.js';
 import type { OpenMemberOptions } from './open-member-options.js';
@@ -48,7 +49,7 @@ export function createMember(
   const { fs, clock, logger, settings, metrics, directories } = options;
   const { backend, store, lessor, auth } = state;
   const { memberId } = source.identity;
-  const node = createNode(options, memberId, log.storage);
+  const node = createNode(options, memberId, log.storage, source.rejoining?.term);
   source.bootstrap(node);
   const watches = new WatchHub({
     history: store,
@@ -73,6 +74,11 @@ export function createMember(
     ),
     createTransport: options.createTransport,
     calls: options.calls,
+    catchingUp: source.rejoining && {
+      term: source.rejoining.term,
+      finish: () => finishRecovery(options),
+    },
+    recordLoss: (evidence) => recordLoss(options, evidence),
     onFatal: options.onFatal,
     metrics: metrics?.member,
   });
@@ -107,6 +113,7 @@ export function createNode(
   options: OpenMemberOptions,
   id: bigint,
   storage: MemoryStorage,
+  abstainUntilTerm = 0,
 ): RawNode {
   const { random, logger, settings } = options;
   return new RawNode({
@@ -121,5 +128,6 @@ export function createNode(
     maxSizePerMessage: MAX_MESSAGE_BYTES,
     maxInflightMessages: MAX_INFLIGHT_MESSAGES,
     checkQuorum: true,
+    abstainUntilTerm,
   });
 }

@@ -5,6 +5,7 @@ import { WAL_BEGINNING, type WalStart } from '../../storage/wal/reader.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import type { Member } from '../membership/member.js';
+import type { Rejoining } from '../repair/recovery-record.js';
 import type { MemberPlan } from './bootstrap-options.js';
 import { DataDirectoryError } from './directories.js';
 import type { FirstMember } from './new-member.js';
@@ -23,6 +24,10 @@ export interface LogSource {
    */
   readonly start: WalStart;
   readonly lastIndex: number;
+  /** Returns the term of an entry from `start` on. */
+  readonly termAt?: (index: number) => number | undefined;
+  /** Set if the log replaces one that had lost entries, and does not have them again yet. */
+  readonly rejoining?: Rejoining | undefined;
   /** Opens the log for writing. Call it only once. */
   readonly openWriter: () => Promise<WalWriter>;
   /** Creates the storage that Raft reads from. */
@@ -63,15 +68,18 @@ export async function newLog(options: OpenMemberOptions): Promise<LogSource> {
 export async function existingLog(
   options: OpenMemberOptions,
   log: ExistingLog,
+  rejoining: Rejoining | undefined,
 ): Promise<LogSource> {
   if (!log.isBegun && options.initialCluster.state === 'new') return restartedLog(options, log);
   return {
     identity: log.identity,
     start: log.start,
     lastIndex: log.lastIndex,
+    termAt: log.termAt,
+    rejoining,
     openWriter: log.resume,
     createStorage: log.storage,
-    remotes: [],
+    remotes: rejoining?.peers ?? [],
     firstMembers: [],
     bootstrap: () => {},
   };

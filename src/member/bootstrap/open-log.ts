@@ -4,8 +4,10 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { MemoryStorage } from '../../raft/memory-storage.js';
 import type { ConfState, Entry } from '../../raft/types.js';
+import { requireNoLostEntries } from '../../storage/wal/lost-entries.js';
 import {
   newestSnapshot,
+  readWal,
   validSnapshots,
   WAL_BEGINNING,
   type WalStart,
@@ -15,10 +17,11 @@ import {
   encodeWalIdentity,
   type WalIdentity,
 } from '../../storage/wal/record-types.js';
-import { readWalWithRepair } from '../../storage/wal/repair.js';
+import { repairWal } from '../../storage/wal/repair.js';
 import { haveWal } from '../../storage/wal/segments.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 import { type WalMetrics, WalWriter } from '../../storage/wal/writer.js';
+import { LostEntriesError } from '../repair/lost-entries-error.js';
 
 export interface LogOptions {
   readonly fs: Fs;
@@ -42,6 +45,10 @@ export interface ExistingLog {
   readonly entries: readonly Entry[];
   /** Index of the last entry. */
   readonly lastIndex: number;
+  /** The term in the last hard state; 0 if there is none. */
+  readonly term: number;
+  /** Returns the term of an entry from `start` on. */
+  readonly termAt: (index: number) => number | undefined;
   /** Whether the first write, which holds the first members of the cluster, was completed. */
   readonly isBegun: boolean;
   /**
@@ -49,7 +56,7 @@ export interface ExistingLog {
    * @param confState the configuration stored in the backend
    */
   readonly storage: (confState: ConfState) => MemoryStorage;
-  /** Opens the writer that appends to the log. Call it only once. */
+  /** Cuts off a torn write, and opens the writer that appends to the log. Call it only once. */
   readonly resume: () => Promise<WalWriter>;
 }
 
@@ -64,20 +71,34 @@ export function createLog(options: LogOptions, identity: WalIdentity): Promise<W
 }
 
 /**
- * Reads the log of a member that has run before, and repairs it if a crash left the last record
- * incomplete.
- * @throws WalError naming the file, the offset and the reason
+ * Reads the log of a member that has run before. Changes nothing on disk.
+ * @throws LostEntriesError if the log is damaged; WalError if its files belong to several members
  */
 export async function readLog(options: LogOptions): Promise<ExistingLog> {
+  try {
+    return await readIntactLog(options);
+  } catch (error) {
+    if (!(error instanceof WalError) || error.fault === 'metadata-conflict') throw error;
+    throw new LostEntriesError(error.message, { cause: error });
+  }
+}
+
+async function readIntactLog(options: LogOptions): Promise<ExistingLog> {
   const { fs, directory, logger } = options;
   const start = (await newestSnapshot(fs, directory, { logger })) ?? WAL_BEGINNING;
-  const contents = await readWalWithRepair(fs, directory, start, { logger });
+  const contents = await readWal(fs, directory, start, { logger });
+  if (contents.torn !== undefined && contents.metadata.length === 0) throw contents.torn;
+  const identity = identityOf(directory, contents.metadata);
+  await requireNoLostEntries(fs, directory, contents);
   return {
-    identity: identityOf(directory, contents.metadata),
+    identity,
     start,
     snapshots: () => validSnapshots(fs, directory, { logger }),
     entries: contents.entries as readonly Entry[],
     lastIndex: contents.tail.lastIndex,
+    term: contents.hardState?.term ?? 0,
+    termAt: (index) =>
+      index === start.index ? start.term : contents.entries[index - start.index - 1]?.term,
     // The first write ends with a hard state.
     isBegun: start.index > 0 || contents.hardState !== undefined,
     storage(confState) {
@@ -88,7 +109,10 @@ export async function readLog(options: LogOptions): Promise<ExistingLog> {
       if (contents.hardState !== undefined) storage.setHardState(contents.hardState);
       return storage;
     },
-    resume: () => WalWriter.resume(fs, directory, contents.tail, options),
+    async resume() {
+      if (contents.torn !== undefined) await repairWal(fs, directory, { logger });
+      return WalWriter.resume(fs, directory, contents.tail, options);
+    },
   };
 }
 

@@ -68,8 +68,8 @@ export interface OpenMemberOptions {
   readonly calls: PeerCalls;
   readonly metrics?: PartMetrics | undefined;
   readonly onFatal: (error: unknown) => void;
-  /** Called when the repair of a damaged database begins. It waits for another member. */
-  readonly onRepair?: (() => void) | undefined;
+  /** Called when the repair of a database or a log begins. It waits for other members. */
+  readonly onRepair?: ((part: 'database' | 'log') => void) | undefined;
   /** Aborting this signal ends a repair. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -1,6 +1,8 @@
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import { type Backend, damageIn } from '../../storage/backend/backend.js';
 import type { WalStart } from '../../storage/wal/reader.js';
+import { LostEntriesError } from '../repair/lost-entries-error.js';
+import type { Rejoining } from '../repair/recovery-record.js';
 import { type CreatedMember, createMember, type OpenedLog } from './create-member.js';
 import { makeDirectories, makeDurableDirectory, removeLeftovers } from './directories.js';
 import { forceNewCluster } from './force-new-cluster.js';
@@ -14,9 +16,11 @@ import {
 } from './log-source.js';
 import { logExists, readLog } from './open-log.js';
 import type { OpenMemberOptions } from './open-member-options.js';
+import { continueRecovery, recoverLog } from './recover-log.js';
 import { recoverSnapshot } from './recover-snapshot.js';
+import { readDatabase } from './remains.js';
 import { needsRepair, repairDatabase } from './repair-database.js';
-import { type RestoredState, restoreState } from './restore-state.js';
+import { databaseAhead, type RestoredState, restoreState } from './restore-state.js';
 import { startingConfiguration } from './starting-configuration.js';
 import { refuseDatabaseWithoutLog, settleTakeOver, takeOver, undoTakeOver } from './take-over.js';
 
@@ -28,9 +32,12 @@ export interface OpenedMember extends CreatedMember {
   readonly isRestart: boolean;
 }
 
+/** Maximum number of times that one start recovers the log. */
+const MAX_RECOVERIES = 2;
+
 /**
  * Opens the member that last ran in a data directory, or creates a new member there. Repairs a
- * damaged database first.
+ * damaged database or log first.
  * @throws DataDirectoryError, DiscoveryError, VersionError, WalError, BackendOpenError, BboltError,
  *   or an Error with etcd's text
  */
@@ -38,37 +45,58 @@ export async function openMember(options: OpenMemberOptions): Promise<OpenedMemb
   const { fs, directories } = options;
   await makeDirectories(fs, directories);
   await removeLeftovers(fs, directories.snap);
+  for (let recoveries = 0; ; recoveries++) {
+    try {
+      return await openIntact(options);
+    } catch (error) {
+      if (!(error instanceof LostEntriesError) || recoveries >= MAX_RECOVERIES) throw error;
+      await recoverLog(options, error);
+    }
+  }
+}
+
+/** @throws LostEntriesError */
+async function openIntact(options: OpenMemberOptions): Promise<OpenedMember> {
+  const rejoining = await continueRecovery(options);
   const isRestart = await logExists(logOptions(options));
-  const opened = isRestart ? await openRepaired(options) : await openNew(options);
+  const opened = isRestart ? await openRepaired(options, rejoining) : await openNew(options);
   return { ...opened, isRestart };
 }
 
 async function openNew(options: OpenMemberOptions): Promise<CreatedMember> {
   await refuseDatabaseWithoutLog(options);
+  const { index = 0 } = (await readDatabase(options)) ?? {};
+  if (index > 0) throw databaseAhead(options, index, 0);
   await makeDurableDirectory(options.fs, options.directories.wal);
   await warnOfOtherFiles(options);
   return openFrom(options, await newLog(options));
 }
 
 /** Ends with an error if the database is damaged again and again, because repairs are limited. */
-async function openRepaired(options: OpenMemberOptions): Promise<CreatedMember> {
+async function openRepaired(
+  options: OpenMemberOptions,
+  rejoining: Rejoining | undefined,
+): Promise<CreatedMember> {
   for (;;) {
     try {
-      return await openExisting(options);
+      return await openExisting(options, rejoining);
     } catch (error) {
       if (!needsRepair(error)) throw error;
-      await repairDatabase(options, error);
+      await repairDatabase(options, error, rejoining);
     }
   }
 }
 
-async function openExisting(options: OpenMemberOptions): Promise<CreatedMember> {
+async function openExisting(
+  options: OpenMemberOptions,
+  rejoining: Rejoining | undefined,
+): Promise<CreatedMember> {
   const log = await readLog(logOptions(options));
   warnOfDiscovery(options);
   const isTakenOver = await takeOver(options, log);
   let opened: CreatedMember | undefined;
   try {
-    opened = await openFrom(options, await existingLog(options, log));
+    opened = await openFrom(options, await existingLog(options, log, rejoining));
     await settleTakeOver(options, log);
     return opened;
   } catch (error) {

@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import { errorMessage } from '../../base/errors.js';
-import { EMPTY_CONF_STATE, EntryType } from '../../raft/types.js';
+import { LogTooShortError } from '../../raft/errors.js';
+import { EMPTY_CONF_STATE, EntryType, NONE, type Snapshot } from '../../raft/types.js';
 import { damageIn } from '../../storage/backend/backend.js';
 import { saveSnapshotDatabase } from '../../storage/snap/snapshot-database.js';
+import { Snapshotter } from '../../storage/snap/snapshotter.js';
 import { removeSnapshotDatabasesBefore } from '../../storage/wal/purge.js';
 import { MemberRemovedError } from '../member-removed-error.js';
 import { decodeMember, type Member } from '../membership/member.js';
@@ -15,7 +17,9 @@ import {
   recentRepairs,
   setAside,
 } from '../repair/damaged-file.js';
-import { StateFetch } from '../repair/state-fetch.js';
+import { LostEntriesError } from '../repair/lost-entries-error.js';
+import { type Rejoining, recordLoss } from '../repair/recovery-record.js';
+import { StateFetch, type StateFetchParts } from '../repair/state-fetch.js';
 import { createNode } from './create-member.js';
 import { DataDirectoryError } from './directories.js';
 import { logOptions } from './log-source.js';
@@ -32,8 +36,8 @@ export function needsRepair(error: unknown): boolean {
 }
 
 /**
- * Replaces the database of a member with the state of another member. The log, the term and the vote
- * stay. The new database may be ahead of the log; the leader then sends the missing entries.
+ * Replaces the database of a member with the state of another member. The term and the vote
+ * stay. So does the log, unless the state is from beyond its end.
  *
  * Nothing marks a repair as unfinished: after a crash, the next start finds either the damaged
  * database or one that is behind the log.
@@ -41,7 +45,13 @@ export function needsRepair(error: unknown): boolean {
  * @param cause an error for which {@link needsRepair} is true
  * @throws DataDirectoryError if there is no other member, or if there were too many repairs
  */
-export async function repairDatabase(options: OpenMemberOptions, cause: unknown): Promise<void> {
+export async function repairDatabase(
+  options: OpenMemberOptions,
+  cause: unknown,
+  rejoining: Rejoining | undefined,
+): Promise<void> {
+  // Such a log may not list the members yet, and holds nothing that is not fetched again anyway.
+  if (rejoining !== undefined) throw new LostEntriesError(errorMessage(cause), { cause });
   const { fs, clock, logger, directories } = options;
   const { snap } = directories;
   const log = await readLog(logOptions(options));
@@ -55,15 +65,23 @@ export async function repairDatabase(options: OpenMemberOptions, cause: unknown)
     );
   }
   logger.error('the database is damaged; fetching the state from another member', { error });
-  options.onRepair?.();
+  options.onRepair?.('database');
   const database = new NewDatabase(options, log.identity, () =>
     setAside(fs, snap, clock.wallMillis(), !(cause instanceof DatabaseBehindError)),
   );
   const cleanups = new CleanupStack();
   cleanups.add(() => database.close());
   try {
-    const snapshot = await (await newFetch(options, log, peers, database, cleanups)).run();
-    if (snapshot !== undefined) await database.install(snapshot);
+    const storage = log.storage(EMPTY_CONF_STATE);
+    const wal = await log.resume();
+    cleanups.add(() => wal.close());
+    const snapshot = await newFetch(options, log, { peers, storage, wal }, database).run();
+    if (snapshot !== undefined) {
+      await logSnapshot(options, { storage, wal }, snapshot);
+      await database.install(snapshot);
+    }
+  } catch (error) {
+    throw error instanceof LogTooShortError ? await recordLoss(options, error) : error;
   } finally {
     await cleanups.unwind();
   }
@@ -71,17 +89,32 @@ export async function repairDatabase(options: OpenMemberOptions, cause: unknown)
   logger.warn('repaired the database', { 'damaged-file': join(snap, DAMAGED_DATABASE) });
 }
 
-async function newFetch(
+/**
+ * Continues the log from a snapshot whose last entry it lacks, as Raft does with a leader's snapshot.
+ * A database that is ahead of the log thus always means that the log has lost entries.
+ */
+async function logSnapshot(
+  { fs, clock, logger, directories }: OpenMemberOptions,
+  { storage, wal }: Pick<StateFetchParts, 'storage' | 'wal'>,
+  snapshot: Snapshot,
+): Promise<void> {
+  const { index, term, confState } = snapshot;
+  if (storage.term(index) === term) return;
+  const saved = storage.initialState().hardState;
+  const ballot = saved !== undefined && saved.term >= term ? saved : { term, vote: NONE };
+  await new Snapshotter(fs, directories.snap, { clock, logger }).save(snapshot);
+  await wal.saveSnapshot({ index, term, confState });
+  await wal.save({ ...ballot, commit: index }, []);
+  await wal.sync();
+}
+
+function newFetch(
   options: OpenMemberOptions,
   log: ExistingLog,
-  peers: readonly Member[],
+  { peers, storage, wal }: Pick<StateFetchParts, 'peers' | 'storage' | 'wal'>,
   database: NewDatabase,
-  cleanups: CleanupStack,
-): Promise<StateFetch> {
+): StateFetch {
   const { fs, clock, directories, settings } = options;
-  const storage = log.storage(EMPTY_CONF_STATE);
-  const wal = await log.resume();
-  cleanups.add(() => wal.close());
   return new StateFetch({
     ...options,
     ...settings,

@@ -8,6 +8,7 @@ import { FollowStore } from '../follow/follow-store.js';
 import { minimumLeaseTtlSeconds } from '../lease/lease.js';
 import { Lessor } from '../lease/lessor.js';
 import { Cluster } from '../membership/cluster.js';
+import { LostEntriesError } from '../repair/lost-entries-error.js';
 import { StorageVersion } from '../storage-version.js';
 import { DataDirectoryError } from './directories.js';
 import type { LogSource } from './log-source.js';
@@ -32,11 +33,11 @@ export interface RestoredState {
 /**
  * Reads the state of a member from its backend. The membership is read first: if the backend does
  * not match the log or this release, it is refused before the keys are read.
- * @throws DataDirectoryError, VersionError
+ * @throws DataDirectoryError, LostEntriesError, VersionError
  */
 export async function restoreState(
   options: OpenMemberOptions,
-  log: Pick<LogSource, 'identity' | 'start' | 'lastIndex'>,
+  log: Pick<LogSource, 'identity' | 'start' | 'lastIndex' | 'termAt'>,
   backend: Backend,
   cleanups: CleanupStack,
 ): Promise<RestoredState> {
@@ -49,7 +50,7 @@ export async function restoreState(
   });
   const consistentIndex = new ConsistentIndex(backend);
   requireNotBehind(options, consistentIndex.index, log.start.index);
-  requireNotAhead(options, consistentIndex.index, log.lastIndex, cluster);
+  requireNotAhead(options, consistentIndex, log, cluster);
   const lessor = createLessor(options, backend, cluster);
   lessor.restore();
   const store = await MvccStore.open({
@@ -105,18 +106,30 @@ function requireNotBehind(
 }
 
 /**
- * Refuses a backend whose applied index is beyond the end of the log. The member would reuse the
- * missing indexes for new entries and then skip those entries as already applied. Such a backend is
- * accepted if the cluster has several members, because the leader still has the missing entries.
+ * Refuses a log that lacks an entry that the backend has applied. An entry is applied only when it
+ * is durable in the log, so the log has lost it.
  */
 function requireNotAhead(
+  options: OpenMemberOptions,
+  { index, term }: ConsistentIndex,
+  log: Pick<LogSource, 'start' | 'lastIndex' | 'termAt'>,
+  cluster: Cluster,
+): void {
+  if (index > log.lastIndex) throw databaseAhead(options, index, log.lastIndex);
+  // The lost part may have replaced entries of an earlier leader.
+  const logged = index > log.start.index ? log.termAt?.(index) : undefined;
+  if (logged === undefined || logged >= term || cluster.members().length <= 1) return;
+  throw new LostEntriesError(
+    `database file (in ${options.directories.snap}) has entry ${index} of term ${term}, but the log has one of term ${logged}: a part of the log is missing`,
+  );
+}
+
+export function databaseAhead(
   { directories }: OpenMemberOptions,
   consistentIndex: number,
   lastIndex: number,
-  cluster: Cluster,
-): void {
-  if (consistentIndex <= lastIndex || cluster.members().length > 1) return;
-  throw new DataDirectoryError(
+): LostEntriesError {
+  return new LostEntriesError(
     `database file (in ${directories.snap}, index ${consistentIndex}) is ahead of the log (${directories.wal} ends at index ${lastIndex}): a part of the log is missing, or --wal-dir is not that of the last start`,
   );
 }

@@ -21,8 +21,8 @@ import { checkRow } from './take-over-rows.js';
 import { requireSupportedVersions } from './version-rules.js';
 
 /** Names of the database files: etcd's bbolt file and this server's LMDB file. */
-const FOREIGN_DATABASE = 'db';
-const OWN_DATABASE = 'db.lmdb';
+export const FOREIGN_DATABASE = 'db';
+export const OWN_DATABASE = 'db.lmdb';
 /**
  * Name of etcd's database after the import. It is renamed because tools that open `db` would
  * mistake it for the current state.

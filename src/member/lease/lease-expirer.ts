@@ -5,6 +5,8 @@ import type { Lessor } from './lessor.js';
 
 /** Interval between two searches for expired leases, in ms. */
 export const EXPIRY_INTERVAL_MILLIS = 500;
+/** If a search is later than this, the process counts as paused, and leases lose no time. */
+const MAX_LATE_MILLIS = 250;
 /** Maximum number of expired leases that one search returns. */
 const EXPIRED_PER_LOOK = 500;
 /** Maximum number of revocations that run at the same time. */
@@ -22,6 +24,8 @@ export interface LeaseExpirerOptions {
   readonly revoke: (id: bigint) => Promise<void>;
   /** Writes the remaining time of leases to the log, for the other members. */
   readonly checkpoint: (checkpoints: readonly DueCheckpoint[]) => Promise<void>;
+  /** Called at each search. Returns whether the member has waited for its disk since the last one. */
+  readonly isStalled?: (() => boolean) | undefined;
   /** Called when a revocation or a checkpoint failed. */
   readonly onFailure: (error: unknown) => void;
   readonly expired?: Counter | undefined;
@@ -42,16 +46,19 @@ export class LeaseExpirer {
   }
 
   start(): void {
+    this.#options.lessor.clock.allow(EXPIRY_INTERVAL_MILLIS + MAX_LATE_MILLIS);
     this.#timer = this.#options.clock.setPeriodic(EXPIRY_INTERVAL_MILLIS, () => this.#look());
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#options.lessor.clock.allow(Number.POSITIVE_INFINITY);
     this.#waiting.length = 0;
   }
 
   #look(): void {
-    const { lessor, checkpoint, onFailure } = this.#options;
+    const { lessor, checkpoint, onFailure, isStalled } = this.#options;
+    lessor.clock.allow(isStalled?.() ? 0 : EXPIRY_INTERVAL_MILLIS + MAX_LATE_MILLIS);
     if (!lessor.isPrimary) {
       this.#waiting.length = 0;
       return;

@@ -146,6 +146,17 @@ export class LeaseExpiry {
     return lease;
   }
 
+  /**
+   * Keeps a lease alive for which a renewal has arrived. The renewal itself may have to wait for
+   * the disk.
+   */
+  prolong(id: bigint): void {
+    const lease = this.#leases.get(id);
+    if (!this.#primary || lease === undefined || this.#hasExpired(lease)) return;
+    const renewed = this.#options.clock.monotonicMillis() + lease.ttlSeconds * 1000;
+    lease.expiryMillis = Math.max(lease.expiryMillis, renewed);
+  }
+
   /** Whether this member leads and the lease has expired. */
   isExpired(id: bigint): boolean {
     const lease = this.#leases.get(id);

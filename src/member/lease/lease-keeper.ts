@@ -16,6 +16,8 @@ export interface LeaseKeeperOptions {
   readonly checkpoint: (request: LeaseCheckpointRequest) => Promise<unknown>;
   /** Resolves when all entries committed so far are applied here. */
   readonly catchUp: () => Promise<void>;
+  /** See {@link LeaseExpirerOptions.isStalled}. */
+  readonly isStalled?: (() => boolean) | undefined;
   readonly expired?: Counter | undefined;
 }
 
@@ -27,7 +29,7 @@ export class LeaseKeeper {
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
-    const { lessor, clock, expired } = options;
+    const { lessor, clock, isStalled, expired } = options;
     this.#expirer = new LeaseExpirer({
       lessor,
       clock,
@@ -36,6 +38,7 @@ export class LeaseKeeper {
       },
       checkpoint: (due) => this.#checkpoint(due),
       onFailure: (error) => this.#noteFailure(error),
+      isStalled,
       expired,
     });
   }

@@ -11,6 +11,7 @@ import type { Backend } from '../../storage/backend/backend.js';
 import type { LeaseAttachments } from '../../storage/mvcc/types.js';
 import { AttachmentChanges } from './attachment-changes.js';
 import { type Lease, MAX_LEASE_TTL_SECONDS } from './lease.js';
+import { LeaseClock } from './lease-clock.js';
 import { type DueCheckpoint, LeaseExpiry, type LeaseExpiryOptions } from './lease-expiry.js';
 import { decodeLease, encodeLease, leaseKey } from './lease-row.js';
 
@@ -52,6 +53,7 @@ interface HeldLease extends Lease {
  * log. Expiry times exist only on the leader, in {@link LeaseExpiry}.
  */
 export class Lessor implements LeaseAttachments {
+  readonly clock: LeaseClock;
   readonly #options: LessorOptions;
   readonly #metrics: LessorMetrics;
   readonly #leases = new Map<bigint, HeldLease>();
@@ -63,7 +65,8 @@ export class Lessor implements LeaseAttachments {
   constructor(options: LessorOptions) {
     this.#options = options;
     this.#metrics = options.metrics ?? silentLessorMetrics;
-    this.#expiry = new LeaseExpiry(this.#leases, options);
+    this.clock = new LeaseClock(options.clock);
+    this.#expiry = new LeaseExpiry(this.#leases, { ...options, clock: this.clock });
   }
 
   /**
@@ -216,6 +219,11 @@ export class Lessor implements LeaseAttachments {
     const { ttlSeconds } = this.#expiry.renew(id);
     this.#metrics.renewed.inc();
     return ttlSeconds;
+  }
+
+  /** See {@link LeaseExpiry.prolong}. */
+  prolong(id: bigint): void {
+    this.#expiry.prolong(id);
   }
 
   /** See {@link LeaseExpiry.isExpired}. */

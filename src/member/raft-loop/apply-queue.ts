@@ -52,7 +52,7 @@ export class ApplyQueue {
   /** Index of the next entry to apply within the first queue element. */
   #position = 0;
   #applied: number;
-  #isPaused = false;
+  #pause: Promise<void> | undefined;
   #installing: Promise<void> | undefined;
   #open: OpenEntry | undefined;
   #whenWhole: (() => void)[] = [];
@@ -67,6 +67,11 @@ export class ApplyQueue {
     return this.#applied;
   }
 
+  /** The commit or installation for which the queue is waiting. */
+  get pause(): Promise<void> | undefined {
+    return this.#pause;
+  }
+
   /** Whether everything in the queue is applied. */
   get isIdle(): boolean {
     return this.#queue.length === 0;
@@ -74,7 +79,7 @@ export class ApplyQueue {
 
   /** Whether {@link run} has something to do now. */
   get hasWork(): boolean {
-    return !this.#isPaused && this.#queue.length > 0;
+    return this.#pause === undefined && this.#queue.length > 0;
   }
 
   /**
@@ -109,7 +114,7 @@ export class ApplyQueue {
 
   /** Applies entries until the time for one turn is used up. */
   run(): void {
-    if (this.#isPaused || this.#queue.length === 0) return;
+    if (this.#pause !== undefined || this.#queue.length === 0) return;
     const started = this.#options.clock.monotonicMillis();
     if (this.#open !== undefined && !this.#continue(this.#open, started)) {
       this.#resume(undefined);
@@ -207,10 +212,10 @@ export class ApplyQueue {
       schedule();
       return;
     }
-    this.#isPaused = true;
+    this.#pause = pause;
     pause
       .then(() => {
-        this.#isPaused = false;
+        this.#pause = undefined;
         schedule();
       })
       .catch(onFatal);

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import type { QueueLimits } from '../../base/queue-limits.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { ConfChange } from '../../raft/confchange/conf-change.js';
-import { RaftError } from '../../raft/errors.js';
+import { LogTooShortError, RaftError } from '../../raft/errors.js';
 import type { MemoryStorage } from '../../raft/memory-storage.js';
 import type { RawNode } from '../../raft/raw-node.js';
 import type { StorageAppend } from '../../raft/ready.js';
@@ -17,6 +17,7 @@ import { CommitNotices } from './commit-notices.js';
 import { ForwardedProposals } from './forwarded-proposals.js';
 import { IndexWaits, type WaitLimit } from './index-waits.js';
 import { MAX_WAITING_READS, type ReadMetrics, ReadRounds } from './read-rounds.js';
+import { type DiskWaits, StallWatch } from './stall-watch.js';
 import type { StateMachine } from './state-machine.js';
 import { Ticker } from './ticker.js';
 
@@ -24,6 +25,12 @@ import { Ticker } from './ticker.js';
  * Maximum number of queued messages from peers. Further messages are dropped, which Raft tolerates.
  */
 export const MAX_RECEIVED_MESSAGES = 16_384;
+
+/**
+ * A disk counts as hung after an election timeout, but not before this many ms. With a very short
+ * timeout, an ordinary slow sync would otherwise cause an election.
+ */
+const MIN_STALL_MILLIS = 1000;
 
 /** Sends Raft's messages to the other members. */
 export interface MessageSender {
@@ -54,6 +61,8 @@ export interface RaftLoopOptions extends RaftLoopSettings {
   readonly stateMachine: StateMachine;
   readonly transport: MessageSender;
   readonly onSoftState: (state: SoftState) => void;
+  /** Called once if the leader shows that the log has lost entries. The member must then stop. */
+  readonly onLostEntries: (error: Error) => void;
   /**
    * Called once if the disk fails, or if the log and the state disagree. The member must then stop.
    */
@@ -89,6 +98,8 @@ export class RaftLoop {
   #leader = NONE;
   #isLeader = false;
   #scheduled = false;
+  readonly #stalls = new StallWatch();
+  #hasLostEntries = false;
   readonly ticks: Ticker;
   /** The error with which a stopped loop rejects calls; undefined as long as the loop runs. */
   #stopError: { readonly error: unknown } | undefined;
@@ -97,7 +108,7 @@ export class RaftLoop {
   constructor(options: RaftLoopOptions, applied: number) {
     this.#options = options;
     this.ticks = new Ticker(options.clock, options.heartbeatMillis, () => {
-      this.#guard(() => options.node.tick());
+      this.#guard(() => this.#tick());
       if (!options.node.takesProposals) this.#proposals.forgetLate();
       this.#schedule();
     });
@@ -157,6 +168,25 @@ export class RaftLoop {
 
   get appliedIndex(): number {
     return this.#applies.appliedIndex;
+  }
+
+  get diskWaits(): DiskWaits {
+    return { writing: this.#appends.writing, applyPause: this.#applies.pause };
+  }
+
+  /** A leader whose disk hangs could still send heartbeats, so the others would keep following it. */
+  #tick(): void {
+    const { node, heartbeatMillis, logger } = this.#options;
+    const { config, isStalled: wasStalled } = node.raft.core;
+    const ticks = this.#stalls.look(this.diskWaits);
+    const isStalled = ticks >= config.electionTick && ticks * heartbeatMillis >= MIN_STALL_MILLIS;
+    if (isStalled && !wasStalled) {
+      logger.warn('the member is waiting for its disk, and leaves the leadership to others', {
+        'waiting-to': this.#appends.writing === undefined ? 'apply entries' : 'write the log',
+      });
+    }
+    node.reportStall(isStalled);
+    node.tick();
   }
 
   /** Advances Raft's clock by several ticks, which shortens the time until an election. */
@@ -369,10 +399,18 @@ export class RaftLoop {
     try {
       this.#options.node.step(message);
     } catch (error) {
+      if (error instanceof LogTooShortError) this.#noteLostEntries(error);
       // The message came from a removed member, or nobody can accept the proposal. Treat the
       // message as lost.
-      if (!(error instanceof RaftError)) throw error;
+      else if (!(error instanceof RaftError)) throw error;
     }
+  }
+
+  #noteLostEntries(error: Error): void {
+    if (this.#hasLostEntries) return;
+    this.#hasLostEntries = true;
+    this.#options.node.abstain();
+    this.#options.onLostEntries(error);
   }
 
   /**

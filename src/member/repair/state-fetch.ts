@@ -16,10 +16,15 @@ import { Voter, type VoterParts } from './voter.js';
 
 /** Rounds for which a member may promise the state without sending it. It reads all data first. */
 const MAX_OFFERED_ROUNDS = 600;
-/** The wait is logged after this many rounds, and again each time. */
+/** The wait is logged after this many rounds, and then every {@link LOGGED_ROUNDS}. */
+const FIRST_LOGGED_ROUND = 10;
 const LOGGED_ROUNDS = 30;
 /** A repair fails if its disk has refused this many snapshots. */
 const MAX_REFUSED_SNAPSHOTS = 3;
+
+/** What to do if one of two voters cannot be repaired. A commit needs both. */
+export const LAST_VOTER_REMEDY =
+  'The other voter has every acknowledged write. Restart it once with --force-new-cluster, empty the data directory of this member, and start this member with --join';
 
 export interface StateFetchParts
   extends Pick<VoterParts, 'node' | 'storage' | 'wal'>,
@@ -180,9 +185,10 @@ export class StateFetch implements PeerReceiver {
   #round(): void {
     const { identity, peers, logger } = this.#parts;
     if (this.#downloads > 0) return;
-    if (++this.#rounds % LOGGED_ROUNDS === 0) {
+    if (++this.#rounds === FIRST_LOGGED_ROUND || this.#rounds % LOGGED_ROUNDS === 0) {
       logger.warn('the repair is waiting for the state from another member', {
         members: peers.map(({ id }) => formatId(id)),
+        ...this.#obstacle(),
       });
     }
     if (this.#asked !== NONE) this.#unanswered = this.#isOffered ? 0 : this.#unanswered + 1;
@@ -193,6 +199,24 @@ export class StateFetch implements PeerReceiver {
     this.#isOffered = false;
     this.#transport.send([stateMessage('request', identity.memberId, this.#asked)]);
     if (this.#needsRaft()) this.#feed.round();
+  }
+
+  /** Explains why no state has arrived. */
+  #obstacle(): { reason: string; remedy?: string } {
+    const { peers } = this.#parts;
+    if (this.#isOffered) return { reason: 'a member is preparing the state' };
+    if (!peers.some(({ id }) => this.#transport.activeSince(id) !== undefined)) {
+      return { reason: 'no other member is connected', remedy: 'Start the other members' };
+    }
+    if (this.#voter.leader !== NONE) return { reason: 'the leader has not sent the state yet' };
+    const reason = 'the connected members send the state only as the leader, and none is elected';
+    if (peers.filter(({ isLearner }) => !isLearner).length > 1) {
+      return { reason, remedy: 'Start the other members' };
+    }
+    return {
+      reason: `${reason}: the only other voter needs this member's vote, but has a shorter log`,
+      remedy: LAST_VOTER_REMEDY,
+    };
   }
 
   /** The leader is first, because a sender keeps the log that this member needs afterwards. */

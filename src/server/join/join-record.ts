@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { readWhole } from '../../base/platform/files/whole-file.js';
 import { DataDirectoryError } from '../../member/bootstrap/directories.js';
-import { readWhole } from '../../protocol/tls/server/listener-tls.js';
 
 const FILE = 'join.json';
 const ID = /^[0-9a-f]{1,16}$/;

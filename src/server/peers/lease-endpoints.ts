@@ -26,6 +26,8 @@ export interface LeaseSource {
    * @throws EtcdError TimeoutWaitAppliedIndex
    */
   waitApplied(timeoutMillis: number): Promise<void>;
+  /** Keeps a lease from expiring while its renewal waits. */
+  prolongLease(id: bigint): void;
   /**
    * Renews a lease on this member. The request is not forwarded.
    * @param signal aborted when the response is no longer needed
@@ -57,6 +59,7 @@ export function renewal(source: LeaseSource): LeaseQuestion {
     refusalStatus: 400,
     decode(body) {
       const { ID } = LeaseKeepAliveRequest.decode(body);
+      source.prolongLease(ID);
       return async (signal) => {
         const TTL = await source.renewLease(ID, signal);
         return LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish();

@@ -4,6 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import { parentPort, type Transferable, workerData } from 'node:worker_threads';
 import type { LogFields, Logger } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { readWhole } from '../../base/platform/files/whole-file.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CallForwarder } from '../../protocol/grpc/threads/call-forwarder.js';
 import { ForwardingTransport } from '../../protocol/grpc/threads/forwarding-transport.js';
@@ -11,7 +12,6 @@ import { RecordWriter, readRecords } from '../../protocol/grpc/threads/records.j
 import { UsageReports } from '../../protocol/grpc/threads/usage-reports.js';
 import type { Http2Listener } from '../../protocol/grpc/transport-options.js';
 import { remoteAddressOf } from '../../protocol/net/address.js';
-import { readWhole } from '../../protocol/tls/server/listener-tls.js';
 import { TlsAcceptor } from '../../protocol/tls/server/tls-acceptor.js';
 import { forwardConnection, requestForwarder, type Tell } from './http-forwarding.js';
 import type {

@@ -157,7 +157,7 @@ export class MemoryBackend implements Backend {
     });
   }
 
-  backpressure(): undefined {
+  backpressure(): Promise<void> | undefined {
     return undefined;
   }
 

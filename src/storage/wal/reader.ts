@@ -174,6 +174,23 @@ export async function newestSnapshot(
   return (await validSnapshots(fs, directory, options)).at(-1);
 }
 
+/** Returns the metadata of the newest segment that still has them, however damaged the log is. */
+export async function readMetadata(fs: Fs, directory: string): Promise<Buffer | undefined> {
+  for (const segment of (await listSegments(fs, directory, silentLogger)).toReversed()) {
+    let metadata: Buffer | undefined;
+    const visit = ({ type, data }: RecordFields): void => {
+      if (type === RecordType.Metadata) metadata ??= Buffer.from(data);
+    };
+    try {
+      await readRecords(fs, directory, [segment], visit, SEGMENT_START, true);
+    } catch (error) {
+      if (!(error instanceof WalError)) throw error;
+    }
+    if (metadata !== undefined) return metadata;
+  }
+  return undefined;
+}
+
 /** Returns the snapshots recorded in the segments, and the commit index of the last hard state. */
 async function readSnapshots(
   fs: Fs,

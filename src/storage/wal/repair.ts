@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
-import { readWal, type WalContents, type WalReadOptions, type WalStart } from './reader.js';
+import type { WalReadOptions } from './reader.js';
 import { readRecords } from './record-reader.js';
 import { listSegments } from './segments.js';
 import { WalError } from './wal-error.js';
@@ -45,32 +45,6 @@ export async function repairWal(
   await fs.syncDirectory(directory);
   logger.info('repaired', { path, error: 'unexpected EOF' });
   return true;
-}
-
-/**
- * Reads a log in order to continue writing it. Works like {@link readWal}, but makes one attempt to
- * repair a log that ends in the middle of a record. Pass `tail` to WalWriter.resume.
- *
- * Like etcd, this function accepts a log that has no record of the start snapshot. Check
- * `snapshotFound` to detect that case.
- *
- * @throws {WalError}
- */
-export async function readWalWithRepair(
-  fs: Fs,
-  directory: string,
-  start: WalStart,
-  options: WalReadOptions = {},
-): Promise<WalContents> {
-  const contents = await readWal(fs, directory, start, options);
-  if (contents.torn === undefined) return contents;
-  // A segment is renamed to its final name only after its metadata was written. So missing metadata
-  // is not the result of a crash, and truncating here would leave a log that belongs to no member.
-  if (contents.metadata.length === 0) throw contents.torn;
-  await repairWal(fs, directory, options);
-  const repaired = await readWal(fs, directory, start, options);
-  if (repaired.torn !== undefined) throw repaired.torn;
-  return repaired;
 }
 
 /**

@@ -12,6 +12,7 @@ export type WalFault =
   | 'slice-out-of-range'
   | 'unexpected-block-type'
   | 'undecodable'
+  | 'lost-entries'
   | 'write-failed'
   | 'closed';
 

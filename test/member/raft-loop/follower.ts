@@ -88,6 +88,7 @@ export class Follower {
         },
         transport: { send: (messages) => this.sent.push(...messages) },
         onSoftState: () => {},
+        onLostEntries: (error) => this.failures.push(error),
         onFatal: (error) => this.failures.push(error),
       },
       1,

@@ -7,8 +7,9 @@ import {
   verifyWal,
   WAL_BEGINNING,
 } from '../../../src/storage/wal/reader.js';
-import { readWalWithRepair, repairWal } from '../../../src/storage/wal/repair.js';
+import { repairWal } from '../../../src/storage/wal/repair.js';
 import { WalError } from '../../../src/storage/wal/wal-error.js';
+import { readWalWithRepair } from '../../support/repaired-log.js';
 import {
   createWriter,
   entries,

@@ -13,9 +13,9 @@ import {
   WAL_BEGINNING,
 } from '../../../src/storage/wal/reader.js';
 import { decodeWalIdentity } from '../../../src/storage/wal/record-types.js';
-import { readWalWithRepair } from '../../../src/storage/wal/repair.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
 import { fixturePath } from '../../support/fixtures.js';
+import { readWalWithRepair } from '../../support/repaired-log.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 
 const VERSIONS = ['3.4.23', '3.5.30'];

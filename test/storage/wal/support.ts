@@ -4,8 +4,8 @@ import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { EntryFields } from '../../../src/protocol/proto/hot/entry.js';
 import { readWal, WAL_BEGINNING, type WalContents } from '../../../src/storage/wal/reader.js';
 import { encodeWalIdentity, type HardState } from '../../../src/storage/wal/record-types.js';
-import { readWalWithRepair } from '../../../src/storage/wal/repair.js';
 import { WalWriter, type WalWriterOptions } from '../../../src/storage/wal/writer.js';
+import { readWalWithRepair } from '../../support/repaired-log.js';
 
 export const WAL = '/member/wal';
 export const METADATA = encodeWalIdentity({ memberId: 0xc547e751d0f454a7n, clusterId: 7n });

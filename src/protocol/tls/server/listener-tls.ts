@@ -1,6 +1,7 @@
 import { quoteGo } from '../../../base/go-format.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { readWhole } from '../../../base/platform/files/whole-file.js';
 import type { Random } from '../../../base/platform/random/random.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { type MemberUrl, splitHostPort } from '../../net/address.js';
@@ -105,16 +106,6 @@ async function certificateSource(
 function hostOf(url: MemberUrl): string {
   if (url.scheme.startsWith('unix')) return url.host;
   return splitHostPort(url.host).host;
-}
-
-/** Reads a whole file. */
-export async function readWhole(fs: Fs, path: string): Promise<Buffer> {
-  const file = await fs.open(path, { read: true });
-  try {
-    return await file.read(0, await file.size());
-  } finally {
-    await file.close();
-  }
 }
 
 /** Checks at start that the certificate for outgoing connections can be used. */

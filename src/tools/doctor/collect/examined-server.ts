@@ -16,7 +16,7 @@ import { serverCertificates } from '../../../client/server-certificates.js';
 import { MetricsTimeoutError, readMetricsPage } from '../../../client/server-metrics.js';
 import type { ClientTlsOptions } from '../../../client/transport/connection-options.js';
 import { isUnanswered } from '../../../client/unanswered.js';
-import { REPAIR_NOTICE } from '../../../protocol/net/repair-notice.js';
+import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
@@ -126,9 +126,10 @@ export class ExaminedServer {
       () => undefined,
     );
     timer.cancel();
-    if (answer?.status !== 503 || !answer.body.includes(REPAIR_NOTICE)) return;
+    const problem = Object.values(REPAIR_NOTICES).find((notice) => answer?.body.includes(notice));
+    if (answer?.status !== 503 || problem === undefined) return;
     this.#isRepairing = true;
-    this.#failure = { layer: 'call', problem: REPAIR_NOTICE, hint: undefined };
+    this.#failure = { layer: 'call', problem, hint: undefined };
   }
 
   async #readCertificate(): Promise<void> {

@@ -1,3 +1,4 @@
+import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import { commandLine, serverName } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
@@ -28,6 +29,11 @@ function repair(facts: Facts, server: ServerFacts): Verdict {
     title: `${name} repairs its database from another member`,
     evidence: [`${endpoint}: ${server.failure?.problem}`],
   };
+  if (server.failure?.problem === REPAIR_NOTICES.log) {
+    const text =
+      'Leave it running, and start the other members: it needs a majority without itself. Its log says what it waits for';
+    return { ...verdict, title: `${name} recovers its log from the others`, next: [{ text }] };
+  }
   const directory = facts.directories.find(({ members }) =>
     members.some((member) => isServerOf(server, member)),
   );

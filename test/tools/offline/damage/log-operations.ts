@@ -8,13 +8,13 @@ import {
   WAL_BEGINNING,
   type WalContents,
 } from '../../../../src/storage/wal/reader.js';
-import { readWalWithRepair } from '../../../../src/storage/wal/repair.js';
 import { decodeEntryContent } from '../../../../src/tools/offline/logs/decode-entry.js';
 import { readEntries } from '../../../../src/tools/offline/logs/dump-outline.js';
 import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
 import { openLog } from '../../../../src/tools/offline/logs/open-log.js';
 import { type LogVerdict, verifyLog } from '../../../../src/tools/offline/logs/verify-log.js';
 import { readLogFacts } from '../../../../src/tools/offline/members/verify-member.js';
+import { readWalWithRepair } from '../../../support/repaired-log.js';
 import { DatabaseDamageFound, Digest } from './answers.js';
 
 export const WAL_DIRECTORY = '/member/wal';

@@ -10,11 +10,11 @@ import { encodeInternalRequest } from '../../../../src/protocol/proto/hot/intern
 import { LmdbBackend } from '../../../../src/storage/backend/lmdb.js';
 import { BboltFile } from '../../../../src/storage/bbolt/bbolt-file.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../../src/storage/wal/reader.js';
-import { readWalWithRepair } from '../../../../src/storage/wal/repair.js';
 import { WalWriter } from '../../../../src/storage/wal/writer.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
 import { contentsOf, fillEtcd, withClient } from '../../../support/etcd-contents.js';
+import { readWalWithRepair } from '../../../support/repaired-log.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { exportTo } from '../support.js';
 

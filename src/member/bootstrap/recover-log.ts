@@ -1,0 +1,166 @@
+import { join } from 'node:path';
+import { errorMessage } from '../../base/errors.js';
+import { shellWord } from '../../base/shell-word.js';
+import { NONE } from '../../raft/types.js';
+import type { WalIdentity } from '../../storage/wal/record-types.js';
+import { MemberRemovedError } from '../member-removed-error.js';
+import { formatId, type Member } from '../membership/member.js';
+import type { PeerMembers } from '../ports/peer-calls.js';
+import { keptDirectoryName, removeLog, setFilesAside } from '../repair/kept-files.js';
+import { LostEntriesError } from '../repair/lost-entries-error.js';
+import {
+  finishRecovery,
+  type RecoveryRecord,
+  type Rejoining,
+  readRecoveryRecord,
+  writeRecoveryRecord,
+} from '../repair/recovery-record.js';
+import { TermPoll } from '../repair/term-poll.js';
+import { DataDirectoryError, makeDurableDirectory } from './directories.js';
+import { logOptions } from './log-source.js';
+import { createLog, readLog } from './open-log.js';
+import type { OpenMemberOptions } from './open-member-options.js';
+import { type Remains, readRemains } from './remains.js';
+
+/**
+ * Begins the recovery of a member whose log has lost entries. {@link continueRecovery} then replaces
+ * its files with an empty log in a new term, and the member catches up like a new one. It does not
+ * vote until it has an entry of that term, because only then does it have again every entry that
+ * was committed with its help.
+ *
+ * Nothing is changed until a majority of the other voters has answered.
+ * @throws DataDirectoryError if there is no other voter
+ */
+export async function recoverLog(
+  options: OpenMemberOptions,
+  cause: LostEntriesError,
+): Promise<void> {
+  const { fs, clock, logger, directories, settings } = options;
+  const remains = await readRemains(options);
+  const knownUrls = options.forceNewCluster === true ? [] : otherVoters(options, remains);
+  const salvage = salvageAdvice(options);
+  if (knownUrls.length === 0) {
+    throw new DataDirectoryError(
+      `${errorMessage(cause)}. There is no other member to recover the log from, and nothing was changed. To save what is left, ${salvage}`,
+      { cause },
+    );
+  }
+  logger.error('the log has lost entries; recovering from the other members', {
+    error: errorMessage(cause),
+  });
+  options.onRepair?.('log');
+  const rejoining = await new TermPoll({
+    ...options,
+    ...settings,
+    knownUrls,
+    identity: remains.identity,
+    identify: (list) => identify(options, remains, list),
+    lastResort: `stop this member, ${salvage}`,
+    removedError: () => new MemberRemovedError(),
+  }).run();
+  const keptIn = keptDirectoryName(clock.wallMillis());
+  await writeRecoveryRecord(fs, directories.member, {
+    ...rejoining,
+    keptIn,
+    step: 'setting-aside',
+  });
+}
+
+/**
+ * Continues a recovery that an earlier start has begun. Returns undefined if there is none, or if
+ * the member has caught up.
+ * @throws LostEntriesError if the recovery has to start from the beginning
+ */
+export async function continueRecovery(options: OpenMemberOptions): Promise<Rejoining | undefined> {
+  const { fs, directories } = options;
+  const record = await readRecoveryRecord(fs, directories.member);
+  if (record === undefined) return undefined;
+  if (record.step === 'noticed') throw new LostEntriesError(record.evidence);
+  await replaceLog(options, record);
+  const log = await readLog(logOptions(options));
+  if (log.term < record.term) {
+    throw new LostEntriesError(`the log in ${directories.wal} is older than its last recovery`);
+  }
+  if ((log.termAt(log.lastIndex) ?? 0) >= record.term) {
+    await finishRecovery(options);
+    return undefined;
+  }
+  if (options.forceNewCluster === true) {
+    throw new DataDirectoryError(
+      `this member has lost entries and has not caught up yet, so --force-new-cluster would lose writes. Use another member, or "etcdkit salvage" on ${join(directories.data, record.keptIn)}`,
+    );
+  }
+  options.onRepair?.('log');
+  return record;
+}
+
+/** Carries out the steps of a recovery that change files, from the step in the record on. */
+async function replaceLog(
+  options: OpenMemberOptions,
+  record: Exclude<RecoveryRecord, { step: 'noticed' }>,
+): Promise<void> {
+  const { fs, logger, directories } = options;
+  const { identity, term, keptIn } = record;
+  if (record.step === 'catching-up') return;
+  await makeDurableDirectory(fs, directories.wal);
+  if (record.step === 'setting-aside') {
+    const kept = await setFilesAside(fs, directories, keptIn);
+    logger.warn('kept the old log and database; delete them when you do not need them', { kept });
+    await writeRecoveryRecord(fs, directories.member, { ...record, step: 'creating-log' });
+  }
+  // A crash may have left a new log without its term.
+  await removeLog(fs, directories.wal);
+  const wal = await createLog(logOptions(options), identity);
+  await wal.save({ term, vote: NONE, commit: 0 }, []).finally(() => wal.close());
+  await writeRecoveryRecord(fs, directories.member, { ...record, step: 'catching-up' });
+}
+
+function salvageAdvice({ directories }: OpenMemberOptions): string {
+  const { data, wal, member } = directories;
+  const log = wal.startsWith(`${member}/`) ? '' : ` --wal-dir ${shellWord(wal)}`;
+  const target = shellWord(`${data.replace(/\/+$/, '')}.salvaged`);
+  return `run "etcdkit salvage ${shellWord(data)}${log} --to ${target}" and start the server on the new directory`;
+}
+
+/**
+ * Returns the peer URLs of the members to ask, or none if no other voter exists. The flags may be
+ * outdated, so they decide that only if no file lists the members.
+ */
+function otherVoters(options: OpenMemberOptions, remains: Remains): (readonly string[])[] {
+  const { peerUrls, name } = options.initialCluster;
+  const configured = [...peerUrls].filter(([other]) => other !== name).map(([, urls]) => urls);
+  const { members, identity } = remains;
+  if (members.length === 0) return configured;
+  if (members.length === 1 && identity === undefined) return [];
+  const others = members.filter((member) => !member.isLearner && !isOwn(options, remains, member));
+  return others.length === 0 ? [] : [...others.map((member) => member.peerUrls), ...configured];
+}
+
+function isOwn(
+  { initialCluster }: OpenMemberOptions,
+  { identity }: Remains,
+  member: Member,
+): boolean {
+  if (identity !== undefined) return member.id === identity.memberId;
+  return member.peerUrls.some((url) => initialCluster.advertisedPeerUrls.includes(url));
+}
+
+/**
+ * Finds this member in the list of another member: by its id, or by its peer URLs if no log is left.
+ * @throws DataDirectoryError if the database belongs to another member than the listed one
+ */
+function identify(
+  options: OpenMemberOptions,
+  remains: Remains,
+  { clusterId, members }: PeerMembers,
+): WalIdentity | undefined {
+  const own = members.find((member) => isOwn(options, remains, member));
+  if (own === undefined) return undefined;
+  if (remains.identity !== undefined) return remains.identity;
+  if (remains.members.length > 0 && !remains.members.some(({ id }) => id === own.id)) {
+    throw new DataDirectoryError(
+      `there is no log in ${options.directories.wal}, and the database in ${options.directories.snap} is not that of member ${formatId(own.id)}, which has this peer URL now; empty the data directory`,
+    );
+  }
+  return { clusterId, memberId: own.id };
+}
