@@ -1,16 +1,19 @@
 import { join } from 'node:path';
 import { asBuffer, asKeyText, type KeyText, keyText } from '../../base/bytes.js';
 import { defragmentedFields, sizeFields } from '../../base/database-size.js';
+import type { Logger } from '../../base/logger.js';
 import { silentLogger } from '../../base/logger.js';
+import type { Gauge, Histogram } from '../../base/metrics.js';
 import { silentGauge, silentHistogram } from '../../base/metrics.js';
 import { failureText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { Timer } from '../../base/platform/time/clock.js';
+import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import {
   type Backend,
   type BackendCopies,
   type BackendDamageError,
+  BackendOpenError,
   type BackendSize,
   type BackendSnapshot,
   type Bucket,
@@ -19,27 +22,125 @@ import {
   type RowSource,
   requireStorableKey,
 } from './backend.js';
+import type { BatchLimits } from './batch-timer.js';
 import { BatchTimer } from './batch-timer.js';
-import { recordCleanStop } from './clean-stop.js';
+import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js';
 import { CommitQueue } from './commit-queue.js';
 import { ForeignReaders } from './foreign-readers.js';
 import { FORMAT } from './format-record.js';
 import { buildingPath, buildLmdbFile, compactLmdbFile, removeLmdbFile } from './lmdb-builder.js';
 import { openLmdbCopy } from './lmdb-copy.js';
-import { DEFRAGMENT_FILE_NAME, LMDB_FILE_NAME, prepareDirectory } from './lmdb-directory.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
+import { checkLmdbFile } from './lmdb-file-check.js';
 import { Migration } from './lmdb-migration.js';
 import { openFailure } from './lmdb-open.js';
-import type { LmdbBackendOptions } from './lmdb-options.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
 import { explainCommit } from './lmdb-writes.js';
 import { type Layer, mergeRows } from './merge-rows.js';
 import { SCRUB_REST_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
 import type { DeferredRows } from './sorted-rows.js';
 
-export type { LmdbBackendMetrics, LmdbBackendOptions } from './lmdb-options.js';
+export interface LmdbBackendMetrics {
+  /** Duration of each commit. */
+  readonly commitSeconds?: Histogram;
+  /** Duration of each defragmentation. */
+  readonly defragmentSeconds?: Histogram;
+  /** 1 during a defragmentation, otherwise 0. */
+  readonly defragmenting?: Gauge;
+  readonly allocatedBytes?: Gauge;
+  readonly inUseBytes?: Gauge;
+  /** Number of open read transactions: one for all short reads, and one for each snapshot. */
+  readonly openReadTransactions?: Gauge;
+  /** When the scrub last finished a pass without finding damage, in seconds since 1970. */
+  readonly lastScrubSeconds?: Gauge;
+}
 
-export { LMDB_FILE_NAME };
+export interface LmdbBackendOptions extends BatchLimits {
+  /** The directory of the database file. It must exist. */
+  readonly directory: string;
+  readonly clock: Clock;
+  /**
+   * Whether to skip syncing to disk (`--unsafe-no-fsync`). A power failure may then damage the
+   * file.
+   */
+  readonly noSync?: boolean;
+  /**
+   * Called once when the backend can no longer commit, because a commit has failed (disk full,
+   * I/O error) or because the file is damaged. The member must stop.
+   */
+  readonly onFatal?: (error: Error) => void;
+  readonly logger?: Logger;
+  readonly metrics?: LmdbBackendMetrics;
+  /** Called with the path of each database file once it is mapped into memory. */
+  readonly onMapped?: ((path: string) => void) | undefined;
+  /**
+   * Check the whole file before opening it, so that a damaged file is refused instead of crashing
+   * the process. Skipped if the file is unchanged since the last clean stop. By default only the
+   * meta pages and the branch pages are checked.
+   */
+  readonly checkWholeFile?: boolean;
+  /**
+   * Whether the caller visits the whole bucket `key` before it uses it. That verifies the pages of
+   * large values, so the check of the file does not read them.
+   */
+  readonly visitsAllRows?: boolean;
+  /**
+   * Whether the caller only reads. If so, the clean-stop record is neither removed nor replaced.
+   */
+  readonly isReadOnly?: boolean;
+  /**
+   * Whether to work in the background: migrate a file of format 1, and scrub one of format 2.
+   */
+  readonly maintainsFile?: boolean;
+  /** Size of the writes that may wait for a commit before their producers must wait. */
+  readonly maxBufferedBytes?: number;
+  /** Called periodically during the check with the current position and the file's length. */
+  readonly onCheckProgress?: (read: number, total: number) => void;
+  readonly fs?: Fs;
+}
+
+/**
+ * Name of the database file in the backend's directory. LMDB's reader table next to it has the
+ * suffix `-lock`. The name `db` is reserved for etcd's own format.
+ */
+export const LMDB_FILE_NAME = 'db.lmdb';
+/**
+ * Name of the new file that a defragmentation writes. A leftover from a crash is removed at the
+ * next start.
+ */
+const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
+
+/**
+ * Removes what a crash left behind, and checks the database file before LMDB maps it.
+ *
+ * @throws BackendOpenError
+ */
+async function prepareDirectory(
+  fs: Fs,
+  options: LmdbBackendOptions,
+): Promise<{ readonly path: string; readonly isNew: boolean }> {
+  const path = join(options.directory, LMDB_FILE_NAME);
+  if (!(await fs.stat(options.directory))?.isDirectory) {
+    throw new BackendOpenError(path, 'its directory does not exist');
+  }
+  await removeLeftovers(fs, options.directory);
+  const leaves = options.checkWholeFile === true && !(await hasCleanStop(fs, path));
+  if (leaves && (await fs.stat(path)) !== undefined) {
+    options.logger?.warn('the database was not closed by a server; checking all pages', {
+      path,
+      hint: 'the last run crashed or was killed, or the file was copied or changed. After SIGBUS or SIGSEGV, the database file may be damaged or cut off',
+    });
+  }
+  const { onCheckProgress: onProgress, visitsAllRows } = options;
+  const isNew = !(await checkLmdbFile(fs, path, { leaves, values: !visitsAllRows, onProgress }));
+  if (options.isReadOnly !== true) await removeCleanStop(fs, path);
+  return { path, isNew };
+}
+
+async function removeLeftovers(fs: Fs, directory: string): Promise<void> {
+  await removeLmdbFile(fs, join(directory, DEFRAGMENT_FILE_NAME));
+  await removeLmdbFile(fs, buildingPath(join(directory, LMDB_FILE_NAME)));
+}
 
 /**
  * Stores the state of a member in one LMDB file.

@@ -4,11 +4,10 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import type { Steps } from '../../base/steps.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { Backend, Row } from '../backend/backend.js';
-import { readChanges } from './change-log.js';
+import { eventOf, readChanges } from './change-log.js';
 import { type CompactionLimits, CompactionQueue } from './compaction.js';
 import { markScheduled, readCompactionMarks, removeCompactionMarks } from './compaction-marks.js';
 import { writeCopiedRows } from './copied-rows.js';
-import { readEventPage } from './event-pages.js';
 import { hashBackend, hashKeyValues } from './hashing.js';
 import { FROM_KEY } from './key-range.js';
 import { CompactionHashes, type KeyValueHash } from './kv-hasher.js';
@@ -17,6 +16,12 @@ import { PinnedReader } from './pinned-reader.js';
 import { findChanges } from './range-changes.js';
 import { MvccReader } from './reader.js';
 import { type RestoredState, restoreState, StateRestorer } from './restore.js';
+import {
+  encodeMainRevision,
+  encodeRevisionKey,
+  mainRevisionOf,
+  subRevisionOf,
+} from './revision-key.js';
 import type { MvccState } from './state.js';
 import type {
   ChangeSearch,
@@ -24,6 +29,7 @@ import type {
   EventSource,
   LeaseAttachments,
   MvccChange,
+  MvccEvent,
   MvccHistory,
   PageLimits,
   Revision,
@@ -395,4 +401,22 @@ export class MvccStore implements MvccHistory {
       void this.#schedule(restored.unfinishedCompaction);
     }
   }
+}
+
+/** Reads the events from revision `from` on, up to the limits. */
+function readEventPage(state: MvccState, from: Revision, limits: PageLimits): EventPage {
+  const events: MvccEvent[] = [];
+  let bytes = 0;
+  // Stop at the current revision: an open write transaction may already have written rows of the
+  // next one.
+  const start = encodeRevisionKey(from.main, from.sub);
+  const end = encodeMainRevision(state.currentRevision + 1);
+  for (const row of state.backend.range('key', start, end, limits.events)) {
+    const main = mainRevisionOf(row[0]);
+    events.push(eventOf(row, main));
+    bytes += row[1].length;
+    if (events.length < limits.events && bytes < limits.bytes) continue;
+    return { events, bytes, next: { main, sub: subRevisionOf(row[0]) + 1 } };
+  }
+  return { events, bytes, next: { main: Math.max(from.main, state.currentRevision + 1), sub: 0 } };
 }

@@ -15,16 +15,47 @@ import {
   Setting,
   writeFrameHeader,
 } from '../../../protocol/grpc/framing/frames.js';
-import { encodeHeader } from '../../../protocol/grpc/framing/hpack.js';
+import { encodeHeader, HeaderDecoder } from '../../../protocol/grpc/framing/hpack.js';
 import {
   ConnectionError,
   checkLength,
   protocolError,
 } from '../../../protocol/grpc/http2/connection-error.js';
 import { type FrameSink, FrameSplitter } from '../../../protocol/grpc/http2/frame-splitter.js';
-import { type HeaderBlock, paddingOf } from '../../../protocol/grpc/http2/header-blocks.js';
-import { ClientStream, type Headers, type StreamOwner } from './client-stream.js';
-import { ResponseHeaders } from './response-headers.js';
+import {
+  connectionErrorOf,
+  type HeaderBlock,
+  HeaderBlocks,
+  paddingOf,
+} from '../../../protocol/grpc/http2/header-blocks.js';
+import type { Headers } from './client-stream.js';
+import { ClientStream, type StreamOwner } from './client-stream.js';
+
+/** Maximum size of the headers of a response, in bytes. They include the error message. */
+const MAX_HEADER_BYTES = 1024 * 1024;
+const MAX_FRAMES = 1024;
+
+/** Reads lists of response headers and trailers. */
+class ResponseHeaders extends HeaderBlocks<Headers> {
+  readonly #decoder = new HeaderDecoder(MAX_HEADER_BYTES);
+
+  constructor() {
+    super({ maxBytes: MAX_HEADER_BYTES, maxFrames: MAX_FRAMES });
+  }
+
+  protected override decode(bytes: Buffer, start: number, end: number): Headers {
+    const headers: Record<string, string> = Object.create(null);
+    try {
+      this.#decoder.decode(bytes, start, end, ({ name, value }) => {
+        const earlier = headers[name];
+        headers[name] = earlier === undefined ? value : `${earlier}, ${value}`;
+      });
+    } catch (error) {
+      throw connectionErrorOf(error);
+    }
+    return headers;
+  }
+}
 
 /** Number of unread bytes that a stream may buffer. */
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;

@@ -23,12 +23,12 @@ import {
   TxnResponse,
 } from '../../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../../../protocol/proto/gen/mvccpb/kv.js';
+import type { RpcDefinition } from '../../../../protocol/proto/services.js';
 import { SERVICES } from '../../../../protocol/proto/services.js';
 import { tokenOf } from '../../../services/callers.js';
 import { decodeRequest } from '../../../services/methods.js';
 import type { Namespace, WireRange } from '../../cluster/namespace.js';
 import type { KvCall } from './kv-call.js';
-import { callWith } from './kv-caller.js';
 import { type LeasedKey, LeasedKeys, type ReadOrigin, selectCached } from './leased-keys.js';
 import { writtenRanges } from './written-ranges.js';
 
@@ -387,4 +387,15 @@ function encodeAnswer(operation: ResponseOp | undefined, header: TxnResponse['he
     default:
       throw new Error('the response of the cluster does not match the request');
   }
+}
+
+/** Calls the KV service with message objects instead of encoded bytes. */
+async function callWith<Request, Response>(
+  call: KvCall,
+  { path, request: codec, response }: RpcDefinition<Request, Response, 'unary'>,
+  request: Partial<Request>,
+  context: CallContext,
+): Promise<Response> {
+  const bytes = Buffer.from(codec.encode(codec.create(request)).finish());
+  return response.decode(await call(path, bytes, context));
 }
