@@ -1,3 +1,6 @@
+import { fsyncSync } from 'node:fs';
+import { isErrno } from './errno.js';
+
 /** Looks up functions of the C library by their C declaration. */
 export interface CLibrary {
   func(definition: string): (...values: unknown[]) => number;
@@ -15,6 +18,8 @@ export interface CCalls {
   readonly errno: () => number;
 }
 
+let isExitGuarded = false;
+
 /**
  * Loads the C library. Returns undefined on systems other than Linux, or if the optional package
  * koffi is not installed or cannot be loaded.
@@ -29,5 +34,23 @@ export async function loadCLibrary(): Promise<CCalls | undefined> {
   } catch {
     return undefined;
   }
-  return { library: koffi.load(null), errno: () => koffi.errno() };
+  const library = koffi.load(null);
+  if (!isExitGuarded) process.once('exit', (code) => exitIfOutputFails(library, code));
+  isExitGuarded = true;
+  return { library, errno: () => koffi.errno() };
+}
+
+/**
+ * koffi syncs stdout and stderr when the process exits, and deadlocks if that fails, as it does for a
+ * file on a failed disk. The process then ends without running koffi's handlers.
+ */
+function exitIfOutputFails(library: CLibrary, code: number): void {
+  for (const descriptor of [1, 2]) {
+    try {
+      fsyncSync(descriptor);
+    } catch (error) {
+      // Pipes and terminals cannot be synced.
+      if (!isErrno(error, 'EINVAL')) library.func('void _exit(int)')(code);
+    }
+  }
 }

@@ -66,12 +66,13 @@ export function processNotifier(): { readonly notifyServiceManager?: NotifyServi
  * process sees it as the cause of the exit.
  */
 export async function exitAs(end: ServeEnd): Promise<never> {
+  // The exit may wait for a disk or an output. A signal must be able to end it.
+  for (const signal of SIGNALS) process.removeAllListeners(signal);
   await flushed(process.stdout);
   await flushed(process.stderr);
   if (end.kind === 'exit') process.exit(end.code);
   // In a container, PID 1 is not terminated by a signal that it sends to itself.
   if (process.pid === 1) process.exit(0);
-  process.removeAllListeners(end.signal);
   process.kill(process.pid, end.signal);
   return new Promise(() => {});
 }
