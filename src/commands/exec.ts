@@ -105,8 +105,8 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
 
   async #restoreCluster(snapshot: string, options: StartClusterOptions): Promise<TestCluster> {
     const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
-      const { restoreFailure } = await import('../cli/bases/restore-command.js');
-      throw restoreFailure(error, await import('../tools/offline/restore/snapshot-restore.js'));
+      const { restoreError } = await import('../tools/backup/restore/data-directories.js');
+      throw restoreError(error);
     });
     try {
       const { alarmWarnings, storedAlarms } = await import(

@@ -1,10 +1,13 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { silentLogger } from '../../src/base/logger.js';
 import { Client } from '../../src/client/client.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { restoreCluster } from '../../src/tools/backup/restore/data-directories.js';
+import { withSource } from '../../src/tools/open/open-source.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -65,6 +68,28 @@ it('prints only its summary, and logs the steps with --debug', async () => {
   expect(quiet.stdout).toMatch(/^Restored revision \d+ for member /);
   const logged = await restore(`--data-dir=${root}/logged`, '--debug');
   expect(logged.stderr).toContain('restored snapshot');
+});
+
+it('leaves no member behind if the restore of a cluster is aborted after the first one', async () => {
+  const root = await tempDir();
+  await backUp(join(root, 'backups'), 'value');
+  const parent = join(root, 'restored');
+  const controller = new AbortController();
+  const restoring = withSource({ location: join(root, 'backups') }, async (source) =>
+    restoreCluster(parent, 'a=http://127.0.0.1:1,b=http://127.0.0.1:2', {
+      path: await source.path(),
+      logger: silentLogger,
+      token: 'token',
+      format: 'etcd',
+      skipsHashCheck: false,
+      bumpRevision: 0n,
+      initialMemoryMapBytes: 0n,
+      signal: controller.signal,
+      onProgress: ({ isLast }) => isLast && controller.abort('stop'),
+    }),
+  );
+  await expect(restoring).rejects.toBe('stop');
+  expect(await readdir(parent)).toEqual([]);
 });
 
 it('restores nothing from a damaged backup', async () => {

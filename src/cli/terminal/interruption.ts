@@ -6,7 +6,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
  * reason. Afterwards the signal is raised again, so that the parent process sees which signal ended
  * this process. A second signal ends the process at once.
  */
-export async function undoneBySignals(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+export async function undoneBySignals<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const listener = (name: NodeJS.Signals): void => {
     stopListening();
@@ -17,12 +17,12 @@ export async function undoneBySignals(work: (signal: AbortSignal) => Promise<voi
   };
   for (const name of SIGNALS) process.on(name, listener);
   try {
-    await work(controller.signal);
+    return await work(controller.signal);
   } catch (error) {
     if (error !== controller.signal.reason) throw error;
     const [raised] = SIGNALS.filter((name) => name === error);
     if (raised !== undefined) process.kill(process.pid, raised);
-    await new Promise(() => {});
+    return await new Promise<never>(() => {});
   } finally {
     stopListening();
   }

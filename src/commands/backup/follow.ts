@@ -5,7 +5,6 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { OutcomeRecorder } from '../../cli/backup/outcome-recorder.js';
 import { savedText } from '../../cli/backup/saved-text.js';
 import { ClientCommand } from '../../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
@@ -17,6 +16,7 @@ import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js'
 import type { Outcome } from '../../tools/backup/backup-metrics.js';
 import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import type { Manifest } from '../../tools/backup/manifest.js';
+import { OutcomeRecorder } from '../../tools/backup/outcome-recorder.js';
 import type { KeepRule } from '../../tools/backup/retention.js';
 import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
 import type { BackupStore } from '../../tools/backup/store.js';

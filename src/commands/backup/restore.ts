@@ -1,7 +1,4 @@
-import { join } from 'node:path';
-import { quoteGo } from '../../base/go-format.js';
 import type { LogLevel } from '../../base/logger.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
@@ -17,8 +14,8 @@ import { chosenState } from '../../cli/backup/source-flags.js';
 import { RestoreCommand } from '../../cli/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { isJson, withProgress } from '../../cli/reading.js';
+import { undoneBySignals } from '../../cli/terminal/interruption.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
@@ -84,36 +81,17 @@ export default class BackupRestore extends RestoreCommand {
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
   ): Promise<void> {
     const flags = await bumped(snapshot, given);
-    const restored: { name: string; directory: string }[] = [];
-    if (flags['all-members']) {
-      const { flagsOfMember, membersIn, membersOf } = await import(
-        '../../cli/backup/restored-members.js'
-      );
-      const members = names.has('initial-cluster')
-        ? await membersOf(flags['initial-cluster'])
-        : await membersIn(snapshot.path);
-      const unfit = members.find(({ name }) => /[/\\\0]/.test(name));
-      if (unfit !== undefined) {
-        const message = `the member name ${quoteGo(unfit.name)} cannot be the name of a directory`;
-        const hint = 'restore the members one by one, with --name and --data-dir';
-        throw new CommandFailure(ExitCode.BadArguments, message, { hint });
-      }
-      try {
-        for (const member of members) {
-          const directory = join(flags['data-dir'], `${member.name}.etcd`);
-          await this.restore(snapshot.path, flagsOfMember(member, members, directory, flags));
-          restored.push({ name: member.name, directory });
-        }
-      } catch (error) {
-        // Remove the members restored so far. An incomplete set, which might later be completed
-        // from a different backup, is worse than no members.
-        for (const { directory } of restored) await nodeFs.removeTree(directory);
-        throw error;
-      }
-    } else {
-      await this.restore(snapshot.path, flags);
-      restored.push({ name: flags.name, directory: flags['data-dir'] || `${flags.name}.etcd` });
-    }
+    const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
+    const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;
+    const restored = flags['all-members']
+      ? await undoneBySignals((signal) =>
+          restoreCluster(
+            flags['data-dir'],
+            listed,
+            this.directoryOptions(snapshot.path, flags, signal),
+          ),
+        )
+      : [await this.restore(snapshot.path, flags)];
     const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
     const report = {
       revision: snapshot.revision,

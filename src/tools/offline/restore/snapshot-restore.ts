@@ -82,7 +82,7 @@ export interface SnapshotRestoreOptions {
    * Aborts the restore. The restore then removes what it created and rejects with the signal's
    * reason.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**

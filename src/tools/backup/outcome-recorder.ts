@@ -1,6 +1,8 @@
 import { errorMessage } from '../../base/errors.js';
-import type { Outcome, OutcomeKind } from '../../tools/backup/backup-metrics.js';
-import { recordOutcome } from './metrics-flag.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeRandom } from '../../base/platform/random/node-random.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { Outcome, OutcomeKind } from './backup-metrics.js';
 
 /**
  * Writes outcomes to the metrics file in the background. It writes one at a time, because each write
@@ -41,4 +43,26 @@ export class OutcomeRecorder {
       this.#isFailing = true;
     }
   }
+}
+
+/**
+ * Writes the outcome of a backup or of a drill to a metrics file.
+ * @param path if it is empty, nothing is written
+ * @param outcome undefined if the backup or the drill failed
+ * @throws ErrnoException
+ */
+export async function recordOutcome(
+  path: string,
+  what: OutcomeKind,
+  outcome: Outcome | undefined,
+): Promise<void> {
+  if (path === '') return;
+  const { updateMetricsFile } = await import('./metrics-file.js');
+  const failure = {
+    endedAt: nodeClock.wallMillis(),
+    isSuccess: false,
+    durationMillis: undefined,
+    bytes: undefined,
+  };
+  await updateMetricsFile({ fs: nodeFs, random: nodeRandom, path }, what, outcome ?? failure);
 }

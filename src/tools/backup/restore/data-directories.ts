@@ -1,0 +1,191 @@
+import { join } from 'node:path';
+import { errorMessage } from '../../../base/errors.js';
+import { quoteGo } from '../../../base/go-format.js';
+import { type OperationOptions, runStep } from '../../../base/operation.js';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import {
+  acquireDirectoryLock,
+  DirectoryLockedError,
+} from '../../../base/platform/locks/directory-lock.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
+import { planCluster } from '../../../member/bootstrap/new-member.js';
+import { decodeMember } from '../../../member/membership/member.js';
+import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
+import { findBucket, openDatabase } from '../../offline/database/database.js';
+import {
+  BboltError,
+  RestoreError,
+  restoreSnapshot,
+  SnapshotChecksumError,
+  type SnapshotRestoreOptions,
+} from '../../offline/restore/snapshot-restore.js';
+
+export interface DirectoryOptions
+  extends OperationOptions,
+    Pick<
+      SnapshotRestoreOptions,
+      'path' | 'logger' | 'format' | 'skipsHashCheck' | 'bumpRevision' | 'initialMemoryMapBytes'
+    > {
+  /** Sets the new cluster apart from others. */
+  readonly token: string;
+  /** Whether the log and the database of a new directory are compared afterwards. */
+  readonly verifies?: boolean | undefined;
+}
+
+/** A member and its new data directory. */
+export interface RestoredMember {
+  readonly name: string;
+  readonly directory: string;
+}
+
+export interface MemberTarget extends RestoredMember {
+  /** Default: in the data directory. */
+  readonly walDirectory?: string | undefined;
+  /** The member's peer URLs, separated by commas. */
+  readonly peerUrls: string;
+  /** All members, as `NAME=PEER_URL,...`. */
+  readonly initialCluster: string;
+}
+
+interface MemberSettings {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+/**
+ * Creates the data directory of one member from a snapshot.
+ * @throws ToolError with etcd's messages
+ */
+export async function restoreMember(
+  member: MemberTarget,
+  options: DirectoryOptions,
+): Promise<void> {
+  const { directory: dataDirectory, walDirectory = join(dataDirectory, 'member', 'wal') } = member;
+  const cluster = parsed('failed', () =>
+    planCluster({
+      name: member.name,
+      advertisedPeerUrls: parseUrlList(member.peerUrls).map(({ text }) => text),
+      peerUrls: new Map(
+        membersOf(member.initialCluster).map(({ name, peerUrls }) => [name, peerUrls]),
+      ),
+      token: options.token,
+    }),
+  );
+  const platform = { fs: nodeFs, clock: nodeClock, takeDirectory: acquireDirectoryLock };
+  await runStep('restoring snapshot', options, (onProgress) =>
+    restoreSnapshot({ ...options, ...platform, dataDirectory, walDirectory, cluster, onProgress }),
+  ).catch((error: unknown) => {
+    throw restoreError(error);
+  });
+  if (options.verifies) await verify(member, options);
+}
+
+/**
+ * Creates `NAME.etcd` in `parent` for each member of a cluster, or for none: an incomplete set might
+ * later be completed from a different backup.
+ * @param initialCluster default: the members in the snapshot
+ * @throws ToolError
+ */
+export async function restoreCluster(
+  parent: string,
+  initialCluster: string | undefined,
+  options: DirectoryOptions,
+): Promise<readonly RestoredMember[]> {
+  const members =
+    initialCluster === undefined
+      ? await membersIn(options.path)
+      : parsed('invalid-argument', () => membersOf(initialCluster));
+  const unfit = members.find(({ name }) => /[/\\\0]/.test(name));
+  if (unfit !== undefined) {
+    const message = `the member name ${quoteGo(unfit.name)} cannot be the name of a directory`;
+    const hint = 'restore the members one by one, with --name and --data-dir';
+    throw new ToolError('invalid-argument', message, { hint });
+  }
+  const urls = members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
+  const restored: RestoredMember[] = [];
+  try {
+    for (const { name, peerUrls } of members) {
+      const member = { name, directory: join(parent, `${name}.etcd`) };
+      await restoreMember(
+        { ...member, peerUrls: peerUrls.join(), initialCluster: urls.join() },
+        options,
+      );
+      restored.push(member);
+    }
+    return restored;
+  } catch (error) {
+    for (const { directory } of restored) await nodeFs.removeTree(directory);
+    throw error;
+  }
+}
+
+/** Turns the known errors of `restoreSnapshot` into a {@link ToolError} with etcd's message. */
+export function restoreError(cause: unknown): unknown {
+  const failed = (message: string, hint?: string) =>
+    new ToolError('failed', message, { cause, hint });
+  if (cause instanceof DirectoryLockedError) {
+    return failed(`another restore is writing to ${cause.directory}`);
+  }
+  if (cause instanceof RestoreError) return failed(cause.message, cause.hint);
+  if (cause instanceof SnapshotChecksumError || cause instanceof BboltError) {
+    return failed(cause.message);
+  }
+  if (!isSystemError(cause)) return cause;
+  return failed(fileErrorText(cause.syscall ?? 'restore', cause.path ?? '', cause));
+}
+
+/** Checks that the log and the database of a restored directory are consistent. */
+async function verify(member: MemberTarget, { logger }: DirectoryOptions): Promise<void> {
+  const { verifyMember } = await import('../../offline/members/verify-member.js');
+  const fields = { 'data-dir': member.directory };
+  logger.info('verification of persisted state', fields);
+  const { problems } = await verifyMember(nodeFs, member.directory, member.walDirectory ?? '');
+  if (problems.length > 0) {
+    const error = problems.join('; ');
+    logger.error('verification of persisted state failed', { ...fields, error });
+    throw new ToolError('failed', error);
+  }
+  logger.info('verification of persisted state successful', fields);
+}
+
+/**
+ * Returns the members recorded in a snapshot, excluding learners.
+ * @throws ToolError if there are no members, or a member has no name
+ */
+async function membersIn(snapshot: string): Promise<readonly MemberSettings[]> {
+  const database = await openDatabase(nodeFs, snapshot);
+  const members: MemberSettings[] = [];
+  try {
+    const bucket = await findBucket(database, 'members');
+    for await (const rows of bucket?.rows() ?? []) {
+      for (const [, value] of rows) {
+        const { name, peerUrls, isLearner } = decodeMember(value.toString());
+        if (!isLearner) members.push({ name, peerUrls });
+      }
+    }
+  } finally {
+    await database.close();
+  }
+  if (members.length > 0 && members.every(({ name }) => name !== '')) return members;
+  const message = 'the backup does not name all members: list them with --initial-cluster';
+  throw new ToolError('invalid-argument', message);
+}
+
+function membersOf(initialCluster: string): MemberSettings[] {
+  return [...parseInitialCluster(initialCluster)].map(([name, urls]) => ({
+    name,
+    peerUrls: urls.map(({ text }) => text),
+  }));
+}
+
+/** @param parse throws only for invalid settings */
+function parsed<T>(kind: ToolErrorKind, parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    throw new ToolError(kind, errorMessage(error), { cause: error });
+  }
+}
