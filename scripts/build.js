@@ -8,7 +8,7 @@
  *   dist/cli/shortcut.cjs                    the commands that have `hasShortcut`, without oclif
  *   dist/plugin.cjs                          `etcdkit/plugin`, which shares the program's classes
  *   dist/cli/server.cjs                      the server
- *   dist/server/..., dist/tools/...          programs for worker threads
+ *   dist/server/..., dist/storage/...        programs for worker threads
  *   dist/commonjs/, dist/types/              the exports of the package and their types
  *   dist/node/                               the same exports for Node.js, with the compile cache
  *   dist/index.js, testing.js                the same exports as ES modules, for bundlers
@@ -46,9 +46,8 @@ const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
 const WORKERS = [
   'src/server/audit/audit-worker.ts',
   'src/server/backup/backup-worker.ts',
-  'src/server/services/sha256-worker.ts',
+  'src/storage/snap/sha256-worker.ts',
   'src/server/threads/connection-worker.ts',
-  { in: 'src/tools/offline/database/hash-worker.ts', out: 'tools/hash-worker' },
 ];
 /** The modules that every server needs. */
 const SERVER = ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'];

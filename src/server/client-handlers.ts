@@ -6,6 +6,7 @@ import type { OpenedMember } from '../member/bootstrap/open-member.js';
 import { Clients, clientMemory } from '../protocol/grpc/clients/clients.js';
 import type { CreateTransport } from '../protocol/grpc/create-transport.js';
 import type { Http2Listener } from '../protocol/grpc/transport-options.js';
+import { SHA256_PROGRAM } from '../storage/snap/sha256.js';
 import type { AuditLog } from './audit/open-audit-log.js';
 import type { ServerConfig } from './config/server-config.js';
 import { gatewayEndpoint } from './gateway/endpoint.js';
@@ -107,7 +108,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
     tokens: options.tokens,
     following: options.following,
     passwordHasher,
-    hashProgram: platform.workerProgram('server/services/sha256-worker.js'),
+    hashProgram: platform.workerProgram(SHA256_PROGRAM),
     trustsCertificates,
     watcherQuota: limits?.watcherQuota,
     suspendsOnDefragment: config.features.StopGRPCServiceOnDefrag,

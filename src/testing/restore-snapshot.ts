@@ -3,7 +3,7 @@ import { silentLogger } from '../base/logger.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { planCluster } from '../member/bootstrap/new-member.js';
-import { hasTrailingHash } from '../tools/offline/database/snapshot-checksum.js';
+import { hasTrailingHash } from '../storage/snap/snapshot-checksum.js';
 import { restoreSnapshot } from '../tools/offline/restore/snapshot-restore.js';
 
 export interface RestoredMember {

@@ -12,8 +12,11 @@ import { ProgressLine } from '../../cli/terminal/progress-line.js';
 import { ToolLogger } from '../../cli/terminal/tool-log.js';
 import type { Client } from '../../client/client.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { SnapshotChecksum } from '../../tools/offline/database/snapshot-checksum.js';
-import { SnapshotFile, SnapshotSaveError } from '../../tools/offline/snapshots/snapshot-save.js';
+import {
+  SnapshotChecksum,
+  SnapshotFile,
+  SnapshotSaveError,
+} from '../../tools/offline/snapshots/snapshot-save.js';
 
 type NoFlags = Record<string, never>;
 

@@ -15,7 +15,6 @@ import {
   DatabaseNotFoundError,
   isDatabaseDamage,
 } from '../../tools/offline/database/database.js';
-import { provesHash } from '../../tools/offline/database/hash-thread.js';
 import { DatabaseRowError } from '../../tools/offline/database/row-error.js';
 import {
   BboltError,
@@ -66,10 +65,7 @@ keys, its size, and its storage version.`;
     const progress = new ProgressLine(this.terminal, nodeClock, 'reading snapshot');
     const onProgress = (read: number, total: number) => progress.update(read, total);
     try {
-      const status = await snapshotStatus(nodeFs, path, {
-        provesHash,
-        ...(showsProgress ? { onProgress } : {}),
-      });
+      const status = await snapshotStatus(nodeFs, path, showsProgress ? { onProgress } : {});
       // etcdctl has this command only before 3.6, so print what those releases print.
       return this.invocation.program === 'etcdctl' ? summaryBefore36(status) : status;
     } catch (error) {

@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
 import { ETCD_VERSION } from '../../base/version.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { openDatabaseImage } from '../../member/snapshots/database-image.js';
+import { withHash } from '../../storage/snap/snapshot-checksum.js';
 import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 
 /** Information about the member, in a form that can be sent to a worker thread. */
@@ -29,15 +29,12 @@ export async function* memberSnapshot(
   signal?.throwIfAborted();
   if (image === undefined) throw new Error('the snapshot was aborted');
   try {
-    const hash = createHash('sha256');
     let remainingBytes = image.bytes;
-    for await (const blob of image.blocks()) {
+    for await (const blob of withHash(image.blocks())) {
       signal?.throwIfAborted();
-      remainingBytes -= blob.length;
-      hash.update(blob);
+      remainingBytes = Math.max(0, remainingBytes - blob.length);
       yield { blob, remainingBytes };
     }
-    yield { blob: hash.digest(), remainingBytes: 0 };
   } finally {
     image.close();
   }

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { decodeLease } from '../../member/lease/lease-row.js';
@@ -8,6 +7,7 @@ import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
+import { withHash } from '../../storage/snap/snapshot-checksum.js';
 import { refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { prefixesText, rangeFields } from './followed-keys.js';
@@ -70,14 +70,6 @@ async function saveEarlierCopy({ member, fs, directory, logger }: FollowParts): 
   const image = await openDatabaseImage(member, () => true);
   if (image === undefined) return;
   const path = join(directory, EARLIER_COPY);
-  async function* withHash(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const hash = createHash('sha256');
-    for await (const block of blocks) {
-      hash.update(block);
-      yield block;
-    }
-    yield hash.digest();
-  }
   try {
     await writeFile(fs, `${path}.tmp`, withHash(image.blocks()), true);
   } finally {

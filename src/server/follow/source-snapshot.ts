@@ -1,13 +1,12 @@
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { HASH_BYTES, SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 
-const HASH_BYTES = 32;
 /** Blocks are collected up to this many bytes for one write. */
 const WRITE_BYTES = 1024 * 1024;
 /** A download that gets no block for this long is given up. */
@@ -92,7 +91,7 @@ async function* download(
     if (!hasProgress) abort();
     hasProgress = false;
   });
-  const hash = createHash('sha256');
+  const checksum = new SnapshotChecksum();
   let last: Buffer | undefined;
   try {
     const { signal } = stalled;
@@ -102,10 +101,8 @@ async function* download(
       { signal },
     )) {
       hasProgress = true;
-      if (last !== undefined) {
-        hash.update(last);
-        yield last;
-      }
+      checksum.update(blob);
+      if (last !== undefined) yield last;
       last = blob;
     }
   } catch (error) {
@@ -114,7 +111,7 @@ async function* download(
     timer.cancel();
     outer.removeEventListener('abort', abort);
   }
-  if (last?.length !== HASH_BYTES || !last.equals(hash.digest())) {
+  if (last?.length !== HASH_BYTES || checksum.problem() !== undefined) {
     throw unavailable('the snapshot of the source does not match its hash');
   }
 }

@@ -10,8 +10,8 @@ import type { ServerStream } from '../../protocol/grpc/transport.js';
 import { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { fieldOf } from '../../protocol/proto/message-table.js';
 import { writeLengthPrefix } from '../../protocol/proto/wire/fields.js';
+import { gainsFromThread, openSha256, type Sha256 } from '../../storage/snap/sha256.js';
 import { drained } from './methods.js';
-import { gainsFromThread, openSha256, type Sha256 } from './sha256.js';
 
 /** Field number of the blob in a SnapshotResponse, and the maximum size of its tag and length. */
 const BLOB = fieldOf('etcdserverpb.SnapshotResponse', 'blob').number;

@@ -3,9 +3,8 @@ import { errorMessage } from '../../base/errors.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { BackendOpenError } from './backend.js';
 import { decodeTableList } from './format-record.js';
-import { checkLmdbLeaf } from './lmdb-leaf.js';
+import { LeafCursor } from './lmdb-leaf.js';
 import {
-  decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
   LMDB_PAGE_BYTES,
@@ -21,6 +20,7 @@ import {
   requireTreePage,
   requireValuePage,
 } from './lmdb-page.js';
+import { decodeBranch, requireInFile, TreeWalk, UNBOUNDED } from './lmdb-walk.js';
 
 /*
  * LMDB maps its file and trusts the contents. A page number beyond the end of the file, or garbage
@@ -154,27 +154,23 @@ class LmdbFileChecker {
 
   async #checkTree(tree: LmdbTree, kind: TreeKind): Promise<void> {
     if (kind !== 'tables') this.#expectedRows += tree.entries;
-    if (tree.root !== undefined) {
-      await this.#checkPage(tree.root, tree.depth, kind);
+    const walk = new TreeWalk(tree);
+    for (let step = walk.next(); step !== undefined; step = walk.next()) {
+      const { number, level } = step;
+      this.#use(number, 1);
+      if (level <= 1 && kind !== 'tables') {
+        if (this.#readsLeaves || kind === 'free pages') this.#leaves.add(number);
+        if (kind === 'free pages') this.#freeLeaves.add(number);
+        continue;
+      }
+      const page = await this.#read(number);
+      requireTreePage(page, level > 1 ? 'branch' : 'leaf', this.#transaction);
+      if (level > 1) walk.enter(step, decodeBranch(page, kind !== 'free pages'));
+      else await this.#checkTables(page);
     }
   }
 
-  /** @param level distance from the leaves; 1 is a leaf page */
-  async #checkPage(number: number, level: number, kind: TreeKind): Promise<void> {
-    this.#use(number, 1);
-    if (level <= 1 && kind !== 'tables') {
-      if (this.#readsLeaves || kind === 'free pages') this.#leaves.add(number);
-      if (kind === 'free pages') this.#freeLeaves.add(number);
-      return;
-    }
-    const page = await this.#read(number);
-    requireTreePage(page, level > 1 ? 'branch' : 'leaf', this.#transaction);
-    if (level > 1) {
-      for (const { child } of decodeLmdbBranch(page)) {
-        await this.#checkPage(child, level - 1, kind);
-      }
-      return;
-    }
+  async #checkTables(page: LmdbPage): Promise<void> {
     for (const tree of decodeTableList(page, decodeLmdbLeaf(page)).trees.values()) {
       if (tree.flags !== 0) {
         throw lmdbError(page, 0, `a table has the unsupported flags ${tree.flags}`);
@@ -188,9 +184,9 @@ class LmdbFileChecker {
     let rows = 0;
     for await (const page of this.#pagesOf(this.#leaves)) {
       requireTreePage(page, 'leaf', this.#transaction);
-      const isFree = this.#freeLeaves.has(page.number);
-      rows += checkLmdbLeaf(page, !isFree, (value) => this.#noteValue(value));
-      if (isFree) await this.#checkFreePages(page);
+      rows += this.#freeLeaves.has(page.number)
+        ? await this.#checkFreePages(page)
+        : this.#checkRows(page);
       if (page.number < reported + WINDOW_PAGES) continue;
       reported = page.number;
       onProgress?.(reported * LMDB_PAGE_BYTES, this.#fileBytes);
@@ -200,14 +196,28 @@ class LmdbFileChecker {
     }
   }
 
+  /** Returns the number of rows. */
+  #checkRows(page: LmdbPage): number {
+    const leaf = new LeafCursor(page, UNBOUNDED);
+    for (let row = 0; leaf.hasLarge && row < leaf.rows; row++) {
+      leaf.moveTo(row);
+      if (leaf.large !== undefined) this.#noteValue(leaf.large);
+    }
+    return leaf.rows;
+  }
+
   /**
    * Checks the lists of free pages. LMDB writes to the pages in these lists, so every entry must be
-   * a possible page number.
+   * a possible page number. Returns the number of lists.
    */
-  async #checkFreePages(page: LmdbPage): Promise<void> {
-    for (const { kind, value, offset } of decodeLmdbLeaf(page)) {
+  async #checkFreePages(page: LmdbPage): Promise<number> {
+    const leaf = new LeafCursor(page, UNBOUNDED, false);
+    for (const [row, { kind, value, offset }] of decodeLmdbLeaf(page).entries()) {
+      // This checks the flags of the row.
+      leaf.moveTo(row);
       let list = value as Buffer;
       if (kind === 'overflow') {
+        this.#noteValue(value as OverflowValue);
         const { first, bytes } = value as OverflowValue;
         const start = first * LMDB_PAGE_BYTES + PAGE_HEADER_BYTES;
         list = await this.#file.read(start, Math.min(bytes, this.#fileBytes));
@@ -219,6 +229,7 @@ class LmdbFileChecker {
       });
       if (!isValid) throw lmdbError(page, offset, 'a list of free pages is invalid');
     }
+    return leaf.rows;
   }
 
   /** Checks the header of each value's first page; the rest is the value itself. */
@@ -269,10 +280,8 @@ class LmdbFileChecker {
    * @throws LmdbFileError if a page is outside of the file or used twice
    */
   #use(first: number, count: number): void {
+    requireInFile(this.#path, { lastPage: this.#lastPage }, first, count);
     const last = first + count - 1;
-    if (first < META_PAGES || last > this.#lastPage || last < first) {
-      throw this.#damaged(0, `it refers to page ${first}, which is outside of the file`);
-    }
     if ((last + 1) * LMDB_PAGE_BYTES > this.#fileBytes) {
       throw this.#damaged(
         last,

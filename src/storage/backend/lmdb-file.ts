@@ -2,9 +2,7 @@ import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { FileWindows, KEPT_WINDOWS } from '../file-windows.js';
 import { BUCKETS, type Bucket, type Row } from './backend.js';
 import { decodeTableList } from './format-record.js';
-import type { KeyBounds } from './lmdb-leaf.js';
 import {
-  decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
   LMDB_PAGE_BYTES,
@@ -22,6 +20,13 @@ import {
   transactionOf,
 } from './lmdb-page.js';
 import type { LmdbPin } from './lmdb-pin.js';
+import {
+  decodeBranch,
+  requireInFile,
+  requireOrder,
+  TreeWalk,
+  type WalkOptions,
+} from './lmdb-walk.js';
 import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
 import { wrongChecksum, wrongDigest } from './row-damage.js';
 
@@ -65,7 +70,7 @@ export interface LmdbWalkOptions {
   readonly onDamagedRow?: ((error: LmdbFileError) => void) | undefined;
 }
 
-interface LmdbScan extends LmdbWalkOptions {
+interface LmdbScan extends LmdbWalkOptions, Pick<WalkOptions, 'only'> {
   /** Reads leaf pages and large values. */
   readonly windows: FileWindows;
 }
@@ -189,22 +194,15 @@ export class LmdbFile {
 
   /** Returns the value of a key, or undefined if the key does not exist. */
   async get(tree: LmdbFileTree, key: Uint8Array): Promise<Buffer | undefined> {
-    if (tree.root === undefined) return undefined;
-    const scan = { windows: this.#windows };
-    let page = await this.#page(tree.root, tree.depth);
-    for (let level = tree.depth; level > 1; level--) {
-      const nodes = decodeLmdbBranch(page);
-      const node = nodes.findLast((each, index) => index === 0 || each.key.compare(key) <= 0);
-      if (node === undefined) return undefined;
-      page = await this.#page(node.child, level - 1);
-    }
-    const nodes = decodeLmdbLeaf(page);
-    const found = nodes.find((node) => node.key.equals(key));
-    if (found !== undefined)
-      return verified(tree, page, found, await this.#valueOf(found, page, scan));
-    // The row may be one whose key is damaged.
-    for (const node of tree.checked === undefined ? [] : nodes) {
-      verified(tree, page, node, await this.#valueOf(node, page, scan));
+    const scan = { windows: this.#windows, only: key };
+    for await (const { page, nodes } of this.#leaves(tree, scan)) {
+      const found = nodes.find((node) => node.key.equals(key));
+      if (found !== undefined)
+        return verified(tree, page, found, await this.#valueOf(found, page, scan));
+      // The row may be one whose key is damaged.
+      for (const node of tree.checked === undefined ? [] : nodes) {
+        verified(tree, page, node, await this.#valueOf(node, page, scan));
+      }
     }
     return undefined;
   }
@@ -230,54 +228,33 @@ export class LmdbFile {
   }
 
   async *#leaves(tree: LmdbTree, options: LmdbScan): AsyncGenerator<Leaf> {
-    if (tree.root === undefined) return;
-    const bounds = { from: undefined, below: undefined };
+    const walk = new TreeWalk(tree, options);
     let entries = 0;
-    for await (const leaf of this.#subtree(tree.root, tree.depth, options, bounds)) {
-      entries += leaf.nodes.length;
-      yield leaf;
-    }
-    if (entries === tree.entries) return;
-    const root = { file: this.path, number: tree.root };
-    throw lmdbError(root, 0, `the tree has ${entries} rows instead of ${tree.entries}`);
-  }
-
-  async *#subtree(
-    number: number,
-    level: number,
-    options: LmdbScan,
-    bounds: KeyBounds,
-  ): AsyncGenerator<Leaf> {
-    const page = await this.#page(number, level, level > 1 ? this.#windows : options.windows);
-    options.visit?.(number, 1, 'page');
-    if (level <= 1) {
+    for (let step = walk.next(); step !== undefined; step = walk.next()) {
+      const { number, level } = step;
+      const page = await this.#page(number, level, level > 1 ? this.#windows : options.windows);
+      options.visit?.(number, 1, 'page');
+      if (level > 1) {
+        walk.enter(step, decodeBranch(page));
+        continue;
+      }
       let nodes = decodeLmdbLeaf(page);
       // Reading a large value may overwrite the window that holds this leaf, so copy the leaf.
       const isInDanger = options.reuses === true && nodes.some(({ kind }) => kind === 'overflow');
       if (isInDanger) nodes = decodeLmdbLeaf({ ...page, bytes: Buffer.from(page.bytes) });
-      requireOrder(page, nodes, bounds);
+      requireOrder(page, nodes, step);
       if (nodes.length === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
+      entries += nodes.length;
       yield { page, nodes: options.reverse === true ? nodes.reverse() : nodes };
-      return;
     }
-    const children = decodeLmdbBranch(page);
-    if (children.length === 0) throw lmdbError(page, 0, `branch ${number} has no children`);
-    // The first key of a branch page is empty and stands for everything below the second key.
-    requireOrder(page, children.slice(1), bounds);
-    const order = children.map((child, index) => ({
-      child: child.child,
-      from: index === 0 ? bounds.from : child.key,
-      below: children[index + 1]?.key ?? bounds.below,
-    }));
-    if (options.reverse === true) order.reverse();
-    for (const { child, from, below } of order) {
-      yield* this.#subtree(child, level - 1, options, { from, below });
-    }
+    if (options.only !== undefined || entries === tree.entries) return;
+    const root = { file: this.path, number: tree.root ?? 0 };
+    throw lmdbError(root, 0, `the tree has ${entries} rows instead of ${tree.entries}`);
   }
 
   /** Reads a page of a tree and checks its header. */
   async #page(number: number, level: number, windows = this.#windows): Promise<LmdbPage> {
-    this.#requireInFile(number, 1);
+    requireInFile(this.path, this.meta, number, 1);
     const page = await this.#read(number, windows);
     requireTreePage(page, level > 1 ? 'branch' : 'leaf', this.meta.transaction);
     return page;
@@ -289,7 +266,7 @@ export class LmdbFile {
       throw lmdbError(page, node.offset, 'a table within a table is not supported');
     }
     const { first, pages, bytes } = node.value as OverflowValue;
-    this.#requireInFile(first, pages);
+    requireInFile(this.path, this.meta, first, pages);
     options.visit?.(first, pages, 'value');
     const head = await this.#read(first, options.windows);
     requireValuePage(head, pages, this.meta.transaction);
@@ -322,12 +299,6 @@ export class LmdbFile {
     const meta = { file: this.path, number: transaction % META_PAGES };
     throw lmdbError(meta, 152, `its last transaction is ${newest}, not ${transaction}`);
   }
-
-  #requireInFile(first: number, count: number): void {
-    if (first >= META_PAGES && first + count - 1 <= this.meta.lastPage) return;
-    const site = { file: this.path, number: 0 };
-    throw lmdbError(site, 0, `it refers to page ${first}, which is outside of the file`);
-  }
 }
 
 /** Returns the value of a row without its checksum. */
@@ -345,26 +316,6 @@ function verified(
     onDamagedRow(error);
   }
   return withoutChecksum(stored);
-}
-
-/** Checks that the keys ascend and lie within `bounds`. */
-function requireOrder(
-  page: LmdbPage,
-  nodes: readonly { readonly offset: number; readonly key: Buffer }[],
-  { from, below }: KeyBounds,
-): void {
-  let before: Buffer | undefined;
-  for (const { key, offset } of nodes) {
-    if (before !== undefined && before.compare(key) >= 0) {
-      throw lmdbError(page, offset, `page ${page.number} has rows out of order`);
-    }
-    before = key;
-  }
-  const first = nodes[0];
-  const last = nodes.at(-1);
-  const isLow = from !== undefined && first !== undefined && first.key.compare(from) < 0;
-  const isHigh = below !== undefined && last !== undefined && last.key.compare(below) >= 0;
-  if (isLow || isHigh) throw lmdbError(page, 0, `page ${page.number} has keys of another subtree`);
 }
 
 /**

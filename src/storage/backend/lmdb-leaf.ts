@@ -6,20 +6,13 @@ import {
   type LmdbPage,
   lmdbError,
   NODE_HEADER_BYTES,
-  NODE_ON_OVERFLOW_PAGES,
-  nodeOffset,
   OVERFLOW_RECORD_BYTES,
   type OverflowValue,
   PAGE_HEADER_BYTES,
   uint16At,
   uint32At,
 } from './lmdb-page.js';
-
-/** The range of keys that a subtree may contain: `from` <= key < `below`. */
-export interface KeyBounds {
-  readonly from: Buffer | undefined;
-  readonly below: Buffer | undefined;
-}
+import type { KeyBounds } from './lmdb-walk.js';
 
 /** The page whose order is being checked. Copying it takes less time than creating a DataView. */
 const pageCopy = new Uint8Array(LMDB_PAGE_BYTES);
@@ -70,6 +63,13 @@ export class LeafCursor {
     for (let row = 0; row < this.rows; row++) {
       const { keyAt, valueAt } = this;
       this.moveTo(row);
+      if (this.keyAt < PAGE_HEADER_BYTES + upper + NODE_HEADER_BYTES) {
+        throw lmdbError(
+          page,
+          PAGE_HEADER_BYTES + 2 * row,
+          `page ${page.number} refers to a row in its free space`,
+        );
+      }
       if (row > 0 && !follows(this.keyAt, this.valueAt, keyAt, valueAt)) {
         throw lmdbError(page, this.keyAt, `page ${page.number} has rows out of order`);
       }
@@ -176,64 +176,4 @@ function follows(start: number, end: number, otherStart: number, otherEnd: numbe
     if (difference !== 0) return difference > 0;
   }
   return end - start > otherEnd - otherStart;
-}
-
-/** Scratch memory for sorted node offsets. A page cannot have more nodes than this. */
-const SORTED_OFFSETS = new Uint16Array(LMDB_PAGE_BYTES / 2);
-
-/**
- * Checks the rows of a leaf page like `decodeLmdbLeaf` but creates no objects for them. With
- * `isOrdered` it also checks that the keys ascend in byte order.
- *
- * @param onLarge called for each value that has pages of its own
- * @returns the number of rows
- * @throws LmdbFileError
- */
-export function checkLmdbLeaf(
-  page: LmdbPage,
-  isOrdered: boolean,
-  onLarge: (value: OverflowValue) => void,
-): number {
-  const { bytes } = page;
-  const { lower, upper } = boundsOf(page);
-  const offsets = SORTED_OFFSETS.subarray(0, lower / 2);
-  let beforeStart = -1;
-  let beforeEnd = -1;
-  for (let row = 0; row < offsets.length; row++) {
-    const offset = nodeOffset(page, 2 * row, upper);
-    const start = offset + NODE_HEADER_BYTES;
-    const end = start + uint16At(bytes, offset + 6);
-    if (end > LMDB_PAGE_BYTES) throw lmdbError(page, offset, 'a row reaches beyond its page');
-    if (
-      isOrdered &&
-      row > 0 &&
-      compareBytes(bytes, start, end, bytes, beforeStart, beforeEnd) <= 0
-    ) {
-      throw lmdbError(page, offset, `page ${page.number} has rows out of order`);
-    }
-    beforeStart = start;
-    beforeEnd = end;
-    offsets[row] = offset;
-  }
-  offsets.sort();
-  let next = PAGE_HEADER_BYTES + upper;
-  for (const offset of offsets) {
-    if (offset !== next)
-      throw lmdbError(page, offset, 'there is a gap or an overlap between two rows');
-    const keyBytes = uint16At(bytes, offset + 6);
-    const flags = uint16At(bytes, offset + 4);
-    let valueBytes = uint32At(bytes, offset);
-    if (flags === NODE_ON_OVERFLOW_PAGES) {
-      valueBytes = OVERFLOW_RECORD_BYTES;
-      onLarge(decodeOverflow(page, offset));
-    } else if (flags !== 0) {
-      throw lmdbError(page, offset, `a row has unknown flags ${flags}`);
-    }
-    const length = NODE_HEADER_BYTES + keyBytes + valueBytes;
-    next += length + (length % 2);
-  }
-  if (next !== LMDB_PAGE_BYTES) {
-    throw lmdbError(page, 22, `the rows of page ${page.number} do not end where the page ends`);
-  }
-  return offsets.length;
 }

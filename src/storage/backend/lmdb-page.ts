@@ -394,7 +394,7 @@ export function boundsOf(page: LmdbPage): { lower: number; upper: number } {
   return { lower, upper };
 }
 
-export function nodeOffset(page: LmdbPage, pointer: number, upper: number): number {
+function nodeOffset(page: LmdbPage, pointer: number, upper: number): number {
   const node = uint16At(page.bytes, PAGE_HEADER_BYTES + pointer);
   if (node < upper || node + NODE_HEADER_BYTES > NODE_SPACE_BYTES) {
     const at = PAGE_HEADER_BYTES + pointer;

@@ -1,16 +1,14 @@
-import { compareBytes, writeBytes } from '../../base/bytes.js';
+import { writeBytes } from '../../base/bytes.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { SyncFile } from '../../base/platform/files/sync-file.js';
 import type { BackendSize, Bucket } from './backend.js';
 import { decodeTableList, type TableList } from './format-record.js';
-import { type KeyBounds, LeafCursor } from './lmdb-leaf.js';
+import { LeafCursor } from './lmdb-leaf.js';
 import {
-  decodeLmdbBranch,
   decodeLmdbLeaf,
   decodeLmdbMeta,
   EMPTY_TREE,
   LMDB_PAGE_BYTES,
-  type LmdbBranchNode,
   type LmdbMeta,
   type LmdbPage,
   type LmdbTree,
@@ -22,6 +20,7 @@ import {
   requireTreePage,
   requireValuePage,
 } from './lmdb-page.js';
+import { type Branch, decodeBranch, requireInFile, TreeWalk, type WalkStep } from './lmdb-walk.js';
 
 /** Pages that are read one after another are read in windows of this many pages. */
 const WINDOW_PAGES = 16;
@@ -34,12 +33,6 @@ const MAX_REUSED_BYTES = 256 * 1024;
 const MAX_WINDOWS = 32;
 /** Maximum number of decoded branch pages kept in memory. */
 const MAX_BRANCHES = 64;
-const UNBOUNDED: KeyBounds = { from: undefined, below: undefined };
-
-interface BoundedBranch {
-  readonly children: readonly LmdbBranchNode[];
-  readonly bounds: KeyBounds;
-}
 
 /**
  * The buffers of an {@link LmdbTrees}. A series of readers may share them, if each one is no longer
@@ -64,7 +57,7 @@ export class LmdbTrees {
   /** The cached windows, keyed by their number in the file, oldest first. */
   readonly #windows = new Map<number, Buffer>();
   #readWindows = 0;
-  readonly #branches = new Map<number, LmdbBranchNode[]>();
+  readonly #branches = new Map<number, Branch>();
   /** The page after the last leaf or value that was read. */
   #nextPage = Number.NEGATIVE_INFINITY;
   readonly #buffers: ReadBuffers;
@@ -123,50 +116,35 @@ export class LmdbTrees {
   /**
    * Iterates over the leaves of a tree. A leaf is valid until the next use of this object.
    *
-   * With `start`, it skips leaves, but never the one with the last key below `start`. A damaged key
-   * in a branch page thus cannot hide rows: it contradicts a leaf that is read.
-   *
+   * @param start see {@link TreeWalk}
    * @param checksRows see {@link LeafCursor}
    */
-  *leaves(
-    { root, depth }: LmdbTree,
-    start?: Uint8Array,
-    checksRows = true,
-  ): Generator<LeafCursor, void> {
-    if (root === undefined) return;
-    if (depth <= 1) {
-      yield this.#leaf(root, UNBOUNDED, checksRows);
-      return;
-    }
-    for (const { children, bounds } of this.#lowestBranches(root, depth, UNBOUNDED, start)) {
-      for (let index = firstChild(children, bounds, start); index < children.length; index++) {
-        const { child } = children[index] as LmdbBranchNode;
-        yield this.#leaf(child, childBounds(children, index, bounds), checksRows);
-      }
+  *leaves(tree: LmdbTree, start?: Uint8Array, checksRows = true): Generator<LeafCursor, void> {
+    const walk = new TreeWalk(tree, { start });
+    // A scan does not come back to a branch. Keeping them would only make V8's heap grow.
+    const isKept = ({ from }: WalkStep) => start !== undefined && (from?.compare(start) ?? 0) <= 0;
+    for (let step = this.#nextLeaf(walk, isKept); step; step = this.#nextLeaf(walk, isKept)) {
+      // Without a branch above it, the leaf has no neighbours.
+      const page = this.#treePage(step.number, 'leaf', tree.depth > 1);
+      const leaf = new LeafCursor(page, step, checksRows);
+      // Reading its values may reuse the leaf's window.
+      if (leaf.hasLarge) leaf.detach();
+      yield leaf;
     }
   }
 
   /** Returns a copy of the leaf that would contain `key`; undefined if the tree is empty. */
-  leafOf({ root, depth }: LmdbTree, key: Uint8Array): LeafCursor | undefined {
-    if (root === undefined) return undefined;
-    let number = root;
-    for (let level = depth; level > 1; level--) {
-      const children = this.#branch(number);
-      number = (children[childWith(children, key)] as LmdbBranchNode).child;
-    }
-    const leaf = new LeafCursor(this.#treePage(number, 'leaf', true), UNBOUNDED);
-    leaf.detach();
+  leafOf(tree: LmdbTree, key: Uint8Array): LeafCursor | undefined {
+    const step = this.#nextLeaf(new TreeWalk(tree, { only: key }));
+    const leaf = step && new LeafCursor(this.#treePage(step.number, 'leaf', true), step);
+    leaf?.detach();
     return leaf;
   }
 
   /** Returns the last leaf of a tree; undefined if the tree is empty. */
-  lastLeaf({ root, depth }: LmdbTree): LeafCursor | undefined {
-    if (root === undefined) return undefined;
-    let number = root;
-    for (let level = depth; level > 1; level--) {
-      number = (this.#branch(number).at(-1) as LmdbBranchNode).child;
-    }
-    return new LeafCursor(this.#treePage(number, 'leaf'), UNBOUNDED);
+  lastLeaf(tree: LmdbTree): LeafCursor | undefined {
+    const step = this.#nextLeaf(new TreeWalk(tree, { reverse: true }));
+    return step && new LeafCursor(this.#treePage(step.number, 'leaf'), step);
   }
 
   /**
@@ -175,7 +153,7 @@ export class LmdbTrees {
    * @param isKept if false, the next call may overwrite the result
    */
   largeRow(leaf: LeafCursor, { first, pages, bytes }: OverflowValue, isKept: boolean): Buffer {
-    this.#requireInFile(first, pages);
+    requireInFile(this.path, this.#meta, first, pages);
     const keyBytes = leaf.valueAt - leaf.keyAt;
     // The key takes the place of the page's header once that is checked.
     const valueAt = Math.max(keyBytes, PAGE_HEADER_BYTES);
@@ -208,62 +186,30 @@ export class LmdbTrees {
     return writeBytes(into, 0, window.subarray(at, at + length));
   }
 
-  /** Iterates over the branches of a subtree whose children are leaves. */
-  *#lowestBranches(
-    number: number,
-    level: number,
-    bounds: KeyBounds,
-    start: Uint8Array | undefined,
-  ): Generator<BoundedBranch, void> {
-    // A scan does not come back to a branch. Keeping them would only make V8's heap grow.
-    const isScanned = start === undefined || (bounds.from?.compare(start) ?? 0) > 0;
-    const children = isScanned ? this.#readBranch(number) : this.#branch(number);
-    if (level === 2) {
-      yield { children, bounds };
-      return;
+  /** @param isKept whether a branch is kept in memory; default: all are */
+  #nextLeaf(walk: TreeWalk, isKept?: (branch: WalkStep) => boolean): WalkStep | undefined {
+    let step = walk.next();
+    for (; step !== undefined && step.level > 1; step = walk.next()) {
+      walk.enter(step, this.#branch(step.number, isKept?.(step) ?? true));
     }
-    for (let index = firstChild(children, bounds, start); index < children.length; index++) {
-      const { child } = children[index] as LmdbBranchNode;
-      yield* this.#lowestBranches(child, level - 1, childBounds(children, index, bounds), start);
-    }
+    return step;
   }
 
-  #leaf(number: number, bounds: KeyBounds, checksRows: boolean): LeafCursor {
-    // Without a branch above it, the leaf has no neighbours.
-    const page = this.#treePage(number, 'leaf', bounds !== UNBOUNDED);
-    const leaf = new LeafCursor(page, bounds, checksRows);
-    // Reading its values may reuse the leaf's window.
-    if (leaf.hasLarge) leaf.detach();
-    return leaf;
-  }
-
-  #branch(number: number): LmdbBranchNode[] {
-    const known = this.#branches.get(number);
+  #branch(number: number, isKept: boolean): Branch {
+    const known = isKept ? this.#branches.get(number) : undefined;
     if (known !== undefined) return known;
-    const children = this.#readBranch(number);
+    const branch = decodeBranch(this.#treePage(number, 'branch'));
+    if (!isKept) return branch;
     if (this.#branches.size >= MAX_BRANCHES) this.#branches.clear();
-    this.#branches.set(number, children);
-    return children;
-  }
-
-  #readBranch(number: number): LmdbBranchNode[] {
-    const page = this.#treePage(number, 'branch');
-    const children = decodeLmdbBranch(page);
-    if (children.length === 0) throw lmdbError(page, 0, `branch ${number} has no children`);
-    return children;
+    this.#branches.set(number, branch);
+    return branch;
   }
 
   #treePage(number: number, kind: 'branch' | 'leaf', usesWindow = false): LmdbPage {
-    this.#requireInFile(number, 1);
+    requireInFile(this.path, this.#meta, number, 1);
     const page = this.#page(number, usesWindow);
     requireTreePage(page, kind, this.#meta.transaction);
     return page;
-  }
-
-  #requireInFile(first: number, count: number): void {
-    if (first >= META_PAGES && first + count - 1 <= this.#meta.lastPage) return;
-    const site = { file: this.path, number: 0 };
-    throw lmdbError(site, 0, `it refers to page ${first}, which is outside of the file`);
   }
 
   #page(number: number, usesWindow = false): LmdbPage {
@@ -316,40 +262,4 @@ export class LmdbTrees {
     windows[index] ??= Buffer.allocUnsafeSlow(WINDOW_BYTES);
     return windows[index];
   }
-}
-
-/** Returns the bounds of a child of a branch that has the given bounds. */
-function childBounds(
-  children: readonly LmdbBranchNode[],
-  index: number,
-  { from, below }: KeyBounds,
-): KeyBounds {
-  return {
-    from: index === 0 ? from : (children[index] as LmdbBranchNode).key,
-    below: index + 1 < children.length ? (children[index + 1] as LmdbBranchNode).key : below,
-  };
-}
-
-/** Returns the child before the one that would contain `start`. */
-function firstChild(
-  children: readonly LmdbBranchNode[],
-  { from, below }: KeyBounds,
-  start: Uint8Array | undefined,
-): number {
-  if (start === undefined || (from !== undefined && from.compare(start) > 0)) return 0;
-  if (below !== undefined && below.compare(start) <= 0) return children.length - 1;
-  return Math.max(0, childWith(children, start) - 1);
-}
-
-/** Returns the child that would contain `key`. */
-function childWith(children: readonly LmdbBranchNode[], key: Uint8Array): number {
-  // The first key of a branch page is empty and stands for everything below the second key.
-  let low = 1;
-  for (let high = children.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    const bound = (children[middle] as LmdbBranchNode).key;
-    if (compareBytes(bound, 0, bound.length, key, 0, key.length) <= 0) low = middle + 1;
-    else high = middle;
-  }
-  return low - 1;
 }

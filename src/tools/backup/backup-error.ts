@@ -1,13 +1,13 @@
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { ToolError, type ToolErrorKind } from '../../base/tool-error.js';
+import { SnapshotChecksumError } from '../../storage/snap/snapshot-checksum.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
   isDatabaseDamage,
 } from '../offline/database/database.js';
 import { DatabaseRowError } from '../offline/database/row-error.js';
-import { SnapshotChecksumError } from '../offline/database/snapshot-checksum.js';
 import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
 import { BackupDamage } from './damage.js';
 import { BackupKeyError } from './encryption-keys.js';

@@ -16,7 +16,7 @@ export type SnapshotFacts = Pick<
  */
 export async function snapshotFacts(fs: Fs, path: string): Promise<SnapshotFacts> {
   // fileHashKv checks the hash at the end of the file.
-  const { totalKey } = await snapshotStatus(fs, path, { provesHash: async () => true });
+  const { totalKey } = await snapshotStatus(fs, path, { skipsHash: true });
   const { hash, revision, compactRevision } = await fileHashKv(fs, path, 0);
   const database = await openDatabase(fs, path);
   try {

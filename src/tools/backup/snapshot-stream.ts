@@ -1,4 +1,4 @@
-import { SnapshotChecksum } from '../offline/database/snapshot-checksum.js';
+import { SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
 import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
 import { compressed } from './compression.js';
 import { encrypted } from './encryption.js';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { fileChunks } from '../offline/database/file-chunks.js';
+import { fileChunks } from '../../storage/file-chunks.js';
 import type { SnapshotFile } from '../offline/snapshots/snapshot-save.js';
 import { latestBackup } from './catalog.js';
 import { contentHash, fingerprintOf } from './content-hash.js';

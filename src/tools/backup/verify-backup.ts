@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/platform/time/clock.js';
-import { hasTrailingHash } from '../offline/database/snapshot-checksum.js';
+import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
 import { damagePhrase } from '../offline/database/verify-file.js';
 import { readManifest, writeManifest } from './catalog.js';
 import { BackupDamage, DrillFailure } from './damage.js';

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import type { KeyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { fileChunks } from '../../storage/file-chunks.js';
+import { SnapshotChecksumError, verifyTrailingHash } from '../../storage/snap/snapshot-checksum.js';
 import {
   type Database,
   DatabaseChangedError,
@@ -10,15 +11,9 @@ import {
   openDatabase,
   type Row,
 } from '../offline/database/database.js';
-import { fileChunks } from '../offline/database/file-chunks.js';
 import { pageProgress } from '../offline/database/file-hash.js';
-import { provesHash } from '../offline/database/hash-thread.js';
 import { openKeyspace } from '../offline/database/keyspace.js';
 import { DatabaseRowError } from '../offline/database/row-error.js';
-import {
-  SnapshotChecksumError,
-  verifyTrailingHash,
-} from '../offline/database/snapshot-checksum.js';
 import { outdatedPhrase } from '../offline/members/outdated-database.js';
 import { salvageDatabase } from './salvage.js';
 import type { SourceDamage } from './source.js';
@@ -93,10 +88,9 @@ export class ReadableDatabase {
    * an entry to {@link damage} if the hash does not match.
    */
   async checkHash(signal: AbortSignal): Promise<void> {
-    const { kind, path: file, bytes } = this.#database;
+    const { kind, path: file } = this.#database;
     if (kind !== 'bbolt' || this.damage.length > 0) return;
     try {
-      if (this.#fs === nodeFs && (await provesHash(file, bytes, signal))) return;
       await verifyTrailingHash(this.#fs, file, () => signal.throwIfAborted());
     } catch (error) {
       if (signal.aborted) return;

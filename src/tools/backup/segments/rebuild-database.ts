@@ -1,10 +1,9 @@
-import { createHash } from 'node:crypto';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { hashOfFile } from '../../../storage/snap/snapshot-checksum.js';
 import { type Database, findBucket, openDatabase } from '../../offline/database/database.js';
-import { fileChunks } from '../../offline/database/file-chunks.js';
 import { pageProgress } from '../../offline/database/file-hash.js';
 import { openKeyspace } from '../../offline/database/keyspace.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
@@ -50,12 +49,7 @@ async function appendHash({ fs, path, signal }: RebuildOptions): Promise<void> {
   const file = await fs.open(path, { read: true, write: true });
   try {
     const size = await file.size();
-    const hash = createHash('sha256');
-    for await (const chunk of fileChunks(file, size)) {
-      signal?.throwIfAborted();
-      hash.update(chunk);
-    }
-    await file.write([hash.digest()], size);
+    await file.write([await hashOfFile(file, size, () => signal?.throwIfAborted())], size);
   } finally {
     await file.close();
   }

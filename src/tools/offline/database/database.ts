@@ -2,7 +2,6 @@ import { basename, join } from 'node:path';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { errnoError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { LmdbFile } from '../../../storage/backend/lmdb-file.js';
 import {
@@ -16,9 +15,8 @@ import { committedRows, WRITTEN_AHEAD_KEY } from '../../../storage/backend/writt
 import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 import { type BboltBucket, BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import type { PageUse } from '../../../storage/bbolt/page-use.js';
-import { provesHash } from './hash-thread.js';
+import { SnapshotChecksumError, startHashCheck } from '../../../storage/snap/snapshot-checksum.js';
 import { DatabaseRowError } from './row-error.js';
-import { SnapshotChecksumError, verifyTrailingHash } from './snapshot-checksum.js';
 
 export type { Row };
 
@@ -151,14 +149,13 @@ export async function readDatabase<T>(
 ): Promise<T> {
   const database = await openDatabase(fs, path);
   const ended = new AbortController();
-  const isHashed = database.kind === 'bbolt';
-  const proof =
-    isHashed && fs === nodeFs ? provesHash(database.path, database.bytes, ended.signal) : undefined;
+  const checkHash =
+    database.kind === 'bbolt' ? startHashCheck(fs, database, ended.signal) : undefined;
   try {
     const result = await work(database);
     if (await database.isChanged()) throw new DatabaseChangedError(database.path);
     // Check the hash last, because an error in the tree is more useful: it locates the damage.
-    if (isHashed && !(await proof)) await verifyTrailingHash(fs, database.path);
+    await checkHash?.();
     return result;
   } catch (error) {
     if (error instanceof SnapshotChecksumError) {

@@ -1,6 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
 import { type CheckedDatabase, checkDatabase } from './check-database.js';
 import {
   type Database,
@@ -13,7 +14,6 @@ import { decodeRow } from './decode-row.js';
 import { isRevisionKey } from './keyspace.js';
 import { DatabaseRowError } from './row-error.js';
 import { scanLeaves } from './scan-keys.js';
-import { SnapshotChecksumError } from './snapshot-checksum.js';
 
 /** The location of the first damage. */
 export interface DamageSite {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Logger } from '../../../base/logger.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
@@ -12,16 +11,16 @@ import { LmdbFileError } from '../../../storage/backend/lmdb-page.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
-import { WalError } from '../../../storage/wal/wal-error.js';
-import { DatabaseNotFoundError } from '../database/database.js';
-import { fileChunks } from '../database/file-chunks.js';
+import { fileChunks } from '../../../storage/file-chunks.js';
 import {
   HASH_BYTES,
   hasTrailingHash,
-  mismatchText,
   SnapshotChecksumError,
+  verifyHash,
   verifyTrailingHash,
-} from '../database/snapshot-checksum.js';
+} from '../../../storage/snap/snapshot-checksum.js';
+import { WalError } from '../../../storage/wal/wal-error.js';
+import { DatabaseNotFoundError } from '../database/database.js';
 import { userKeyOf } from '../keys/key-rows.js';
 import { restoreMemberDatabase } from './member-database.js';
 import { type RestoreSource, restoreSource } from './restore-source.js';
@@ -239,24 +238,19 @@ async function copyPages(
   const { fs, skipsHashCheck } = options;
   const size = await source.size();
   const end = hasTrailingHash(size) ? size - HASH_BYTES : size;
-  const hash = skipsHashCheck ? undefined : createHash('sha256');
   const file = await fs.open(path, { write: true, exclusive: true });
+  let written = 0;
+  const write = async (chunk: Buffer): Promise<void> => {
+    await file.write([chunk], written);
+    written += chunk.length;
+    report(options, written, size);
+  };
   try {
-    let written = 0;
-    for await (const chunk of fileChunks(source, end)) {
-      const writing = file.write([chunk], written);
-      hash?.update(chunk);
-      await writing;
-      written += chunk.length;
-      report(options, written, size);
-    }
+    if (skipsHashCheck) for await (const chunk of fileChunks(source, end)) await write(chunk);
+    else await verifyHash(source, write);
   } finally {
     await file.close();
   }
-  if (hash === undefined) return;
-  const computed = hash.digest();
-  const stored = await source.read(end, HASH_BYTES);
-  if (!computed.equals(stored)) throw new SnapshotChecksumError(mismatchText(stored, computed));
 }
 
 /**

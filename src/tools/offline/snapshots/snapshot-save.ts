@@ -1,7 +1,9 @@
 import { dirname } from 'node:path';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
-import { SnapshotChecksum } from '../database/snapshot-checksum.js';
+import { SnapshotChecksum } from '../../../storage/snap/snapshot-checksum.js';
+
+export { SnapshotChecksum };
 
 /** Number of bytes that are collected before they are written. */
 const WRITE_BYTES = 1024 * 1024;

@@ -5,8 +5,8 @@ import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type StoredElement } from '../../../storage/bbolt/leaf.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { SnapshotChecksumError, startHashCheck } from '../../../storage/snap/snapshot-checksum.js';
 import { databasePath, isLmdbFile } from '../database/database.js';
-import { SnapshotChecksumError, verifyTrailingHash } from '../database/snapshot-checksum.js';
 import { countUserKeys } from '../keys/key-rows.js';
 import { LiveKeyCount } from '../keys/live-key-count.js';
 import { memberStatus } from './member-status.js';
@@ -41,10 +41,10 @@ export async function snapshotStatus(
   const file = await BboltFile.open(fs, path);
   const ended = new AbortController();
   try {
-    const proof = options.provesHash?.(path, file.bytes, ended.signal);
+    const checkHash = options.skipsHash ? undefined : startHashCheck(fs, file, ended.signal);
     const status = await sumUp(file, options);
     // Check the hash last, because an error in the tree is more useful: it locates the damage.
-    if (!(await proof)) await verifyTrailingHash(fs, path);
+    await checkHash?.();
     return status;
   } finally {
     ended.abort();

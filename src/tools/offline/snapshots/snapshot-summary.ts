@@ -28,9 +28,6 @@ export interface SnapshotStatusOptions {
   readonly onProgress?: (read: number, total: number) => void;
   /** Limits on the keys that are kept in memory. Default: {@link LIVE_KEY_LIMITS}. */
   readonly liveKeyLimits?: LiveKeyLimits;
-  /**
-   * Checks the hash at the end of the file in parallel with reading it, for example on another
-   * thread. If this function is absent or returns false, the hash is checked on the current thread.
-   */
-  readonly provesHash?: (path: string, bytes: number, signal: AbortSignal) => Promise<boolean>;
+  /** Whether the hash at the end of the file is left to the caller. */
+  readonly skipsHash?: boolean;
 }

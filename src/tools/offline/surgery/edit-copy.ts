@@ -4,7 +4,7 @@ import { quoteGo } from '../../../base/go-format.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
-import { fileChunks } from '../database/file-chunks.js';
+import { fileChunks } from '../../../storage/file-chunks.js';
 
 export interface EditCopyOptions {
   /** Path of the original file, which stays unchanged. */

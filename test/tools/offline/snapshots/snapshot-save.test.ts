@@ -6,7 +6,7 @@ import { seededRandom } from '../../../../src/base/platform/random/seeded-random
 import {
   hasTrailingHash,
   SnapshotChecksum,
-} from '../../../../src/tools/offline/database/snapshot-checksum.js';
+} from '../../../../src/storage/snap/snapshot-checksum.js';
 import {
   SnapshotFile,
   SnapshotSaveError,

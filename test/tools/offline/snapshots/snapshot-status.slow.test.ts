@@ -8,7 +8,7 @@ import { seededRandom } from '../../../../src/base/platform/random/seeded-random
 import { BboltError } from '../../../../src/storage/bbolt/bbolt-error.js';
 import { BboltFile } from '../../../../src/storage/bbolt/bbolt-file.js';
 import type { StoredElement } from '../../../../src/storage/bbolt/leaf.js';
-import { SnapshotChecksumError } from '../../../../src/tools/offline/database/snapshot-checksum.js';
+import { SnapshotChecksumError } from '../../../../src/storage/snap/snapshot-checksum.js';
 import { LiveKeyCount } from '../../../../src/tools/offline/keys/live-key-count.js';
 import {
   type SnapshotStatusOptions,

@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
@@ -8,13 +10,13 @@ import {
   openSha256,
   Sha256Thread,
   THREAD_FROM_BYTES,
-} from '../../../src/server/services/sha256.js';
+} from '../../../src/storage/snap/sha256.js';
 import { binaryPath } from '../../support/binary.js';
+import { runBinary } from '../../support/run-binary.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { bboltImage } from '../../tools/offline/support.js';
 
-const program = new URL(
-  '../dist/server/services/sha256-worker.js',
-  pathToFileURL(binaryPath('etcd')),
-);
+const program = new URL('../dist/storage/snap/sha256-worker.js', pathToFileURL(binaryPath('etcd')));
 const script = (text: string) => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 const sha256 = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest();
 const KIB = 1024;
@@ -75,4 +77,17 @@ describe('the hash of a snapshot', () => {
     await expect(hash.update(DATA)).rejects.toThrow('the thread for the hash has ended');
     await expect(hash.digest()).rejects.toThrow('the thread for the hash has ended');
   });
+});
+
+it('a command finds the wrong hash of a snapshot that is large enough for a thread', async () => {
+  const image = bboltImage({ meta: [[Buffer.from('key'), Buffer.alloc(THREAD_FROM_BYTES, 1)]] });
+  const path = join(await tempDir(), 'snapshot.db');
+  const status = async (hash: Buffer) => {
+    await writeFile(path, [image, hash]);
+    return runBinary('etcdutl', ['snapshot', 'status', path]);
+  };
+  expect((await status(sha256(image))).exitCode).toBe(0);
+  const wrong = await status(Buffer.alloc(32));
+  expect(wrong.exitCode).toBe(1);
+  expect(String(wrong.stderr)).toContain(`got [${[...sha256(image)].join(' ')}]`);
 });

@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { BboltError } from '../../../storage/bbolt/bbolt-error.js';
-import { fileChunks } from './file-chunks.js';
+import { silentLogger } from '../../base/logger.js';
+import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { workerProgram } from '../../base/platform/process/worker-program.js';
+import { BboltError } from '../bbolt/bbolt-error.js';
+import { fileChunks } from '../file-chunks.js';
+import { openSha256, SHA256_PROGRAM, THREAD_FROM_BYTES } from './sha256.js';
 
 /** Length of the hash at the end of a saved snapshot. */
 export const HASH_BYTES = 32;
@@ -52,7 +55,7 @@ export class SnapshotChecksum {
 }
 
 /** Returns etcd's message for a wrong hash. */
-export function mismatchText(stored: Buffer, computed: Buffer): string {
+function mismatchText(stored: Buffer, computed: Buffer): string {
   return `expected sha256 [${[...stored].join(' ')}], got [${[...computed].join(' ')}]`;
 }
 
@@ -88,16 +91,69 @@ export async function verifyTrailingHash(
       const reason = `the file ends with neither a whole page nor a hash: its size is ${left} bytes more than a multiple of ${SECTOR_BYTES}`;
       throw new BboltError({ file: path, offset: size - left }, reason);
     }
-    const checksum = new SnapshotChecksum();
-    let read = 0;
-    for await (const chunk of fileChunks(file, size)) {
-      checksum.update(chunk);
-      read += chunk.length;
-      onRead(read);
-    }
-    const problem = checksum.problem();
-    if (problem !== undefined) throw new SnapshotChecksumError(problem);
+    await verifyHash(file, (_chunk, read) => onRead(read));
   } finally {
     await file.close();
   }
+}
+
+/**
+ * Returns a function that does the work of {@link verifyTrailingHash}. For a large file the work
+ * starts now, on another thread, so that the caller can read the file meanwhile.
+ * @param signal ends the work
+ */
+export function startHashCheck(
+  fs: Fs,
+  { path, bytes }: { readonly path: string; readonly bytes: number },
+  signal: AbortSignal,
+): () => Promise<void> {
+  const verify = () => verifyTrailingHash(fs, path, () => signal.throwIfAborted());
+  if (bytes < THREAD_FROM_BYTES) return verify;
+  const running = verify();
+  // The caller gets the error when it asks for the result.
+  running.catch(() => {});
+  return () => running;
+}
+
+/** Gets each part of a file, and the number of bytes up to its end. If it throws, reading stops. */
+type ChunkListener = (chunk: Buffer, read: number) => void | Promise<void>;
+
+/**
+ * Compares the last bytes of a file with the hash of the others.
+ * @throws SnapshotChecksumError
+ */
+export async function verifyHash(file: FileHandle, onChunk: ChunkListener): Promise<void> {
+  const end = (await file.size()) - HASH_BYTES;
+  const computed = await hashOfFile(file, end, onChunk);
+  const stored = await file.read(end, HASH_BYTES);
+  if (!computed.equals(stored)) throw new SnapshotChecksumError(mismatchText(stored, computed));
+}
+
+/** Returns the SHA-256 of the bytes before `end`. */
+export async function hashOfFile(
+  file: FileHandle,
+  end: number,
+  onChunk: ChunkListener,
+): Promise<Buffer> {
+  const hash = await openSha256(end, workerProgram(SHA256_PROGRAM), silentLogger);
+  try {
+    let read = 0;
+    for await (const chunk of fileChunks(file, end)) {
+      read += chunk.length;
+      await Promise.all([onChunk(chunk, read), hash.update(chunk)]);
+    }
+    return await hash.digest();
+  } finally {
+    await hash.close();
+  }
+}
+
+/** Yields the blocks of a database, and then the hash that makes them a snapshot. */
+export async function* withHash(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const hash = createHash('sha256');
+  for await (const block of blocks) {
+    hash.update(block);
+    yield block;
+  }
+  yield hash.digest();
 }

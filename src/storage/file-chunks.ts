@@ -1,4 +1,4 @@
-import type { FileHandle } from '../../../base/platform/files/fs.js';
+import type { FileHandle } from '../base/platform/files/fs.js';
 
 /** Number of bytes that are read at once. */
 const CHUNK_BYTES = 1024 * 1024;

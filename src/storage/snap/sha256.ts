@@ -5,6 +5,8 @@ import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { addressSpaceLimit } from '../../base/platform/process/address-space.js';
 
+/** The compiled `sha256-worker.ts`, for `workerProgram`. */
+export const SHA256_PROGRAM = 'storage/snap/sha256-worker.js';
 /** For less data, starting a thread takes longer than computing the hash. */
 export const THREAD_FROM_BYTES = 64 * 1024 * 1024;
 /** The data reaches the thread through a ring of this many slots in shared memory. */
