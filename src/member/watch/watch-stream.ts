@@ -158,6 +158,8 @@ export class WatchStream implements WatcherStream {
   #queuedEvents = 0;
   #watcherBytes = 0;
   #nextId = 0n;
+  /** The watch ids that have a progress response in the queue. */
+  readonly #withProgress = new Set<bigint>();
 
   /** @param onReady called when the queue becomes non-empty */
   constructor(hub: StreamRegistry, onReady: () => void, client: WatchClient) {
@@ -185,6 +187,11 @@ export class WatchStream implements WatcherStream {
   /** Number of queued responses. */
   get queued(): number {
     return this.#queue.length - this.#head;
+  }
+
+  /** Number of queued responses, without the one progress response that each watcher may have. */
+  get queuedAnswers(): number {
+    return this.queued - this.#withProgress.size;
   }
 
   get watcherCount(): number {
@@ -244,29 +251,30 @@ export class WatchStream implements WatcherStream {
 
   /**
    * Queues a response to a progress request. Queues nothing if the stream has no watchers, if any
-   * watcher has not been sent all its events or was cancelled by a compaction, or if the client
-   * reads too slowly.
+   * watcher has not been sent all its events or was cancelled by a compaction, or if the queue is
+   * full and already has such a response.
    */
   requestProgress(): void {
-    if (this.#watchers.size === 0 || this.#isBehind()) return;
+    if (this.#watchers.size === 0) return;
+    if (this.queued >= WATCH_STREAM_CAPACITY && this.#withProgress.has(NO_WATCHER)) return;
     for (const watcher of this.#watchers.values()) {
       if (!this.#hub.isCaughtUp(watcher)) return;
     }
-    this.#push(controlMessage(NO_WATCHER, this.#hub.currentRevision));
+    this.#pushProgress(NO_WATCHER);
   }
 
   /**
    * Queues a progress response for each watcher that asked for progress notifications, has been
-   * sent all its events, and was sent no events since the last call. Queues nothing if the client
-   * reads too slowly.
+   * sent all its events, and was sent no events since the last call. A watcher whose last progress
+   * response is still queued gets no further one.
    */
   tickProgress(): void {
     for (const watcher of this.#watchers.values()) {
       if (!watcher.options.wantsProgress) continue;
       const idle = !watcher.sentSinceTick;
       watcher.sentSinceTick = false;
-      if (idle && !this.#isBehind() && this.#hub.isCaughtUp(watcher)) {
-        this.#push(controlMessage(watcher.id, this.#hub.currentRevision));
+      if (idle && !this.#withProgress.has(watcher.id) && this.#hub.isCaughtUp(watcher)) {
+        this.#pushProgress(watcher.id);
       }
     }
   }
@@ -312,10 +320,12 @@ export class WatchStream implements WatcherStream {
   }
 
   /** Updates the counters after a response has left the queue. */
-  #forget({ watcher, events }: WatchMessage): void {
+  #forget(message: WatchMessage): void {
+    const { watcher, events } = message;
     const couldCatchUp = this.canCatchUp;
     if (watcher === undefined) {
       this.#memory.add(-CONTROL_BYTES);
+      if (!message.created && !message.canceled) this.#withProgress.delete(message.watchId);
     } else {
       watcher.queued--;
       this.#queuedEvents--;
@@ -341,12 +351,13 @@ export class WatchStream implements WatcherStream {
     }
     this.#queue = [];
     this.#head = 0;
+    this.#withProgress.clear();
     this.#hub.removeStream();
   }
 
-  /** Whether the client reads too slowly. Progress responses would then only fill the queue. */
-  #isBehind(): boolean {
-    return this.queued >= WATCH_STREAM_CAPACITY;
+  #pushProgress(watchId: bigint): void {
+    this.#withProgress.add(watchId);
+    this.#push(controlMessage(watchId, this.#hub.currentRevision));
   }
 
   #freeId(): bigint {

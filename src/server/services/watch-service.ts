@@ -174,7 +174,7 @@ class WatchSession implements Sender {
   }
 
   #handle(message: Buffer): void {
-    if (this.#held !== undefined || this.#watches.queued >= MAX_QUEUED_ANSWERS) {
+    if (this.#held !== undefined || this.#watches.queuedAnswers >= MAX_QUEUED_ANSWERS) {
       this.#stream.end(new Error('etcdkit: too many watch requests are queued'));
       return;
     }

@@ -217,6 +217,22 @@ describe('watchers', () => {
     },
   );
 
+  it('all hear of progress, however many share a stream, with one queued response each', async () => {
+    const { hub } = await openTestHub();
+    const stream = hub.newStream(ignore);
+    const ids = Array.from({ length: 3 * WATCH_STREAM_CAPACITY }, (_, id) => id);
+    for (const id of ids) watch(stream, `key${id}`, { wantsProgress: true });
+    const progress = [...ids, -1].map((id) => `#${id} r=1`);
+    for (const earlier of [ids.map((id) => `created #${id} r=1`), []]) {
+      for (let tick = 0; tick < 3; tick++) {
+        stream.tickProgress();
+        stream.requestProgress();
+      }
+      expect(stream.queuedAnswers).toBe(earlier.length);
+      expect(drain(stream)).toEqual([...earlier, ...progress]);
+    }
+  });
+
   it('continue at their revision after the state was replaced by a snapshot', async () => {
     const { hub, store, settle } = await openTestHub();
     const stream = hub.newStream(ignore);
