@@ -8,7 +8,7 @@ import { AsyncQueue } from './async-queue.js';
 import { type CallBounds, CallContext } from './call-context.js';
 import { Credentials } from './credentials.js';
 import { CallError, deadlineError, logText, toRpcError } from './errors.js';
-import { backoffMillis, isContextCode, isSafeRetry, MAX_UNARY_ATTEMPTS } from './retry-policy.js';
+import { backoffMillis, isSafeRetry, MAX_UNARY_ATTEMPTS } from './retry-policy.js';
 import type {
   CallListener,
   CallStart,
@@ -181,7 +181,7 @@ export class RpcCaller {
               .then(() => attempt(number + 1))
               .catch(end);
           } else {
-            end(error);
+            end(error && asDeadline(error, context));
           }
         },
       });
@@ -278,7 +278,7 @@ export class RpcCaller {
       let answer: Buffer | undefined;
       let peer = '';
       const fail = (error: RpcError): void =>
-        resolve({ error: explain(error, peer, context), peer });
+        resolve({ error: explain(asDeadline(error, context), peer, context), peer });
       const listener = {
         onMessage: (message: Buffer) => {
           answer = message;
@@ -370,14 +370,17 @@ export class RpcCaller {
 
   #hasAttempts(context: CallContext, attempt: number): boolean {
     return (
-      context.ended() === undefined && attempt + 1 < MAX_UNARY_ATTEMPTS && !this.transport.closed
+      context.ended() === undefined &&
+      // The timer of the deadline may fire later than the server's.
+      context.remainingMillis() !== 0 &&
+      attempt + 1 < MAX_UNARY_ATTEMPTS &&
+      !this.transport.closed
     );
   }
 
   #mayRepeat(path: string, error: RpcError, context: CallContext, attempt: number): boolean {
     return (
-      this.#hasAttempts(context, attempt) &&
-      (isContextCode(error) || isSafeRetry(path, error, this.transport.endpointCount))
+      this.#hasAttempts(context, attempt) && isSafeRetry(path, error, this.transport.endpointCount)
     );
   }
 
@@ -425,6 +428,12 @@ function decodeInto<Request, Response>(
     return;
   }
   take(response);
+}
+
+/** At the deadline of a call, etcd 3.7 resets its stream, which reads as a cancellation. */
+function asDeadline(error: RpcError, context: CallContext): RpcError {
+  const isReset = error.code === GrpcCode.Canceled && context.ended() === undefined;
+  return isReset && context.remainingMillis() === 0 ? deadlineError() : error;
 }
 
 /**

@@ -45,21 +45,17 @@ const NEVER_SENT: ReadonlySet<string> = new Set([
   'there is no connection available',
 ]);
 
-/** Returns true if a call of this method may be repeated after `error`. */
+/** Returns true if a call of this method, which has time left, may be repeated after `error`. */
 export function isSafeRetry(path: string, error: RpcError, endpointCount: number): boolean {
+  // etcd reports this for a proposal that it could not hand to a leader within its own time limit.
+  if (error.code === GrpcCode.DeadlineExceeded) return true;
+  // A cancelled write may be in the log already. Go's client repeats it, and may thus write twice.
+  if (error.code === GrpcCode.Canceled) return repeatablePaths().has(path);
   if (error instanceof CallError && error.unreachable) return false;
   if (error instanceof CallError && error.unprocessed) return true;
   if (isEtcdError(error, 'NotSupportedForLearner')) return endpointCount > 1;
   if (error.code !== GrpcCode.Unavailable) return false;
   return repeatablePaths().has(path) || NEVER_SENT.has(error.message);
-}
-
-/**
- * Returns true if the error reports a deadline or a cancellation. If the caller's own context has
- * not ended, the error comes from the server, and the call can be repeated.
- */
-export function isContextCode(error: RpcError): boolean {
-  return error.code === GrpcCode.Canceled || error.code === GrpcCode.DeadlineExceeded;
 }
 
 /**
