@@ -17,6 +17,7 @@ import {
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { freePort } from '../support/loopback.js';
 import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../support/real-etcd.js';
+import { MAIN_RELEASE } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -74,51 +75,57 @@ describeReleases('data directories that etcd and etcdkit use in turn', ALL_RELEA
     return etcd;
   }
 
-  it.each([
-    ['stopped', 100_000],
-    ['killed', 100_000],
+  const endings = [
     ['killed', 50],
-  ] as const)('of a %s etcd keep their data (snapshot every %i entries)', async (how, count) => {
-    const root = await tempDir();
-    const dataDir = join(root, 'theirs');
-    const flags = [`--snapshot-count=${count}`];
-    const first = await real(dataDir, { flags });
-    await fillEtcd(first.endpoint);
-    const before = await contentsOf(first.endpoint);
-    await (how === 'stopped' ? first.terminate() : first.kill());
+    ['killed', 100_000],
+    ['stopped', 100_000],
+  ] as const;
 
-    const taken = await ours(dataDir);
-    await expectSame(taken.endpoint, before);
-    await changeEverything(taken.endpoint, 'taken');
-    const changed = await contentsOf(taken.endpoint);
-    await taken.stop();
-    const again = await ours(dataDir);
-    await expectSame(again.endpoint, changed);
-    await again.stop();
+  // The older releases keep their members in the log and its snapshots, so both forms are read.
+  it.each(release === MAIN_RELEASE ? endings : endings.slice(0, 2))(
+    'of a %s etcd keep their data (snapshot every %i entries)',
+    async (how, count) => {
+      const root = await tempDir();
+      const dataDir = join(root, 'theirs');
+      const flags = [`--snapshot-count=${count}`];
+      const first = await real(dataDir, { flags });
+      await fillEtcd(first.endpoint);
+      const before = await contentsOf(first.endpoint);
+      await (how === 'stopped' ? first.terminate() : first.kill());
 
-    const exported = join(root, 'exported');
-    await exportData(dataDir, exported);
-    expect((await fileHashKv(nodeFs, exported, 0)).hash).toBe(changed.hash);
-    const second = await real(exported, { flags });
-    await expectSame(second.endpoint, changed);
-    await changeEverything(second.endpoint, 'exported');
-    const later = await contentsOf(second.endpoint);
-    await second.terminate();
-    const third = await real(exported, { flags });
-    await expectSame(third.endpoint, later);
-    await third.kill();
+      const taken = await ours(dataDir);
+      await expectSame(taken.endpoint, before);
+      await changeEverything(taken.endpoint, 'taken');
+      const changed = await contentsOf(taken.endpoint);
+      await taken.stop();
+      const again = await ours(dataDir);
+      await expectSame(again.endpoint, changed);
+      await again.stop();
 
-    const takenAgain = await ours(exported);
-    await expectSame(takenAgain.endpoint, later);
-    await changeEverything(takenAgain.endpoint, 'again');
-    const last = await contentsOf(takenAgain.endpoint);
-    await takenAgain.stop();
-    const exportedAgain = join(root, 'exported-again');
-    await exportData(exported, exportedAgain, '--target-version=3.4');
-    const fourth = await real(exportedAgain, { flags });
-    await expectSame(fourth.endpoint, last);
-    expect(fourth.ctl(['endpoint', 'status']).toString()).toContain(release.version);
-  });
+      const exported = join(root, 'exported');
+      await exportData(dataDir, exported);
+      expect((await fileHashKv(nodeFs, exported, 0)).hash).toBe(changed.hash);
+      const second = await real(exported, { flags });
+      await expectSame(second.endpoint, changed);
+      await changeEverything(second.endpoint, 'exported');
+      const later = await contentsOf(second.endpoint);
+      await second.terminate();
+      const third = await real(exported, { flags });
+      await expectSame(third.endpoint, later);
+      await third.kill();
+
+      const takenAgain = await ours(exported);
+      await expectSame(takenAgain.endpoint, later);
+      await changeEverything(takenAgain.endpoint, 'again');
+      const last = await contentsOf(takenAgain.endpoint);
+      await takenAgain.stop();
+      const exportedAgain = join(root, 'exported-again');
+      await exportData(exported, exportedAgain, '--target-version=3.4');
+      const fourth = await real(exportedAgain, { flags });
+      await expectSame(fourth.endpoint, last);
+      expect(fourth.ctl(['endpoint', 'status']).toString()).toContain(release.version);
+    },
+  );
 
   it('keep the users and their rights', async () => {
     const root = await tempDir();

@@ -158,7 +158,9 @@ describe.skipIf(!hasRealEtcd)('two members', () => {
       await cluster.ctl('member', 'remove', removed.id.toString(16));
       removed.start();
       const exit = await removed.exit;
-      expect(exit).toBe(0);
+      // If etcd 3.7 stops before it is ready, its listeners may fail first.
+      const hasFailed = removed.kind === 'real' && removed.log.includes('listener failed');
+      expect(exit, removed.lastLines()).toBe(hasFailed ? 1 : 0);
       expect(removed.log).toContain('the member has been permanently removed from the cluster');
       await first.client.kv.put({ key: Buffer.from('key'), value: Buffer.from('value') });
       await cluster.requireEqualHashes();

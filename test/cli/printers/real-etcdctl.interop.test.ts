@@ -350,8 +350,8 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
       alarm,
     });
     const response = await client.maintenance.alarmList();
-    // Up to 3.6 the line ends with a space.
-    const adapt = (text: string) => text.replace(/ \n/g, '\n');
+    // Up to 3.6 the line ends with a space. Some builds of 3.7 put two between the fields.
+    const adapt = (text: string) => text.replace(/ \n/g, '\n').replace('  alarm:', ' alarm:');
     await check(['alarm', 'list'], (printer) => printer.alarm(response), ['simple', 'json'], adapt);
     const disarmed = await client.maintenance.alarmDisarmAll();
     expect((await createPrinter('json', false)).alarm(disarmed).toString()).toBe(
