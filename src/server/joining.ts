@@ -5,8 +5,13 @@ import type { MemberDirectories } from '../member/bootstrap/directories.js';
 import type { OpenMemberOptions } from '../member/bootstrap/open-member.js';
 import type { LocalMember } from '../member/local-member.js';
 import { parseRelease } from '../member/membership/cluster-version.js';
+import { formatId } from '../member/membership/member.js';
+import type { Message } from '../raft/types.js';
+import { SnapError } from '../storage/snap/snap-error.js';
+import { hasV2UserData } from '../storage/snap/v2-store-json.js';
 import type { JoinConfig } from './config/join-config.js';
 import type { ServerConfig } from './config/server-config.js';
+import { confirmCluster } from './join/cluster-identity.js';
 import { EndpointClients } from './join/endpoint-clients.js';
 import { ClusterEntry, limitAt } from './join/enter-cluster.js';
 import { becomeVoter, type FinishOptions, removeReplaced } from './join/finish-join.js';
@@ -24,6 +29,9 @@ import type { Shutdown } from './shutdown.js';
  */
 const READY_PATIENCE_MILLIS = 30_000;
 
+/** How long the start of a member with data waits for the endpoints of `--join`, in ms. */
+const CONFIRM_MILLIS = 3000;
+
 export interface JoiningOptions {
   readonly config: ServerConfig;
   readonly platform: Pick<ServerPlatform, 'fs' | 'clock'>;
@@ -39,6 +47,8 @@ export class Joining {
   readonly #options: JoiningOptions;
   readonly #file: JoinRecordFile;
   readonly #logger: Logger;
+  /** The value of `--join`, if it is known to name the cluster of this member. */
+  #confirmed: string | undefined;
 
   private constructor(options: JoiningOptions, file: JoinRecordFile) {
     this.#options = options;
@@ -46,23 +56,28 @@ export class Joining {
     this.#logger = options.logger.at('server/joining.ts');
   }
 
-  /** @throws DataDirectoryError */
+  /** @throws DataDirectoryError; JoinError if the directory has the data of another cluster */
   static async open(options: JoiningOptions): Promise<Joining> {
-    const { platform, directories } = options;
-    return new Joining(options, await JoinRecordFile.open(platform.fs, directories.member));
+    const { config, platform, directories, peerSide } = options;
+    const file = await JoinRecordFile.open(platform.fs, directories.member);
+    const joining = new Joining(options, file);
+    if (config.join !== undefined) await joining.#confirmCluster(config.join);
+    peerSide.acceptsSnapshot = (message) => joining.#acceptsSnapshot(message);
+    return joining;
   }
 
   /** Returns the options with which a member without data finds its cluster. */
   bootstrap(): Pick<OpenMemberOptions, 'initialCluster' | 'findCluster'> {
     const { config } = this.#options;
-    const { join } = config;
+    const { join, creationRefusal } = config;
+    const refuse = () => Promise.reject(new Error(creationRefusal));
     const hasJoined = this.#file.record?.cluster_id !== undefined;
     return {
       // The log of a member that has joined may be empty, which must not start a new cluster.
       initialCluster: initialCluster(
         hasJoined ? { ...config, initialClusterState: 'existing' } : config,
       ),
-      findCluster: join && (() => this.#enter(join)),
+      findCluster: join ? () => this.#enter(join) : creationRefusal ? refuse : undefined,
     };
   }
 
@@ -75,6 +90,7 @@ export class Joining {
       record = { max_cluster_version: limitAt(parseRelease(cluster.version)), finished: true };
     }
     if (record !== undefined) {
+      record = { ...record, endpoints: this.#confirmed ?? record.endpoints };
       const isReplaced = config.maxClusterVersion !== undefined;
       await this.#file.write(isReplaced ? { ...record, max_cluster_version: undefined } : record);
     }
@@ -130,6 +146,53 @@ export class Joining {
     ready();
   }
 
+  /**
+   * Data that has never been seen in the cluster of `--join` is refused. Other data only causes a
+   * warning: an address may have been reused, or `--join-or-create` may start a restored member.
+   */
+  async #confirmCluster(join: JoinConfig): Promise<void> {
+    const { config, platform, directories } = this.#options;
+    const { record } = this.#file;
+    const value = join.cluster.endpoints.join();
+    // A record of an earlier release has no endpoints.
+    const known = record?.endpoints ?? (record?.cluster_id === undefined ? undefined : value);
+    const signal = this.#options.signal ?? new AbortController().signal;
+    const clients = this.#clients(join, signal, CONFIRM_MILLIS);
+    const isOwn = (endpoint: string): boolean =>
+      config.advertiseClientUrls.some(({ text, host }) => [text, host].includes(endpoint));
+    const isConfirmed =
+      known === value ||
+      (await confirmCluster({
+        fs: platform.fs,
+        logger: this.#logger,
+        directories,
+        clients,
+        endpoints: join.cluster.endpoints.filter((endpoint) => !isOwn(endpoint)),
+        refuses: known === undefined && !join.mayCreate,
+      }).finally(() => clients.close()));
+    if (isConfirmed) this.#confirmed = value;
+  }
+
+  /**
+   * A snapshot of etcd 3.4 or 3.5 may have keys of the v2 API, which this server does not keep. A
+   * join stops before the snapshot is stored, so that the next start cannot pass over them.
+   */
+  #acceptsSnapshot({ snapshot, to }: Message): boolean {
+    const { config, shutdown } = this.#options;
+    if (snapshot === undefined || !hasV2Data(snapshot.data)) return true;
+    const fact = 'the cluster has keys or users of the v2 API, which etcdkit does not keep';
+    if (config.join === undefined || this.#file.record?.finished !== false) {
+      this.#logger.warn(`${fact}; they are lost when the last etcd member is removed`);
+      return true;
+    }
+    shutdown.fail(
+      new JoinError(
+        `${fact}; delete them and start again, or give up with "member remove ${formatId(to)}"`,
+      ),
+    );
+    return false;
+  }
+
   /** A later start removes nobody, because the name may have been given to a new member. */
   #warnOfKeptMember({ cluster }: LocalMember): void {
     const replace = this.#options.config.join?.replace ?? '';
@@ -175,13 +238,27 @@ export class Joining {
     }
   }
 
-  #clients({ cluster }: JoinConfig, signal: AbortSignal): EndpointClients {
+  #clients(
+    { cluster }: JoinConfig,
+    signal: AbortSignal,
+    requestTimeoutMillis = this.#options.config.requestTimeoutMillis,
+  ): EndpointClients {
     return new EndpointClients({
       signal,
-      requestTimeoutMillis: this.#options.config.requestTimeoutMillis,
+      requestTimeoutMillis,
       // The client's code is loaded only if it is needed.
       open: async (options) =>
         (await import('./remote-cluster.js')).openRemoteCluster(cluster, options),
     });
+  }
+}
+
+/** A snapshot need not contain a v2 store, because the database has the members too. */
+function hasV2Data(data: Uint8Array): boolean {
+  try {
+    return hasV2UserData(data);
+  } catch (error) {
+    if (error instanceof SnapError) return false;
+    throw error;
   }
 }

@@ -9,6 +9,7 @@ import { reply, replyError, replyNotFound } from '../protocol/net/responses.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
+import type { Message } from '../raft/types.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
 import { HttpPeerCalls } from './peers/http-peer-calls.js';
@@ -53,6 +54,8 @@ export class PeerSide {
    * empty, and its cluster id is 0.
    */
   saysItHasNoData = false;
+  /** Decides on a snapshot from a peer before anything of it is stored. */
+  acceptsSnapshot: (message: Message) => boolean = () => true;
   readonly #options: PeerSideOptions;
   readonly #agents: PeerAgents;
   readonly #transport: PeerTransportHolder;
@@ -94,6 +97,7 @@ export class PeerSide {
       dialTimeoutMillis,
       readTimeoutMillis: config.raftReadTimeoutMillis,
       writeTimeoutMillis: config.raftWriteTimeoutMillis,
+      acceptsSnapshot: (message) => this.acceptsSnapshot(message),
     });
   }
 

@@ -10,6 +10,7 @@ import {
   makeDurableDirectory,
   memberDirectories,
 } from '../member/bootstrap/directories.js';
+import { checkMisplacedData } from '../member/bootstrap/misplaced-data.js';
 import { type OpenedMember, openMember } from '../member/bootstrap/open-member.js';
 import type { ConnectDiscovery } from '../member/bootstrap/v3-discovery.js';
 import { CorruptionChecker } from '../member/corruption/corruption-checker.js';
@@ -55,6 +56,7 @@ import { newCallers } from './services/services.js';
 import { Shutdown } from './shutdown.js';
 import { startFields } from './start-fields.js';
 import { startFollowing } from './start-following.js';
+import { reportWaiting } from './start-report.js';
 import type { Tracing } from './tracing/tracing.js';
 
 export interface StartServerOptions {
@@ -223,7 +225,8 @@ async function start(setup: Setup): Promise<EtcdServer> {
     // The caller of `startServer` or `stop` gets the error.
     shutdown.stop().catch(() => {});
   });
-  await publish(member, { name: config.name, clientUrls }, logger, versions);
+  const published = publish(member, { name: config.name, clientUrls }, logger, versions);
+  await reportWaiting({ config, member, calls: peerSide.calls, clock, logger }, published);
   shutdown.throwFailure();
   const callers = callersOf(config.clientTls.clientCertAuth);
   const following = await startFollowing({ ...setup, member, callers, directories });
@@ -359,8 +362,10 @@ function openTokens({ config, platform, logger }: Setup): Promise<TokenProvider>
 }
 
 /** Creates the directory of the member and locks it for this process. */
-async function lockDirectories({ config, platform, shutdown }: Setup): Promise<MemberDirectories> {
+async function lockDirectories(setup: Setup): Promise<MemberDirectories> {
+  const { config, platform, logger, shutdown } = setup;
   const directories = memberDirectories(config.dataDir, config.walDir ?? '');
+  await checkMisplacedData(platform.fs, directories, logger);
   await makeDurableDirectory(platform.fs, directories.member);
   const unlock = await platform.lockDirectory(directories.member);
   shutdown.cleanups.add(unlock);

@@ -255,7 +255,7 @@ export const CLUSTERING = {
   'discovery-fallback': valueFlag(
     oneOf('exit', 'proxy'),
     'exit',
-    'What to do when discovery fails; only exit is supported.',
+    'Has no effect: the server exits when discovery fails.',
     { since: '2', yaml: false },
   ),
   'max-learners': valueFlag('int', '1', 'Maximum number of learners in the cluster.', {

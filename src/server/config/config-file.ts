@@ -1,10 +1,11 @@
-import { errorMessage } from '../../base/errors.js';
+import { errorMessage, isError } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
 import { NANOS_PER_MILLI, parseFlagValue } from '../../base/flags/flag-values.js';
 import { parseGoDuration } from '../../base/go-format.js';
 import { decodeError, isNull, jsonType } from './config-file-error.js';
 import { type FileKey, fileKeys, findSettings, warnIgnored } from './config-file-keys.js';
 import type { DeferredLog } from './deferred-log.js';
+import { tolerateRetired } from './retired-flags.js';
 import type { Settings } from './settings.js';
 import { INT64, MAX_UINT32, ORIGINS, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
 import { parseYamlDocument, type YamlDocument, type YamlValue } from './yaml-document.js';
@@ -46,10 +47,15 @@ export function applyConfigFile(
   const inFile = findSettings(keys, root);
   warnIgnored(document, inFile, keys, logs);
   for (const [key, value] of inFile.found) {
-    const read = readValue(key, value);
-    if (read === undefined) continue;
-    settings.values[key.name] = read;
-    settings.given.add(key.name);
+    try {
+      const read = readValue(key, value);
+      if (read === undefined) continue;
+      settings.values[key.name] = read;
+      settings.given.add(key.name);
+    } catch (error) {
+      if (!isError(error)) throw error;
+      tolerateRetired(key.name, error, logs);
+    }
   }
   const peerSection = root.entries.get(PEER_SECTION);
   // etcd rejects an empty peer section, although it ignores all other empty sections.

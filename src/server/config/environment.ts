@@ -3,6 +3,7 @@ import type { Flag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { withoutPassword } from '../../base/platform/process/command-line.js';
 import type { DeferredLog } from './deferred-log.js';
+import { tolerateRetired } from './retired-flags.js';
 import { refusesEmpty, type Settings } from './settings.js';
 
 const PREFIX = 'ETCD_';
@@ -67,8 +68,8 @@ export function applyEnvironment(
     try {
       settings.set({ name, spelling: name, flag }, value);
     } catch (error) {
-      const reason = errorMessage(error);
-      throw new Error(`invalid value ${quoteGo(value)} for ${variable}: ${reason}`);
+      const text = `invalid value ${quoteGo(value)} for ${variable}: ${errorMessage(error)}`;
+      tolerateRetired(name, new Error(text), logs);
     }
   }
   for (const [variable, value] of Object.entries(environment)) {

@@ -5,10 +5,12 @@ import { defaultHost } from '../../base/platform/network/default-host.js';
 import { withoutPasswords } from '../../base/platform/process/command-line.js';
 import { ETCD_VERSION } from '../../base/version.js';
 import { advertiseDefaultHost } from './advertised-host.js';
+import { checkBesideFile } from './beside-config-file.js';
 import { applyConfigFile, ConfigFileFatal } from './config-file.js';
 import { ConfigFileError } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
 import { applyEnvironment, EnvironmentConflict } from './environment.js';
+import { translateRetiredFlags } from './retired-flags.js';
 import { buildServerConfig, type ServerConfig } from './server-config.js';
 import { Settings } from './settings.js';
 import { flagHelp, USAGE } from './usage.js';
@@ -89,8 +91,6 @@ function readFlags(
 ): Settings {
   const path = flags.get('config-file') || environment.ETCD_CONFIG_FILE || '';
   const fromFile = path !== '';
-  // As in etcd, flags have no effect if there is a configuration file; only their syntax is
-  // checked.
   const settings = fromFile ? new Settings() : flags;
   if (fromFile) {
     applyConfigFile(settings, readConfigFile(readFile, path), logs);
@@ -100,9 +100,11 @@ function readFlags(
         'loaded server configuration, other configuration command line flags and environment variables will be ignored if provided',
       fields: { path },
     });
+    checkBesideFile(settings, flags, environment, logs);
   } else {
     applyEnvironment(settings, environment, logs);
   }
+  translateRetiredFlags(settings, logs);
   leaveBootstrapToDiscovery(settings, fromFile);
   validate(settings, fromFile, logs);
   warnDeprecated(settings, logs);

@@ -21,6 +21,7 @@ import {
 import { type FollowConfig, parseFollow } from './follow-config.js';
 import { type JoinConfig, parseJoin } from './join-config.js';
 import { type LogRotation, parseLogRotation } from './log-rotation.js';
+import { discoveryRefusal } from './retired-flags.js';
 import type { FlagName, Settings } from './settings.js';
 import { clientTls, peerTls } from './tls-settings.js';
 import { parseTracing, type TracingConfig } from './tracing-config.js';
@@ -103,6 +104,8 @@ export interface ServerConfig
   readonly initialClusterToken: string;
   /** Where to find the members if they are not given by `--initial-cluster`. */
   readonly discovery: ClusterDiscovery | undefined;
+  /** Why these settings can only restart a member; undefined if they can also create one. */
+  readonly creationRefusal: string | undefined;
   /** Undefined without `--join`. */
   readonly join: JoinConfig | undefined;
   /** `major.minor`; undefined if the flag is not set. */
@@ -285,6 +288,7 @@ function cluster(settings: Settings) {
         ? ('existing' as const)
         : ('new' as const),
     discovery: discovery(settings),
+    creationRefusal: discoveryRefusal(settings),
     join: parseJoin(settings),
     maxClusterVersion: settings.get('max-cluster-version') || undefined,
   };

@@ -4,6 +4,7 @@ import { GoFlagSet } from '../../base/flags/go-flag-set.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
 import { parseUrlList } from '../../protocol/net/urls.js';
 import { SERVER_FLAGS, type ServerFlags } from './flag-table.js';
+import { RETIRED_FLAGS } from './retired-flags.js';
 
 /** The names of the server's flags of a kind. */
 export type FlagName<Kind = unknown> = {
@@ -32,7 +33,7 @@ export const EMPTY_REFUSAL = 'it must not be empty; give it a value or leave it 
 /** The values of the server's flags, from the command line, variables or the configuration file. */
 export class Settings extends GoFlagSet<ServerFlags> {
   constructor() {
-    super(SERVER_FLAGS);
+    super({ ...SERVER_FLAGS, ...RETIRED_FLAGS });
   }
 
   override set(named: NamedFlag, text: string): void {

@@ -28,18 +28,9 @@ export function validate(settings: Settings, fromFile: boolean, logs: DeferredLo
   const warn: Warn = (message, fields) => {
     logs.push({ level: 'warn', message, fields });
   };
-  if (!fromFile) checkFallback(settings);
   for (const check of CHECKS) check(settings, warn);
   if (!fromFile) checkAdvertised(settings);
   for (const check of LATER_CHECKS) check(settings, warn);
-}
-
-function checkFallback(settings: Settings): void {
-  if (settings.get('discovery-fallback') === 'proxy') {
-    throw new Error(
-      'v2 proxy is deprecated, and --discovery-fallback can\'t be configured as "proxy"',
-    );
-  }
 }
 
 /**
@@ -65,7 +56,6 @@ const LOG_LEVELS = new Set([
 
 const checkLogging: Check = (settings) => {
   const logger = settings.get('logger');
-  if (logger === 'capnslog') throw new Error('--logger=capnslog is removed in v3.5');
   if (logger !== 'zap') throw new Error(`unknown logger option ${quoteGo(logger)}`);
   const outputs = settings.get('log-outputs');
   if (outputs.length > 1 && outputs.includes('default')) {

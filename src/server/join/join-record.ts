@@ -16,6 +16,8 @@ export interface JoinRecord {
   /** The value of `--replace`, and the id that it meant. The name may later mean another member. */
   readonly replace?: string | undefined;
   readonly replace_id?: string | undefined;
+  /** The value of `--join` when it was last known to name the cluster of this member. */
+  readonly endpoints?: string | undefined;
   /** `major.minor`. */
   readonly max_cluster_version?: string | undefined;
   /** Whether this member has been promoted and the old one removed. */
@@ -92,6 +94,7 @@ function parseRecord(text: string): JoinRecord | undefined {
     fits(record.cluster_id, ID) &&
     fits(record.replace, /./s) &&
     fits(record.replace_id, ID) &&
+    fits(record.endpoints, /./s) &&
     fits(record.max_cluster_version, /^\d{1,4}\.\d{1,4}$/);
   return isValid ? (record as JoinRecord) : undefined;
 }

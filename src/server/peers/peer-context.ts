@@ -5,6 +5,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { queueLimits } from '../../base/queue-limits.js';
 import { formatId } from '../../member/membership/member.js';
 import type { PeerIdentity, PeerReceiver } from '../../member/ports/peer-transport.js';
+import type { Message } from '../../raft/types.js';
 import type { PeerAgents } from './peer-agent.js';
 import { IncompatiblePeerError, REFUSALS } from './peer-errors.js';
 import type { peerMetrics } from './peer-metrics.js';
@@ -30,6 +31,8 @@ export interface HttpPeerTransportOptions {
   readonly readTimeoutMillis: number;
   /** `--raft-write-timeout`: a stream is closed if it accepts no data for this long. */
   readonly writeTimeoutMillis: number;
+  /** Decides on a snapshot message before its database is stored. Default: all are accepted. */
+  readonly acceptsSnapshot?: (message: Message) => boolean;
 }
 
 /** Dependencies shared by all parts of one member's transport. */

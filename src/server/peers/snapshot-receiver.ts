@@ -68,6 +68,10 @@ export class SnapshotReceiver {
     if (message === undefined) return;
     // Check the message before the database is stored. etcd checks only afterwards.
     const refusal = this.#delivery.refusal(message);
+    if (refusal === undefined && this.#context.acceptsSnapshot?.(message) === false) {
+      this.#refuse(response, sender, 500, 'the member cannot use this snapshot');
+      return;
+    }
     if (refusal === undefined && !(await this.#save(body, message, response, sender))) return;
     const outcome = refusal ?? this.#delivery.handOver(message);
     answerPosted(response, outcome);

@@ -231,10 +231,10 @@ peer-transport-security: { allowed-cn: [007, no] }
     expect(warnings('name: a\n--- # next\nname: b')).toEqual([{ line: 3 }]);
     expect(warnings('name: a\n...\n# the end\n')).toEqual([]);
     expect(
-      warnings('client-cert-auth: true\npeer-transport-security: {cert_file: a}\nproxy: off'),
+      warnings('client-cert-auth: true\npeer-transport-security: {cert_file: a}\nproxi: off'),
     ).toEqual([
       {
-        keys: ['client-cert-auth', 'peer-transport-security.cert_file', 'proxy'],
+        keys: ['client-cert-auth', 'peer-transport-security.cert_file', 'proxi'],
         misplaced: ['client-cert-auth is client-transport-security.client-cert-auth'],
       },
     ]);

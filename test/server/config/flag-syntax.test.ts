@@ -6,11 +6,7 @@ describe('flag syntax', () => {
   it.each([
     [['--foo'], 'flag provided but not defined: -foo'],
     [['-foo=1'], 'flag provided but not defined: -foo'],
-    [
-      ['--experimental-corrupt-check-time=1s'],
-      'flag provided but not defined: -experimental-corrupt-check-time',
-    ],
-    [['--discovery=x'], 'flag provided but not defined: -discovery'],
+    [['--experimental-name=m'], 'flag provided but not defined: -experimental-name'],
     [['--name'], 'flag needs an argument: -name'],
     [['---x'], 'bad flag syntax: ---x'],
     [['-=x'], 'bad flag syntax: -=x'],

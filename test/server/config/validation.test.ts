@@ -3,7 +3,6 @@ import { config, messages, parse, verifyError } from './support.js';
 
 describe('validation', () => {
   it.each([
-    [['--logger=capnslog'], '--logger=capnslog is removed in v3.5'],
     [['--logger=x'], 'unknown logger option "x"'],
     [['--log-outputs=default,stdout'], 'multi logoutput for "default" is not supported yet'],
     [
@@ -80,10 +79,6 @@ describe('validation', () => {
     [
       ['--tls-min-version=TLS1.3', '--cipher-suites=a'],
       'cipher suites cannot be configured when only TLS1.3 is enabled',
-    ],
-    [
-      ['--discovery-fallback=proxy'],
-      'v2 proxy is deprecated, and --discovery-fallback can\'t be configured as "proxy"',
     ],
     [
       ['--auto-compaction-retention=x'],
