@@ -6,7 +6,6 @@ import type { OpenMemberOptions } from '../member/bootstrap/open-member.js';
 import type { LocalMember } from '../member/local-member.js';
 import { parseRelease } from '../member/membership/cluster-version.js';
 import { formatId } from '../member/membership/member.js';
-import type { Message } from '../raft/types.js';
 import { SnapError } from '../storage/snap/snap-error.js';
 import { hasV2UserData } from '../storage/snap/v2-store-json.js';
 import type { JoinConfig } from './config/join-config.js';
@@ -62,7 +61,7 @@ export class Joining {
     const file = await JoinRecordFile.open(platform.fs, directories.member);
     const joining = new Joining(options, file);
     if (config.join !== undefined) await joining.#confirmCluster(config.join);
-    peerSide.acceptsSnapshot = (message) => joining.#acceptsSnapshot(message);
+    peerSide.acceptsSnapshot = (store, id) => joining.#acceptsSnapshot(store, id);
     return joining;
   }
 
@@ -177,9 +176,9 @@ export class Joining {
    * A snapshot of etcd 3.4 or 3.5 may have keys of the v2 API, which this server does not keep. A
    * join stops before the snapshot is stored, so that the next start cannot pass over them.
    */
-  #acceptsSnapshot({ snapshot, to }: Message): boolean {
+  #acceptsSnapshot(store: Uint8Array, localId: bigint): boolean {
     const { config, shutdown } = this.#options;
-    if (snapshot === undefined || !hasV2Data(snapshot.data)) return true;
+    if (!hasV2Data(store)) return true;
     const fact = 'the cluster has keys or users of the v2 API, which etcdkit does not keep';
     if (config.join === undefined || this.#file.record?.finished !== false) {
       this.#logger.warn(`${fact}; they are lost when the last etcd member is removed`);
@@ -187,7 +186,7 @@ export class Joining {
     }
     shutdown.fail(
       new JoinError(
-        `${fact}; delete them and start again, or give up with "member remove ${formatId(to)}"`,
+        `${fact}; delete them and start again, or give up with "member remove ${formatId(localId)}"`,
       ),
     );
     return false;

@@ -9,7 +9,6 @@ import { reply, replyError, replyNotFound } from '../protocol/net/responses.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import type { ListenerTls } from '../protocol/tls/server/tls-acceptor.js';
-import type { Message } from '../raft/types.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
 import { HttpPeerCalls } from './peers/http-peer-calls.js';
@@ -54,8 +53,8 @@ export class PeerSide {
    * empty, and its cluster id is 0.
    */
   saysItHasNoData = false;
-  /** Decides on a snapshot from a peer before anything of it is stored. */
-  acceptsSnapshot: (message: Message) => boolean = () => true;
+  /** Decides on a peer's snapshot by its v2 store, before anything of it is stored. */
+  acceptsSnapshot: (store: Uint8Array, localId: bigint) => boolean = () => true;
   readonly #options: PeerSideOptions;
   readonly #agents: PeerAgents;
   readonly #transport: PeerTransportHolder;
@@ -97,7 +96,7 @@ export class PeerSide {
       dialTimeoutMillis,
       readTimeoutMillis: config.raftReadTimeoutMillis,
       writeTimeoutMillis: config.raftWriteTimeoutMillis,
-      acceptsSnapshot: (message) => this.acceptsSnapshot(message),
+      acceptsSnapshot: ({ snapshot, to }) => !snapshot || this.acceptsSnapshot(snapshot.data, to),
     });
   }
 
