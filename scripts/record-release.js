@@ -29,7 +29,8 @@ const FLAG_VALUES = { int: '2', uint: '2', duration: '2s', string: 'x', strings:
 const CLIENT_PATHS = `/health /livez /livez/serializable_read /readyz /readyz/linearizable_read
   /metrics /version /debug/vars /debug/pprof/ /debug/pprof/cmdline`.split(/\s+/);
 const PEER_PATHS = `/version /members /members/hashkv /members/promote/1 /leases /leases/internal
-  /downgrade/enabled /raft /raft/probing /raft/snapshot /raft/stream/message/1`.split(/\s+/);
+  /downgrade/enabled /raft /raft/probing /raft/snapshot /raft/stream/message/1
+  /raft/etcdkit/snapshot/2`.split(/\s+/);
 
 /** The commands whose JSON is recorded, in this order. Those with `&` run until they are stopped. */
 const JSON_COMMANDS = `get /app/ --prefix
@@ -46,6 +47,7 @@ const JSON_COMMANDS = `get /app/ --prefix
   endpoint status
   endpoint health
   endpoint hashkv
+  endpoint clients
   alarm list
   auth status
   auth can-i alice read /app/1
@@ -64,6 +66,9 @@ const JSON_COMMANDS = `get /app/ --prefix
   batch --results < get /app/1\\nget\\n
   conformance --area=keys
   cert inspect certificate.pem
+  cluster init a=127.0.0.1 --to=cluster
+  cert renew cluster
+  manifests source --to=manifests
   maintain defrag --yes
   snapshot status snapshot.db
   snapshot diff snapshot.db data
@@ -90,6 +95,36 @@ const JSON_COMMANDS = `get /app/ --prefix
   wal replay restored --to=ENDPOINT --speed=max
   maintain recover-space --yes`.split(/\n\s*/);
 
+/** The commands that go on with `source`, `following` and `mirrored`, in this order. */
+const MOVE_COMMANDS = `put /moved/later value --endpoints=SOURCE
+  del /moved/1 --endpoints=SOURCE
+  make-mirror MIRRORED --prefix=/moved/ --with-leases --checkpoint=/mirror --once --verify --endpoints=SOURCE
+  get /moved/ --prefix --endpoints=FOLLOWING
+  endpoint status --endpoints=FOLLOWING
+  promote --quiet-time=0s --endpoints=FOLLOWING
+  delete-moved --yes --endpoints=FOLLOWING`.split(/\n\s*/);
+const LIMITS = `rules:
+  - name: all-limits
+    user: alice
+    certificate: alice
+    address: [10.0.0.0/8, unix]
+    method: [Put, Txn]
+    prefix: /app/
+    per: connection
+    requests-per-second: 0.5
+    bytes-per-second: 1MiB
+    concurrent-requests: 4
+    watchers: 10
+    max-wait: 2s
+    mode: count
+  - name: small-reads
+    prefix: /limited/
+    range-keys: 1
+  - name: connections
+    per: address
+    connections: 1000
+`;
+
 const scratch = mkdtempSync(join(tmpdir(), 'record-release-'));
 const stored = join(scratch, 'stored');
 const children = [];
@@ -100,12 +135,14 @@ process.on('exit', () => {
 
 const load = (file) => import(pathToFileURL(resolve(checkout, 'dist', file)));
 const [library, testing] = [await load('index.js'), await load('testing.js')];
+const plugin = await load('plugin.mjs');
 
 mkdirSync(stored);
 const offered = { ...(await recordLibrary()), ...(await recordCommandLines()) };
 const { data, backups } = await storeData();
-const { outputs, routes } = await recordAnswers();
-writeFileSync(join(stored, 'answers.json'), JSON.stringify({ backups, outputs }));
+const moved = await storeMoves();
+const { outputs, routes, moves } = await recordAnswers();
+writeFileSync(join(stored, 'answers.json'), JSON.stringify({ backups, outputs, moved, moves }));
 writeFileSync(`${FIXTURE}.json`, `${JSON.stringify({ ...offered, routes, data }, null, 1)}\n`);
 execFileSync('tar', ['--owner=0', '--group=0', '-czSf', `${FIXTURE}.tar.gz`, '-C', stored, '.']);
 process.exit(0);
@@ -171,7 +208,11 @@ async function recordLibrary() {
     ([, value]) => typeof value === 'function' && /^class\b/.test(String(value)),
   );
   const recorded = {
-    exports: { '.': Object.keys(library), './testing': Object.keys(testing) },
+    exports: {
+      '.': Object.keys(library),
+      './testing': Object.keys(testing),
+      './plugin': Object.keys(plugin),
+    },
     classes: Object.fromEntries(classes.map(([key, { prototype }]) => [key, members(prototype)])),
     client: {
       own: members(client),
@@ -196,8 +237,14 @@ async function recordCommandLines() {
   const manifest = JSON.parse(readFileSync(join(checkout, 'oclif.manifest.json'), 'utf8'));
   const commandLines = {};
   for (const { id, programs, flags } of Object.values(manifest.commands)) {
-    const words = Object.entries(flags).flatMap(([flag, { char, helpValue, options }]) =>
-      spellings(flag, char, options?.[0] ?? FLAG_VALUES[helpValue]),
+    const words = Object.entries(flags).flatMap(
+      ([flag, { char, helpValue, options, aliases = [] }]) => {
+        const value = options?.[0] ?? FLAG_VALUES[helpValue];
+        return [
+          ...spellings(flag, char, value),
+          ...aliases.flatMap((alias) => spellings(alias, undefined, value)),
+        ];
+      },
     );
     for (const program of programs) {
       const command = id.split(':').filter((word) => `etcd-${word}` !== program);
@@ -297,11 +344,50 @@ async function storeData() {
   client.close();
   await etcdkit('auth enable');
   await stop(server, 'SIGKILL');
-  // The socket that locked the directory cannot be copied.
-  execFileSync('find', [stored, '-type', 's', '-delete']);
   const ids = { clusterId: String(header.clusterId), memberId: String(header.memberId) };
   const data = { revision: header.revision, hash, compactRevision, keys: count, ...ids };
   return { data, backups };
+}
+
+/** Starts the members of `source`, `following` and `mirrored`. */
+async function serveMoves(cwd) {
+  const member = (directory, ...flags) =>
+    serve(cwd, directory, `--initial-cluster-token=${directory}`, ...flags);
+  const SOURCE = await member('source');
+  const FOLLOWING = await member(
+    'following',
+    `--follow=${SOURCE.endpoint}`,
+    '--follow-prefix=/moved/',
+  );
+  const isHealthy = async () => (await fetch(`http://${FOLLOWING.endpoint}/health`)).ok;
+  while (!(await isHealthy())) await sleep(100);
+  return { SOURCE, FOLLOWING, MIRRORED: await member('mirrored') };
+}
+
+/** Writes a source, a cluster that follows it, a mirror's destination, and a file of limits. */
+async function storeMoves() {
+  writeFileSync(join(stored, 'limits.yaml'), LIMITS);
+  const { SOURCE, FOLLOWING, MIRRORED } = await serveMoves(stored);
+  const client = new library.Client({ endpoints: [SOURCE.endpoint] });
+  const put = (key, value, lease = 0n) =>
+    client.kv.put({ key: Buffer.from(key), value: Buffer.from(value), lease });
+  await client.lease.grant({ ID: 77n, TTL: 1_000_000 });
+  await put('/moved/leased', 'value', 77n);
+  for (let index = 0; index < 10; index++) await put(`/moved/${index % 4}`, `Grüße ${index}`);
+  const metadata = { name: 'settings', namespace: 'shop', uid: '1' };
+  const object = { kind: 'ConfigMap', apiVersion: 'v1', metadata, data: { a: 'b' } };
+  await put('/registry/configmaps/shop/settings', JSON.stringify(object));
+  await put('/moved/last', 'value');
+  client.close();
+  const mirror = `make-mirror ${MIRRORED.endpoint} --prefix=/moved/ --with-leases --checkpoint=/mirror --once`;
+  await run('etcdkit', mirror.split(' '), SOURCE);
+  const { header, kvs } = JSON.parse(
+    await run('etcdkit', ['get', '/moved/', '--prefix', '-w=json'], FOLLOWING),
+  );
+  for (const server of [FOLLOWING, MIRRORED, SOURCE]) await stop(server, 'SIGKILL');
+  // The sockets that locked the directories cannot be copied.
+  execFileSync('find', [stored, '-type', 's', '-delete']);
+  return { revision: header.revision, kvs };
 }
 
 /** Asks a server that runs on a copy of the data directory, and the tools that read the files. */
@@ -323,13 +409,22 @@ async function recordAnswers() {
     peer: await statuses(peer, PEER_PATHS),
   };
 
+  const outputs = await recordOutputs(JSON_COMMANDS, cwd, { ENDPOINT: { endpoint } });
+  const moves = await recordOutputs(MOVE_COMMANDS, cwd, await serveMoves(cwd));
+  return { outputs, routes, moves };
+}
+
+/** @param servers each name in a command line is replaced by that server's endpoint */
+async function recordOutputs(lines, cwd, servers) {
+  const names = new RegExp(Object.keys(servers).join('|'));
+  const endpoint = servers.ENDPOINT?.endpoint;
   const outputs = [];
-  for (const line of JSON_COMMANDS) {
+  for (const line of lines) {
     const [command, input = ''] = line.replace(/ &$/, '').split(' < ');
     const argv = [...command.split(' '), '-w', 'json'];
     const stdin = input.replaceAll('\\n', '\n');
     const isStopped = line.endsWith('&');
-    const words = argv.map((word) => word.replace('ENDPOINT', endpoint));
+    const words = argv.map((word) => word.replace(names, (found) => servers[found].endpoint));
     const running = start('etcdkit', words, { cwd, stdin, endpoint });
     if (isStopped) await printed(running, 'stdout', /\n/);
     const [exitCode] = await (isStopped ? stop(running, 'SIGKILL') : running.ended);
@@ -337,5 +432,5 @@ async function recordAnswers() {
     if (!/^[[{]/.test(stdout)) console.error(`no JSON from ${line}: ${stdout}${running.stderr}`);
     else outputs.push({ argv, stdin, isStopped, exitCode, stdout });
   }
-  return { outputs, routes };
+  return outputs;
 }

@@ -1,15 +1,20 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startEtcd } from '../../src/testing.js';
 import { binaryPath } from '../support/binary.js';
-import { type EtcdProcess, logLines, spawnEtcd } from '../support/etcd-process.js';
+import {
+  type EtcdProcess,
+  logLines,
+  spawnEtcd,
+  startEtcdProcess,
+} from '../support/etcd-process.js';
 import { fixturePath } from '../support/fixtures.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
-/** A command line, and what release 49d086c7 printed for it. */
+/** A command line, and what an earlier release printed for it. */
 interface Output {
   readonly argv: readonly string[];
   readonly stdin: string;
@@ -25,42 +30,13 @@ interface State {
   readonly kvs: readonly unknown[];
 }
 
-const ARCHIVE = fixturePath('etcdkit-49d086c7.tar.gz');
-const { routes } = JSON.parse(readFileSync(fixturePath('etcdkit-49d086c7.json'), 'utf8'));
-/** `backups` has the state of the full backups, and the states after each of two rounds of changes. */
-const answers: { backups: State[]; outputs: Output[] } = JSON.parse(
-  execFileSync('tar', ['-xzOf', ARCHIVE, './answers.json'], { encoding: 'utf8' }),
-);
-
-let directory: TempDir;
-beforeAll(async () => {
-  directory = await makeTempDir();
-  execFileSync('tar', ['-xzf', ARCHIVE, '-C', directory.path]);
-});
-afterAll(() => directory.remove());
-
-/** Starts the program in the directory with the recorded files. */
-function etcdkit(argv: readonly string[], endpoint?: string, input = '') {
-  return execa(process.execPath, [binaryPath('etcdkit'), ...argv], {
-    cwd: directory.path,
-    env: {
-      PATH: process.env.PATH,
-      XDG_STATE_HOME: directory.path,
-      ETCDCTL_ENDPOINTS: endpoint,
-      // Busy machines are slow.
-      ETCDCTL_DIAL_TIMEOUT: '30s',
-      ETCDCTL_COMMAND_TIMEOUT: '30s',
-    },
-    extendEnv: false,
-    reject: false,
-    input,
-  });
-}
-
-async function succeeds(argv: readonly string[], endpoint?: string): Promise<string> {
-  const { exitCode, stdout, stderr } = await etcdkit(argv, endpoint);
-  expect(exitCode, stderr).toBe(0);
-  return stdout;
+interface Answers {
+  /** The state of the full backups, and the states after each of two rounds of changes. */
+  readonly backups: readonly State[];
+  readonly outputs: readonly Output[];
+  /** The keys of the following cluster, and the commands that went on with the move. */
+  readonly moved: State;
+  readonly moves: readonly Output[];
 }
 
 /** Returns the path and type of each value, such as `.kvs[].key string`. */
@@ -80,71 +56,49 @@ function printedFields(text: string): Set<string> {
   return new Set(documents.flatMap((document) => fieldsOf(JSON.parse(document))));
 }
 
-describe.each([
-  { store: 'plain', key: [] },
-  { store: 'recipient', key: ['--identity=identity.txt'] },
-  { store: 'passphrase', key: ['--passphrase-file=passphrase.txt'] },
-])('the backup $store of release 49d086c7', ({ store, key }) => {
-  const [full, middle, last] = answers.backups as [State, State, State];
+const titled = (outputs: readonly Output[]) =>
+  outputs.map((output): [string, Output] => [output.argv.join(' '), output]);
 
-  it('is listed, and passes the checks with its stored changes', async () => {
-    const [manifest = ''] = (await succeeds(['backup', 'list', store, '-w', 'json'])).split('\n');
-    expect(JSON.parse(manifest)).toMatchObject({ revision: full.revision, keys: full.kvs.length });
-    const checks = await succeeds(['backup', 'verify', store, ...key, '-w', 'json']);
-    expect(checks.split('\n')).toHaveLength(2);
-  });
-
-  it.each([
-    { state: middle, flags: [`--to-revision=${middle.revision}`] },
-    { state: last, flags: [] },
-  ])('restores revision $state.revision', async ({ state, flags }) => {
-    const restored = join(directory.path, `${store}-${state.revision}`);
-    await succeeds(['backup', 'restore', store, ...key, ...flags, `--data-dir=${restored}`]);
-    const etcd = await startEtcd({ storage: { directory: restored } });
-    onTestFinished(() => etcd.stop());
-    const keysAt = async (revision: number): Promise<State> => {
-      const argv = ['get', '', '--from-key', `--rev=${revision}`, '-w', 'json'];
-      const { header, kvs } = JSON.parse(await succeeds(argv, etcd.endpoint));
-      return { revision: header.revision, kvs };
-    };
-    expect(await keysAt(0)).toEqual(state);
-    expect((await keysAt(full.revision)).kvs).toEqual(full.kvs);
-  });
-});
-
-// The commands change the server's data, so these tests depend on their order.
-describe('with a server on the data directory of release 49d086c7', () => {
-  let server: EtcdProcess;
-  let log = '';
+/** Unpacks the files of a release for the tests of the current suite. */
+function useRelease(name: string) {
+  const archive = fixturePath(`etcdkit-${name}.tar.gz`);
+  const answers: Answers = JSON.parse(
+    execFileSync('tar', ['-xzOf', archive, './answers.json'], { encoding: 'utf8' }),
+  );
+  let directory: TempDir;
   beforeAll(async () => {
-    const served = join(directory.path, 'served');
-    cpSync(join(directory.path, 'data'), served, { recursive: true });
-    server = spawnEtcd(served, ['--name=m', '--enable-pprof']);
-    server.child.stderr.on('data', (chunk) => {
-      log += chunk;
+    directory = await makeTempDir();
+    execFileSync('tar', ['-xzf', archive, '-C', directory.path]);
+  });
+  afterAll(() => directory.remove());
+
+  /** Starts the program in the directory with the recorded files. */
+  function etcdkit(argv: readonly string[], endpoint?: string, input = '') {
+    return execa(process.execPath, [binaryPath('etcdkit'), ...argv], {
+      cwd: directory.path,
+      env: {
+        PATH: process.env.PATH,
+        XDG_STATE_HOME: directory.path,
+        ETCDCTL_ENDPOINTS: endpoint,
+        // Busy machines are slow.
+        ETCDCTL_DIAL_TIMEOUT: '30s',
+        ETCDCTL_COMMAND_TIMEOUT: '30s',
+      },
+      extendEnv: false,
+      reject: false,
+      input,
     });
-    expect(await server.ready, log).toBe('serving');
-    await succeeds(['auth', 'disable', '--user=root:rootpw'], server.endpoint);
-  });
-  afterAll(() => server.kill('SIGKILL'));
+  }
 
-  it.each(['client', 'peer'])('the %s port has the same HTTP routes', async (port) => {
-    const address = logLines(log.slice(0, log.lastIndexOf('\n'))).find(
-      ({ msg }) => msg === `listening for ${port} traffic`,
-    )?.address;
-    const statuses: Record<string, number> = {};
-    for (const path of Object.keys(routes[port])) {
-      const response = await fetch(`http://${address}${path}`);
-      await response.arrayBuffer();
-      statuses[path] = response.status;
-    }
-    expect(statuses).toEqual(routes[port]);
-  });
+  async function succeeds(argv: readonly string[], endpoint?: string): Promise<string> {
+    const { exitCode, stdout, stderr } = await etcdkit(argv, endpoint);
+    expect(exitCode, stderr).toBe(0);
+    return stdout;
+  }
 
-  const lines = answers.outputs.map((output): [string, Output] => [output.argv.join(' '), output]);
-  it.each(lines)('%s prints the same fields', async (_line, recorded) => {
-    const argv = recorded.argv.map((word) => word.replace('ENDPOINT', server.endpoint));
-    const running = etcdkit(argv, server.endpoint, recorded.stdin);
+  /** Returns the output. */
+  async function expectSameFields(recorded: Output, endpoint?: string): Promise<string> {
+    const running = etcdkit(recorded.argv, endpoint, recorded.stdin);
     onTestFinished(() => void running.kill('SIGKILL'));
     if (recorded.isStopped) {
       running.stdout?.on('data', (chunk) => chunk.includes('\n') && running.kill('SIGKILL'));
@@ -154,5 +108,135 @@ describe('with a server on the data directory of release 49d086c7', () => {
     const fields = printedFields(recorded.isStopped ? (stdout.split('\n')[0] ?? '') : stdout);
     const missing = [...printedFields(recorded.stdout)].filter((field) => !fields.has(field));
     expect(missing, stdout).toEqual([]);
+    return stdout;
+  }
+
+  const path = (file: string): string => join(directory.path, file);
+  return { answers, path, succeeds, expectSameFields };
+}
+
+describe.each(['49d086c7', '4cc9200d'])('release %s:', (name) => {
+  const { answers, path, succeeds, expectSameFields } = useRelease(name);
+  const { routes } = JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
+
+  describe.each([
+    { store: 'plain', key: [] },
+    { store: 'recipient', key: ['--identity=identity.txt'] },
+    { store: 'passphrase', key: ['--passphrase-file=passphrase.txt'] },
+  ])('the backup $store', ({ store, key }) => {
+    const [full, middle, last] = answers.backups as [State, State, State];
+
+    it('is listed, and passes the checks with its stored changes', async () => {
+      const [manifest = ''] = (await succeeds(['backup', 'list', store, '-w', 'json'])).split('\n');
+      expect(JSON.parse(manifest)).toMatchObject({
+        revision: full.revision,
+        keys: full.kvs.length,
+      });
+      const checks = await succeeds(['backup', 'verify', store, ...key, '-w', 'json']);
+      expect(checks.split('\n')).toHaveLength(2);
+    });
+
+    it.each([
+      { state: middle, flags: [`--to-revision=${middle.revision}`] },
+      { state: last, flags: [] },
+    ])('restores revision $state.revision', async ({ state, flags }) => {
+      const restored = path(`${store}-${state.revision}`);
+      await succeeds(['backup', 'restore', store, ...key, ...flags, `--data-dir=${restored}`]);
+      const etcd = await startEtcd({ storage: { directory: restored } });
+      onTestFinished(() => etcd.stop());
+      const keysAt = async (revision: number): Promise<State> => {
+        const argv = ['get', '', '--from-key', `--rev=${revision}`, '-w', 'json'];
+        const { header, kvs } = JSON.parse(await succeeds(argv, etcd.endpoint));
+        return { revision: header.revision, kvs };
+      };
+      expect(await keysAt(0)).toEqual(state);
+      expect((await keysAt(full.revision)).kvs).toEqual(full.kvs);
+    });
+  });
+
+  // The commands change the server's data, so these tests depend on their order.
+  describe('with a server on the data directory', () => {
+    let server: EtcdProcess;
+    let log = '';
+    beforeAll(async () => {
+      const served = path('served');
+      cpSync(path('data'), served, { recursive: true });
+      server = spawnEtcd(served, ['--name=m', '--enable-pprof']);
+      server.child.stderr.on('data', (chunk) => {
+        log += chunk;
+      });
+      expect(await server.ready, log).toBe('serving');
+      await succeeds(['auth', 'disable', '--user=root:rootpw'], server.endpoint);
+    });
+    afterAll(() => server.kill('SIGKILL'));
+
+    it.each(['client', 'peer'])('the %s port has the same HTTP routes', async (port) => {
+      const address = logLines(log.slice(0, log.lastIndexOf('\n'))).find(
+        ({ msg }) => msg === `listening for ${port} traffic`,
+      )?.address;
+      const statuses: Record<string, number> = {};
+      for (const route of Object.keys(routes[port])) {
+        const response = await fetch(`http://${address}${route}`);
+        await response.arrayBuffer();
+        statuses[route] = response.status;
+      }
+      expect(statuses).toEqual(routes[port]);
+    });
+
+    it.each(titled(answers.outputs))('%s prints the same fields', async (_line, recorded) => {
+      const argv = recorded.argv.map((word) => word.replace('ENDPOINT', server.endpoint));
+      await expectSameFields({ ...recorded, argv }, server.endpoint);
+    });
+  });
+});
+
+describe('release 4cc9200d:', () => {
+  const { answers, path, succeeds, expectSameFields } = useRelease('4cc9200d');
+
+  async function serve(directory: string, ...flags: string[]): Promise<EtcdProcess> {
+    const server = await startEtcdProcess(path(directory), ['--name=m', ...flags]);
+    onTestFinished(async () => void (await server.kill('SIGKILL')));
+    return server;
+  }
+
+  it('its following cluster goes on and is promoted, and its mirror resumes', async () => {
+    const SOURCE = await serve('source');
+    const follow = [`--follow=${SOURCE.endpoint}`, '--follow-prefix=/moved/'];
+    const FOLLOWING = await serve('following', ...follow);
+    const servers = { SOURCE, FOLLOWING, MIRRORED: await serve('mirrored') };
+    const keysOf = async ({ endpoint }: EtcdProcess, ...flags: string[]) =>
+      JSON.parse(await succeeds(['get', '/moved/', '--prefix', '-w=json', ...flags], endpoint)).kvs;
+    expect(await keysOf(FOLLOWING, '--consistency=s')).toEqual(answers.moved.kvs);
+
+    let copied: unknown;
+    for (const recorded of answers.moves) {
+      const argv = recorded.argv.map((word) =>
+        word.replace(/SOURCE|FOLLOWING|MIRRORED/, (name) => Reflect.get(servers, name).endpoint),
+      );
+      const stdout = await expectSameFields({ ...recorded, argv });
+      if (argv[0] === 'get') copied = JSON.parse(recorded.stdout).kvs;
+      if (argv[0] !== 'make-mirror') continue;
+      // Only the two changes since the checkpoint are written.
+      const [progress, summary] = stdout
+        .split('\n')
+        .slice(-2)
+        .map((line) => JSON.parse(line));
+      expect(progress).toMatchObject({ progress: { written: 1, deleted: 1 } });
+      expect(summary).toMatchObject({ summary: { equal: 6, missing: 0, extra: 0 } });
+    }
+    expect(await keysOf(FOLLOWING)).toEqual(copied);
+    expect(await keysOf(SOURCE)).toBeUndefined();
+    const lease = await succeeds(['lease', 'timetolive', '4d', '--keys'], FOLLOWING.endpoint);
+    expect(lease).toContain('/moved/leased');
+    // A new copy would have replaced the stored one.
+    expect(existsSync(path('following/member/earlier-copy.db'))).toBe(false);
+  });
+
+  it('its file of limits is enforced', async () => {
+    const { endpoint } = await serve('limited', `--limits-file=${path('limits.yaml')}`);
+    for (const key of ['/limited/1', '/limited/2']) await succeeds(['put', key, 'v'], endpoint);
+    await expect(succeeds(['get', '/limited/', '--prefix'], endpoint)).rejects.toThrow(
+      'small-reads',
+    );
   });
 });

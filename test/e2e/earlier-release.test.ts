@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import * as plugin from '../../src/cli/program/plugin-exports.js';
 import * as library from '../../src/index.js';
 import * as testing from '../../src/testing.js';
 import type { Program } from '../support/binary.js';
@@ -14,10 +15,12 @@ const recorded = (name: string) =>
   JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 const first = recorded('0.1.0');
 const second = recorded('49d086c7');
+const latest = recorded('4cc9200d');
 
 const RELEASES = [
   { name: '0.1.0', offered: first, archive: 'etcdkit-0.1.0.data-dir.tar.gz' },
   { name: '49d086c7', offered: second, archive: 'etcdkit-49d086c7.tar.gz' },
+  { name: '4cc9200d', offered: latest, archive: 'etcdkit-4cc9200d.tar.gz' },
 ];
 
 function expectMembers(object: unknown, names: readonly string[]): void {
@@ -30,6 +33,7 @@ describe.each(RELEASES)('everything that release $name had still exists:', (rele
   it('exports and methods of the library', () => {
     expectMembers(library, offered.exports['.']);
     expectMembers(testing, offered.exports['./testing']);
+    expectMembers(plugin, offered.exports['./plugin'] ?? []);
     for (const [name, methods] of Object.entries<string[]>(offered.classes ?? {})) {
       expect(Reflect.get(library, name), name).toBeTypeOf('function');
       expectMembers(Reflect.get(library, name).prototype, methods);
@@ -98,14 +102,16 @@ it('the help of the server lists the flags of release 0.1.0', async () => {
   expect(first.serverFlags.filter((flag: string) => !help.includes(`--${flag} `))).toEqual([]);
 });
 
-it('servers and clusters for tests have the methods of release 49d086c7', async () => {
+it('servers and clusters for tests have the methods of earlier releases', async () => {
   const etcd = await testing.startEtcd();
   onTestFinished(() => etcd.stop());
-  expectMembers(etcd, second.testing.etcd);
   const cluster = await testing.startCluster();
   onTestFinished(() => cluster.stop());
-  expectMembers(cluster, second.testing.cluster);
-  expectMembers(cluster.members[0], second.testing.member);
+  for (const { testing: offered } of [second, latest]) {
+    expectMembers(etcd, offered.etcd);
+    expectMembers(cluster, offered.cluster);
+    expectMembers(cluster.members[0], offered.member);
+  }
 });
 
 describe('the commands and flags of earlier releases', () => {
@@ -130,7 +136,15 @@ describe('the commands and flags of earlier releases', () => {
     },
   );
 
-  it.concurrent.each(Object.entries<string>(second.commandLines))('%s', async (command, flags) => {
+  /** One line for each command, with the flags of both releases. */
+  const lines = Object.keys({ ...second.commandLines, ...latest.commandLines }).map((command) => {
+    const words = [second, latest].flatMap(
+      ({ commandLines }) => commandLines[command]?.split(' ') ?? [],
+    );
+    return [command, [...new Set(words)].join(' ')];
+  });
+
+  it.concurrent.each(lines)('%s', async (command, flags) => {
     const { exitCode, text } = await parse(command, flags);
     expect(exitCode, text).toBe(0);
     // An unknown subcommand prints the page of its group.
