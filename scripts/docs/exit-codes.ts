@@ -15,7 +15,8 @@ export const COMMON_EXIT_CODES: ExitCodes = {
 };
 
 const LIKE_DIFF = { 0: 'nothing differs', 1: 'something differs', 2: 'an error' };
-const INCOMPLETE = 'the restore of Kubernetes objects is incomplete';
+const DELETED_AGAIN = 'a key was written, but has been deleted again';
+const INCOMPLETE = `the restore of Kubernetes objects is incomplete, or ${DELETED_AGAIN}`;
 const SOUND = { 0: 'the data is sound', 1: 'the data is damaged, or cannot be read' };
 
 /** The codes that have a special meaning for a command, by the command's words. */
@@ -60,7 +61,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     other: 'the code of the program; 128 + N if the signal N killed it',
   },
   history: { 1: 'the output may be incomplete, or an error' },
-  import: { 3: 'the file is refused, and nothing was written' },
+  import: { 3: 'the file is refused, and nothing was written', 7: DELETED_AGAIN },
   link: { 1: 'another program has one of the names' },
   lock: { other: 'the code of the program that ran under the lock' },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },

@@ -11,7 +11,7 @@ export const ExitCode = {
   BadFeature: 4,
   Interrupted: 5,
   Io: 6,
-  /** Only etcdkit: some Kubernetes objects were not restored. */
+  /** Only etcdkit: some keys or Kubernetes objects were not restored. */
   Incomplete: 7,
   BadArguments: 128,
 } as const;

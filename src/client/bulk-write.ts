@@ -1,25 +1,22 @@
+import { keyText } from '../base/bytes.js';
 import { isEtcdError } from '../protocol/proto/errors.js';
-import {
+import type {
   Compare,
-  Compare_CompareResult as CompareResult,
-  Compare_CompareTarget as CompareTarget,
-  DeleteRangeRequest,
-  PutRequest,
-  type RequestOp,
+  RequestOp,
+  ResponseOp,
   TxnRequest,
-  type TxnResponse,
+  TxnResponse,
 } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { CallOptions } from './caller.js';
 import type { KvClient } from './kv-client.js';
 import type { LeaseClient } from './lease-client.js';
+import { exceededLimit, Packer, USUAL_LIMITS } from './packer.js';
+import { compare, operation } from './transactions.js';
 
-/**
- * Number of writes in one transaction. etcd allows 128 operations by default, and the two levels of
- * nested transactions around each write count as three more operations.
- */
-const MAX_WRITES = 125;
-/** Maximum size of a request, with a margin below etcd's default of 1.5 MiB. */
-const MAX_BYTES = 1.4 * 1024 * 1024;
+/** The two levels of nested transactions around each write count as three more operations. */
+const MAX_WRITES = USUAL_LIMITS.operations - 3;
+/** A larger nested write is not tried, because etcd's default limit is 1.5 MiB. */
+const MAX_NESTED_BYTES = 1.4 * 1024 * 1024;
 /** Estimated size in bytes of a write without its key and value. */
 const WRITE_BYTES = 100;
 
@@ -39,13 +36,18 @@ export interface GuardedWrite {
 
 /**
  * The outcome of a write: `unchanged` if the key was already in the desired state, `newer` if the
- * guard refused the write, `no-lease` if the key's lease no longer exists.
+ * guard refused the write, `no-lease` if the key's lease no longer exists, `too-large` if no request
+ * that the server accepts can hold the key.
  */
-export type WriteResult = 'written' | 'unchanged' | 'newer' | 'no-lease';
+export type WriteResult = 'written' | 'unchanged' | 'newer' | 'no-lease' | 'too-large';
 
 export interface WriteOutcome<Write extends GuardedWrite = GuardedWrite> {
   readonly write: Write;
   readonly result: WriteResult;
+  /** The revision of the cluster at which the result was true; 0 if nothing was sent. */
+  readonly revision: number;
+  /** Only in a dry run: whether the key that would be written exists. */
+  readonly exists?: boolean | undefined;
 }
 
 export interface BulkWriteOptions {
@@ -73,92 +75,119 @@ export interface BulkWriteOptions {
  * @yields the outcomes in the order of the writes, after each transaction
  * @throws EtcdError, CallError
  */
-export async function* bulkWrite<Write extends GuardedWrite>(
+export function bulkWrite<Write extends GuardedWrite>(
   writes: AsyncIterable<readonly Write[]> | Iterable<readonly Write[]>,
   options: BulkWriteOptions,
 ): AsyncGenerator<WriteOutcome<Write>[]> {
   const writer = new BulkWriter(options);
-  let batch: Write[] = [];
-  let keys = new Set<string>();
-  let bytes = 0;
-  for await (const some of writes) {
-    for (const write of some) {
-      const key = write.key.toString('latin1');
-      const size = sizeOf(write);
-      // A transaction must not change a key twice.
-      const isFull = batch.length === writer.limit || bytes + size > MAX_BYTES || keys.has(key);
-      if (isFull && batch.length > 0) {
-        yield* writer.write(batch);
-        batch = [];
-        keys = new Set();
-        bytes = 0;
-      }
-      batch.push(write);
-      keys.add(key);
-      bytes += size;
-    }
-  }
-  if (batch.length > 0) yield* writer.write(batch);
+  return new Packer({ operations: MAX_WRITES }).results(writes, {
+    sizeOf: (write) => ({ operations: 1, bytes: sizeOf(write) }),
+    keyOf: ({ key }) => keyText(key),
+    send: (batch) => writer.write(batch),
+    onRefused: (write, error) => writer.writeRefused(write, error),
+  });
+}
+
+type Verdict = Pick<WriteOutcome, 'result' | 'exists'>;
+
+/** The results of the writes that were sent in one transaction. */
+interface Sent {
+  readonly results: Verdict[];
+  readonly revision: number;
 }
 
 class BulkWriter {
   readonly #options: BulkWriteOptions;
   /** Maps each lease that was looked up on the server to whether it exists. */
   readonly #leases = new Map<bigint, boolean>();
-  /** Number of writes in a transaction; lowered if the server allows fewer operations. */
-  limit = MAX_WRITES;
+  /** False once the server has allowed too few operations for a nested transaction. */
+  #nests = true;
 
   constructor(options: BulkWriteOptions) {
     this.#options = options;
   }
 
-  async *write<Write extends GuardedWrite>(
+  /** @param nests whether a single write may be sent as several would be */
+  async write<Write extends GuardedWrite>(
     batch: readonly Write[],
-  ): AsyncGenerator<WriteOutcome<Write>[]> {
-    const { kv, callOptions, isDryRun = false } = this.#options;
+    nests = this.#nests,
+  ): Promise<WriteOutcome<Write>[]> {
     await this.#askForLeases(batch, false);
-    const sent = batch.map((write) => this.#withLease(write));
-    const success = sent.flatMap((write) =>
-      write === undefined ? [] : [operationOf(write, isDryRun)],
-    );
-    const failure = isDryRun ? [] : quotaProbe(sent);
-    let response: TxnResponse;
+    const leased = batch.map((write) => this.#withLease(write));
+    const sent = leased.filter((write) => write !== undefined);
+    const only = sent.length === 1 ? sent[0] : undefined;
     try {
-      response = await kv.txn({ success, failure }, callOptions?.());
+      const { results, revision } = await (only ? this.#sendOne(only, nests) : this.#send(sent));
+      return batch.map((write, index) => {
+        if (leased[index] === undefined) return { write, result: 'no-lease', revision };
+        return { write, result: 'newer', revision, ...results.shift() };
+      });
     } catch (error) {
-      if (isEtcdError(error, 'LeaseNotFound') && (await this.#askForLeases(batch, true))) {
-        yield* this.write(batch);
-        return;
-      }
-      const isTooLarge = isEtcdError(error, 'TooManyOps') || isEtcdError(error, 'RequestTooLarge');
-      if (!isTooLarge || batch.length === 1) throw error;
-      const half = Math.ceil(batch.length / 2);
-      if (isEtcdError(error, 'TooManyOps')) this.limit = Math.min(this.limit, half);
-      yield* this.write(batch.slice(0, half));
-      yield* this.write(batch.slice(half));
-      return;
+      const isEnded =
+        isEtcdError(error, 'LeaseNotFound') && (await this.#askForLeases(batch, true));
+      if (!isEnded) throw error;
+      return this.write(batch, nests);
     }
-    const results = response.responses.map(resultOf);
-    const outcomes: WriteOutcome<Write>[] = [];
-    for (const [index, write] of batch.entries()) {
-      const own = sent[index];
-      let result = own === undefined ? 'no-lease' : (results.shift() ?? 'newer');
-      if (result === 'newer' && own !== undefined && isLarge(own) && (await this.#isSame(own))) {
-        result = 'unchanged';
-      }
-      outcomes.push({ write, result });
-    }
-    yield outcomes;
   }
 
-  /**
-   * Returns whether the key already has this content. Used for a value that is too large to be both
-   * compared and written in the same transaction.
-   */
-  async #isSame({ key, content }: GuardedWrite): Promise<boolean> {
+  /** Writes a key whose nested transaction is too much for the server. */
+  async writeRefused<Write extends GuardedWrite>(
+    write: Write,
+    refusal: unknown,
+  ): Promise<WriteOutcome<Write>[]> {
+    const tooLarge: WriteOutcome<Write>[] = [{ write, result: 'too-large', revision: 0 }];
+    if (exceededLimit(refusal) === 'operations') this.#nests = false;
+    else if (this.#options.isDryRun) return tooLarge;
+    return this.write([write], false).catch((error: unknown) => {
+      if (exceededLimit(error) !== 'bytes') throw error;
+      return tooLarge;
+    });
+  }
+
+  async #sendOne(write: GuardedWrite, nests: boolean): Promise<Sent> {
+    const { isDryRun = false } = this.#options;
+    // A nested dry run has the value only once, and so finds out whether it fits.
+    if (nests && (isDryRun || sizeOf(write) <= MAX_NESTED_BYTES)) return this.#send([write]);
+    if (nests) return this.#sendFlat(write, false);
+    const found = await this.#sendFlat(write, true);
+    return isDryRun || found.results[0]?.result !== 'written'
+      ? found
+      : this.#sendFlat(write, false);
+  }
+
+  async #send(writes: readonly GuardedWrite[]): Promise<Sent> {
+    const { isDryRun = false } = this.#options;
+    const success = writes.map((write) => operationOf(write, isDryRun));
+    const failure = isDryRun ? [] : quotaProbe(writes);
+    const { header, responses } = await this.#txn({ success, failure });
+    return { results: responses.map(resultOf), revision: header?.revision ?? 0 };
+  }
+
+  /** Sends the value only once, with one operation in each branch, and compares it here. */
+  async #sendFlat(write: GuardedWrite, isDryRun: boolean): Promise<Sent> {
+    const { key, content } = write;
+    const read = operation.range({ key });
+    const { header, succeeded, responses } = await this.#txn({
+      compare: guardOf(write),
+      success: [isDryRun ? read : changeOf(write)],
+      failure: [read],
+    });
+    const response = responses[0]?.response;
+    let isSame = response?.$case === 'responseDeleteRange' && response.value.deleted === 0;
+    if (response?.$case === 'responseRange') {
+      const [found] = response.value.kvs;
+      isSame = found
+        ? found.lease === content?.lease && found.value.equals(content.value)
+        : !content;
+    }
+    const result = isSame ? 'unchanged' : succeeded ? 'written' : 'newer';
+    return { results: [{ result, exists: existsIn(responses) }], revision: header?.revision ?? 0 };
+  }
+
+  /** Refusals are expected while the limits are learned, and the caller reports all others. */
+  #txn(request: Partial<TxnRequest>): Promise<TxnResponse> {
     const { kv, callOptions } = this.#options;
-    if (content === undefined) return false;
-    return (await kv.txn({ compare: hasContent(key, content) }, callOptions?.())).succeeded;
+    return kv.txn(request, { ...callOptions?.(), expected: 'any' });
   }
 
   /** Returns the write as it is sent, or undefined if its lease is known to be gone. */
@@ -197,14 +226,13 @@ class BulkWriter {
  * Returns a put for the failure branch, which never runs because the transaction has no condition.
  * etcd 3.4 checks its quota and the alarm NOSPACE only for puts that are not nested.
  */
-function quotaProbe(writes: readonly (GuardedWrite | undefined)[]): RequestOp[] {
-  const key = writes.find((write) => write?.content !== undefined)?.key;
-  if (key === undefined) return [];
-  return [{ request: { $case: 'requestPut', value: PutRequest.create({ key }) } }];
+function quotaProbe(writes: readonly GuardedWrite[]): RequestOp[] {
+  const key = writes.find(({ content }) => content !== undefined)?.key;
+  return key === undefined ? [] : [operation.put({ key })];
 }
 
 function sizeOf({ key, content }: GuardedWrite): number {
-  // Most values are sent twice: once in the comparison and once in the put.
+  // A nested write has its value twice: once in the comparison and once in the put.
   return WRITE_BYTES + 4 * key.length + 2 * (content?.value.length ?? 0);
 }
 
@@ -214,68 +242,32 @@ function sizeOf({ key, content }: GuardedWrite): number {
  */
 function operationOf(write: GuardedWrite, isDryRun: boolean): RequestOp {
   const { key, content } = write;
-  const change: RequestOp['request'] =
-    content === undefined
-      ? { $case: 'requestDeleteRange', value: DeleteRangeRequest.create({ key }) }
-      : { $case: 'requestPut', value: PutRequest.create({ key, ...content }) };
-  const guarded = nested({
-    compare: guardOf(write),
-    success: isDryRun ? [] : [{ request: change }],
-  });
-  return nested({ compare: isUnchanged(write), failure: [guarded] });
+  const isUnchanged = content
+    ? [compare(key, 'value', '=', content.value), compare(key, 'lease', '=', content.lease)]
+    : [compare(key, 'version', '=', 0)];
+  const success = [isDryRun ? operation.range({ key, countOnly: true }) : changeOf(write)];
+  const guarded = operation.txn({ compare: guardOf(write), success });
+  return operation.txn({ compare: isUnchanged, failure: [guarded] });
+}
+
+function changeOf({ key, content }: GuardedWrite): RequestOp {
+  return content ? operation.put({ key, ...content }) : operation.deleteRange({ key });
 }
 
 function guardOf({ key, notAfter, isExact = false }: GuardedWrite): Compare[] {
   if (notAfter === undefined) return [];
-  const value = isExact ? notAfter : notAfter + 1;
-  const result = isExact ? 'EQUAL' : 'LESS';
-  return [compare(key, CompareTarget.MOD, { $case: 'modRevision', value }, result)];
+  if (isExact) return [compare(key, 'modRevision', '=', notAfter)];
+  return [compare(key, 'modRevision', '<', notAfter + 1)];
 }
 
-/** Whether a value is too large to be sent twice in a request. */
-function isLarge({ content }: GuardedWrite): boolean {
-  return 2 * (content?.value.length ?? 0) > MAX_BYTES;
+function resultOf({ response }: ResponseOp): Verdict {
+  if (response?.$case !== 'responseTxn') return { result: 'newer' };
+  if (response.value.succeeded) return { result: 'unchanged' };
+  const inner = response.value.responses[0]?.response;
+  if (inner?.$case !== 'responseTxn' || !inner.value.succeeded) return { result: 'newer' };
+  return { result: 'written', exists: existsIn(inner.value.responses) };
 }
 
-function isUnchanged(write: GuardedWrite): Compare[] {
-  const { key, content } = write;
-  if (content === undefined) {
-    return [compare(key, CompareTarget.VERSION, { $case: 'version', value: 0 })];
-  }
-  // A large value cannot be compared here, so use a condition that is always false: version < 0.
-  if (isLarge(write)) {
-    return [compare(key, CompareTarget.VERSION, { $case: 'version', value: 0 }, 'LESS')];
-  }
-  return hasContent(key, content);
-}
-
-function hasContent(
-  key: Buffer,
-  { value, lease }: NonNullable<GuardedWrite['content']>,
-): Compare[] {
-  return [
-    compare(key, CompareTarget.VALUE, { $case: 'value', value }),
-    compare(key, CompareTarget.LEASE, { $case: 'lease', value: lease }),
-  ];
-}
-
-function compare(
-  key: Buffer,
-  target: Compare['target'],
-  targetUnion: Compare['targetUnion'],
-  result: keyof typeof CompareResult = 'EQUAL',
-): Compare {
-  return Compare.create({ key, target, targetUnion, result: CompareResult[result] });
-}
-
-function nested(fields: Partial<TxnRequest>): RequestOp {
-  return { request: { $case: 'requestTxn', value: TxnRequest.create(fields) } };
-}
-
-function resultOf({ response }: TxnResponse['responses'][number]): WriteResult {
-  if (response?.$case !== 'responseTxn') return 'newer';
-  const { succeeded, responses } = response.value;
-  if (succeeded) return 'unchanged';
-  const inner = responses[0]?.response;
-  return inner?.$case === 'responseTxn' && inner.value.succeeded ? 'written' : 'newer';
+function existsIn([first]: readonly ResponseOp[]): boolean | undefined {
+  return first?.response?.$case === 'responseRange' ? first.response.value.count > 0 : undefined;
 }

@@ -1,6 +1,7 @@
 import type { Event, KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { Client } from './client.js';
 import { CompactedError, RollbackError } from './errors.js';
+import { RevisionFeed } from './feed/revision-feed.js';
 import { type BytesInput, bytesOf } from './request-fields.js';
 import { newestOf } from './seen-history.js';
 import type { WatchBounds } from './watcher.js';
@@ -22,7 +23,7 @@ export async function* followRange(
   options: WatchBounds = {},
 ): AsyncGenerator<RangeUpdate, void> {
   const range = { key: bytesOf(key), rangeEnd: bytesOf(rangeEnd) };
-  for (let isComplete = false; !isComplete; ) {
+  for (;;) {
     const response = await client.kv.range(range, options).catch((error: unknown) => {
       if (options.signal?.aborted !== true) throw error;
       return undefined;
@@ -31,17 +32,17 @@ export async function* followRange(
     const { header, kvs } = response;
     const revision = header?.revision ?? 0;
     const newest = newestOf(kvs);
-    const after = { header, count: response.count, kvs: newest === undefined ? [] : [newest] };
+    const read = { header, count: response.count, kvs: newest === undefined ? [] : [newest] };
     yield { type: 'keys', revision, kvs };
-    isComplete = true;
-    for await (const { error, events } of client.watch.watch(
-      { ...range, startRevision: revision + 1, after },
-      options,
-    )) {
-      if (error instanceof CompactedError || error instanceof RollbackError) isComplete = false;
-      else if (error !== undefined) throw error;
-      const last = events.at(-1)?.kv?.modRevision;
-      if (last !== undefined) yield { type: 'events', revision: last, events };
+    const feed = new RevisionFeed(client.watch, { ...options, range, after: revision, read });
+    try {
+      for await (const revisions of feed) {
+        const events = revisions.flatMap((each) => each.events);
+        yield { type: 'events', revision: revisions.at(-1)?.revision ?? revision, events };
+      }
+      return;
+    } catch (error) {
+      if (!(error instanceof CompactedError || error instanceof RollbackError)) throw error;
     }
   }
 }

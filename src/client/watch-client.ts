@@ -246,6 +246,8 @@ class WatchStream {
       this.#leaveStream();
       this.#endAll((watcher) => watcher.fail(error));
     } else {
+      for (const { owner } of this.#active.values()) owner?.onInterrupted(error, true);
+      for (const { owner } of this.#pending) owner?.onInterrupted(error, false);
       this.#resume();
     }
   }
@@ -261,11 +263,11 @@ class WatchStream {
 
   /** Creates the watches again on a new stream, after a pause. */
   #resume(): void {
-    this.#leaveStream();
-    if (this.#closed || this.#isIdle()) return;
     for (const watcher of this.#active.values()) watcher.interrupt();
     this.#pending = [...this.#active.values(), ...this.#pending];
     this.#active.clear();
+    this.#leaveStream();
+    if (this.#closed || this.#isIdle()) return;
     this.#reopenLater();
   }
 

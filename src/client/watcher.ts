@@ -34,6 +34,18 @@ export interface WatchOptions
    * watch starts after its revision, and also notices a rollback between the read and its start.
    */
   readonly after?: RangeRead | undefined;
+  /** Only for `RevisionFeed`; not part of the package's interface. */
+  readonly owner?: WatchOwner | undefined;
+}
+
+/** A reader that keeps the position of a watch itself, and drops the events that it gets twice. */
+export interface WatchOwner {
+  /** Returns the revision at which the watch is created again. */
+  resumeRevision(): number;
+  /** Called when the stream breaks. The watch is resumed unless this ends it. */
+  onInterrupted(error: RpcError | undefined, wasCreated: boolean): void;
+  /** A watch whose history this one must continue. */
+  readonly earlier: Watcher | undefined;
 }
 
 /** How the caller can end a watch from outside. */
@@ -104,6 +116,7 @@ interface Held {
 export class Watcher implements AsyncIterable<WatchUpdate> {
   /** Resolves when the server has created the watch, or when the watch has ended. */
   readonly established: Promise<void>;
+  readonly owner: WatchOwner | undefined;
   readonly #request: WatchCreateRequest;
   readonly #queue: AsyncQueue<WatchUpdate>;
   readonly #hooks: WatcherHooks;
@@ -121,7 +134,15 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
   #nextRevision: number;
 
   constructor(options: WatchOptions, hooks: WatcherHooks, { signal }: WatchBounds = {}) {
-    const { requireLeader: _ofTheStream, maxQueued, separateFragments, after, ...fields } = options;
+    const {
+      requireLeader: _ofTheStream,
+      maxQueued,
+      separateFragments,
+      after,
+      owner,
+      ...fields
+    } = options;
+    this.owner = owner;
     // Invalid input must fail here, because an error on the shared stream would stop the other
     // watches.
     this.#request = WatchCreateRequestCodec.create({
@@ -133,7 +154,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
     });
     this.#nextRevision = this.#request.startRevision;
     const { key, rangeEnd } = this.#request;
-    this.#seen = new SeenHistory({ key, rangeEnd }, after);
+    this.#seen = owner?.earlier ? owner.earlier.#seen : new SeenHistory({ key, rangeEnd }, after);
     this.#maxQueued = maxQueued ?? UPDATE_BOUND;
     this.#hooks = hooks;
     this.#separatesFragments = separateFragments === true;
@@ -190,6 +211,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
 
   /** Returns the request that creates the watch, or creates it again at its current position. */
   createRequest(): WatchCreateRequest {
+    if (this.owner && this.#id !== undefined) this.#nextRevision = this.owner.resumeRevision();
     return { ...this.#request, startRevision: this.#nextRevision };
   }
 
@@ -199,7 +221,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
    * the next revision.
    */
   accept(response: WatchResponse): void {
-    const isReconnect = this.#id !== undefined;
+    const isReconnect = this.#id !== undefined || this.owner?.earlier !== undefined;
     this.interrupt();
     this.#fragments = [];
     this.#id = response.watchId;

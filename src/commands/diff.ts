@@ -23,22 +23,15 @@ import {
   recordFields,
   recordText,
 } from '../cli/keys/key-records.js';
-import {
-  nothingSelected,
-  requireKnownKinds,
-  SELECTION_FLAGS,
-  selectionOf,
-  selectionScope,
-} from '../cli/kubernetes/selection-flags.js';
+import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
-import type { Selection } from '../tools/kubernetes/object-selector.js';
 import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
-import type { ContentDifference, SourceState } from '../tools/sources/source-diff.js';
+import type { ContentDifference } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
@@ -95,7 +88,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
-    const { sourceDifferences } = await import('../tools/sources/source-diff.js');
+    const { diffStates } = await import('../tools/keys/diff.js');
     const prefix = argumentBytes(flags.prefix);
     const selection = selectionOf(flags);
     const range = selection === undefined ? prefixRange(prefix) : selectionScope(selection);
@@ -118,12 +111,8 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       if (first === undefined || second === undefined) return;
       const before = await this.stateOf(first, left.state.revision);
       const after = await this.stateOf(second, right.state.revision);
-      const compared = { comparesRevisions: flags.revisions };
-      const batches =
-        selection === undefined
-          ? sourceDifferences(before, after, range, compared)
-          : objectDifferences([before, after], selection, prefix, { ...compared, ...decoding });
-      for await (const batch of batches) {
+      const compared = { prefix, selection, decoding, comparesRevisions: flags.revisions };
+      for await (const batch of diffStates(before, after, compared)) {
         for (const difference of batch) counts[difference.kind]++;
         const lines = batch.map((each) =>
           format === undefined
@@ -142,39 +131,6 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     }
     requireDecrypted(decoding);
     return added + removed + changed > 0;
-  }
-}
-
-/**
- * Yields the differences of the selected objects whose keys begin with `prefix`.
- * @throws CommandFailure if a part of the selection matches nothing in both states
- */
-async function* objectDifferences(
-  [before, after]: readonly [SourceState, SourceState],
-  selection: Selection,
-  prefix: Buffer,
-  options: DecodeOptions & { readonly comparesRevisions: boolean },
-): AsyncGenerator<ContentDifference[]> {
-  const { sourceDifferences } = await import('../tools/sources/source-diff.js');
-  const { findMatches, selectKeys } = await import('../tools/sources/selected-objects.js');
-  const { SelectionMatches } = await import('../tools/kubernetes/selection-matches.js');
-  const keys = await selectKeys([before, after], selection, options);
-  requireKnownKinds(keys);
-  const matches = new SelectionMatches(selection);
-  for (const state of [before, after]) await findMatches(state, keys, matches);
-  const unmatched = matches.unmatched();
-  if (unmatched !== undefined) {
-    throw nothingSelected(
-      { selection: unmatched, prefix: keys.selector.prefix },
-      'in either state',
-    );
-  }
-  const isWanted = ({ key }: ContentDifference) =>
-    keys.selector.matches(key) && key.subarray(0, prefix.length).equals(prefix);
-  for (const range of keys.ranges) {
-    for await (const batch of sourceDifferences(before, after, range, options)) {
-      yield batch.filter(isWanted);
-    }
   }
 }
 

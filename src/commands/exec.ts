@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { valueFlag } from '../base/flags/declaration.js';
+import { quoteGo } from '../base/go-format.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource } from '../cli/backup/named-source.js';
@@ -131,7 +132,12 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       // The leases of another cluster do not exist here.
       const options = { kv: client.kv, lease: client.lease, dropsLostLeases: true };
       let keys = 0;
-      for await (const written of bulkWrite(writes, options)) keys += written.length;
+      for await (const outcomes of bulkWrite(writes, options)) {
+        const key = outcomes.find(({ result }) => result === 'too-large')?.write.key;
+        if (key)
+          throw new CommandFailure(ExitCode.Error, `${quoteGo(key)} is too large for the server`);
+        keys += outcomes.length;
+      }
       if (keys === 0)
         this.terminal.error(`Warning: ${path} has no keys, so the etcd starts empty\n`);
     } finally {

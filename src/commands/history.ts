@@ -1,9 +1,7 @@
-import { argumentBytes } from '../base/argument-bytes.js';
 import type { Flags } from '../base/flags/declaration.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
-import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { sourceOptions } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
@@ -11,25 +9,18 @@ import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import type { DeletionReport } from '../cli/history/deletion-report.js';
-import type { ObjectHistory } from '../cli/history/object-history.js';
+import { type DeletionReport, deletionReports } from '../cli/history/deletion-report.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
+import type { HistoryReader } from '../tools/keys/history.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { SourceOptions } from '../tools/open/open-source.js';
 import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
-import type { HistorySources, SourcePart } from '../tools/open/stored-history.js';
+import type { HistorySources } from '../tools/open/stored-history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
-import type { KeyChange } from '../tools/sources/key-history.js';
-import {
-  type KeySource,
-  keyAt,
-  type SourceRange,
-  type SourceRevisions,
-} from '../tools/sources/source.js';
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
@@ -46,34 +37,6 @@ const FLAGS = {
 };
 
 type Values = FlagValues<typeof FLAGS>;
-
-/** Revisions that a compaction removed between two backups. */
-interface Gap {
-  readonly from: number;
-  readonly to: number;
-  /** Whether the single key existed before these revisions, and not after them. */
-  readonly hasDeletion: boolean;
-}
-
-/** The keys whose changes are shown. */
-interface Wanted {
-  readonly range: SourceRange;
-  readonly isMany: boolean;
-  /** Set if Kubernetes objects are selected. */
-  readonly objects: ObjectHistory | undefined;
-}
-
-/** What has been read so far. */
-interface Reading {
-  count: number;
-  /** With `--limit`: the changes that are printed at the end. */
-  latest: readonly OriginalChange[];
-  /** Whether the single key exists after the sources that have been read. */
-  exists: boolean;
-  /** The compacted revision of the oldest source. */
-  compacted: number | undefined;
-  readonly gaps: Gap[];
-}
 
 /** `history`, which only etcdkit has: shows what changed a key. */
 export default class History extends SourceCommand<typeof FLAGS> {
@@ -123,31 +86,27 @@ export default class History extends SourceCommand<typeof FLAGS> {
       readsRevisions: true,
     });
     const { parts, compacted, problems } = await partsOf(name, first, options);
-    const reading: Reading = { count: 0, latest: [], exists: false, compacted, gaps: [] };
     const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
-    let objects: ObjectHistory | undefined;
-    if (selection !== undefined) {
-      const { ObjectHistory } = await import('../cli/history/object-history.js');
-      objects = new ObjectHistory(selection, argumentBytes(key), decoding);
-    }
+    const { HistoryReader } = await import('../tools/keys/history.js');
+    const onWarning = (message: string): void => this.terminal.error(`${message}\n`);
+    const reader = new HistoryReader({ range, selection, decoding, compacted, onWarning });
     const scope = selection === undefined ? range : selectionScope(selection);
+    const limit = Number(flags.limit);
+    let latest: readonly OriginalChange[] = [];
     for (const part of parts) {
       await this.withKeys([part.source], scope, async ([source]) => {
         if (source === undefined) return;
-        const revisions = await source.revisions();
-        const last = Math.min(part.to ?? revisions.current, revisions.current);
-        const found = changesOf(source, revisions, { ...part, range, isMany, objects }, reading);
-        // Log entries are matched to the changes of a single key, working backwards from the latest
-        // change. This works only if the list is not truncated by `--end-rev`.
-        const isWhole = !isMany && part.to === undefined;
-        const changes = isWhole ? await this.#withLog(found, name, range.key) : found;
-        await this.#show(changes, Number(flags.limit), lineOf, reading);
+        for await (const changes of reader.changes(source, { ...part, path: name })) {
+          if (limit === 0) await this.write(changes.map(lineOf).join(''));
+          else latest = [...latest, ...changes].slice(-limit);
+        }
         if (part === parts.at(-1)) {
-          for (const change of reading.latest) await this.write(lineOf(change));
-          const deletions = await objects?.deletions(input, name, isLatest(state));
-          await this.write(endText(reading, last, recordFormat, deletions));
+          for (const change of latest) await this.write(lineOf(change));
+          const deletions = reader.objects?.deletions ?? [];
+          const reports = await deletionReports(deletions, input, name, isLatest(state));
+          await this.write(endText(reader, recordFormat, reports));
           const isWholeHistory = first === 0 && isLatest(state);
-          if (reading.count === 0 && !isMany && isWholeHistory && format === 'simple') {
+          if (reader.count === 0 && !isMany && isWholeHistory && format === 'simple') {
             this.terminal.error('--prefix shows all keys that begin with this one\n');
           }
         }
@@ -158,40 +117,8 @@ export default class History extends SourceCommand<typeof FLAGS> {
       const hint = 'What is shown may be incomplete.';
       throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
     }
-    objects?.requireMatch(name ?? 'the cluster', reading.compacted ?? 0);
+    reader.objects?.requireMatch(name ?? 'the cluster', reader.compacted);
     requireDecrypted(decoding);
-  }
-
-  /** Adds who made each change, and when, if the source has a log. */
-  async #withLog(
-    changes: AsyncIterable<readonly KeyChange[]>,
-    path: string | undefined,
-    key: Buffer,
-  ): Promise<AsyncIterable<readonly OriginalChange[]>> {
-    if (path === undefined || (await nodeFs.stat(path))?.isDirectory !== true) return changes;
-    const { loggedWrites, WalError } = await import('../tools/sources/logged-writes.js');
-    const { withOrigins } = await import('../tools/sources/change-origins.js');
-    try {
-      return withOrigins(changes, await loggedWrites(nodeFs, path, key));
-    } catch (error) {
-      if (!(error instanceof WalError)) throw error;
-      this.terminal.error(`no times and users, because the log cannot be read: ${error.message}\n`);
-      return changes;
-    }
-  }
-
-  async #show(
-    batches: AsyncIterable<readonly OriginalChange[]>,
-    limit: number,
-    lineOf: (change: OriginalChange) => string,
-    reading: Reading,
-  ): Promise<void> {
-    for await (const changes of batches) {
-      reading.count += changes.length;
-      reading.exists = changes.length === 0 ? reading.exists : changes.at(-1)?.isDelete === false;
-      if (limit === 0) await this.write(changes.map(lineOf).join(''));
-      else reading.latest = [...reading.latest, ...changes].slice(-limit);
-    }
   }
 }
 
@@ -235,34 +162,6 @@ async function partsOf(
   return { parts: [{ source: { ...options, location: name }, from, to }], problems: [] };
 }
 
-/**
- * Yields the value that a single key had at the last compaction, then the changes since. Records
- * the revisions that the compaction has removed.
- */
-async function* changesOf(
-  source: KeySource,
-  revisions: SourceRevisions,
-  { range, from, to, isMany, objects }: SourcePart & Wanted,
-  reading: Reading,
-): AsyncGenerator<readonly KeyChange[]> {
-  const { keyHistory } = await import('../tools/sources/key-history.js');
-  const { compacted } = revisions;
-  reading.compacted ??= compacted;
-  const firstKnown = Math.max(from, reading.compacted + 1);
-  if (compacted > 0 && from <= compacted) {
-    const keyValue = isMany ? undefined : await keyAt(source, range.key, compacted);
-    const last = Math.min(compacted, to ?? compacted);
-    const hasDeletion = !isMany && reading.exists && keyValue === undefined && last === compacted;
-    if (firstKnown <= last) reading.gaps.push({ from: firstKnown, to: last, hasDeletion });
-    reading.exists = keyValue !== undefined;
-    const { modRevision = 0 } = keyValue ?? {};
-    const isWanted = modRevision >= from && modRevision <= last;
-    if (keyValue && isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
-  }
-  const request = { range, from: Math.max(from, compacted + 1), to };
-  yield* objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
-}
-
 function lineWriter(
   options: DecodeOptions & { readonly showsKey: boolean },
   flags: Values,
@@ -276,10 +175,9 @@ function lineWriter(
 }
 
 function endText(
-  { count, compacted = 0, gaps }: Reading,
-  revision: number,
+  { count, revision, compacted = 0, gaps }: HistoryReader,
   format: RecordFormat | undefined,
-  deletions: readonly DeletionReport[] = [],
+  deletions: readonly DeletionReport[],
 ): string {
   if (format !== undefined) {
     const missing = gaps.map(({ from, to, hasDeletion }) =>

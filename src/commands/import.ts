@@ -4,15 +4,18 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import {
-  refuseContradictions,
-  withoutGuards,
-  withStrictGuards,
-} from '../cli/keys/import-guards.js';
 import { readRecordFile } from '../cli/keys/record-file.js';
 import { withRepeatableInput } from '../cli/keys/repeatable-input.js';
-import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
-import type { RecordOptions, RecordWrite } from '../tools/import/record-decoder.js';
+import {
+  countsJson,
+  countsText,
+  listOutcomes,
+  REASONS,
+  requireWritten,
+  WRITE_FLAGS,
+  writeKeys,
+} from '../cli/keys/write-keys.js';
+import type { RecordOptions } from '../tools/import/record-decoder.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 
@@ -51,35 +54,36 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const options = recordOptions(flags);
-    await withRepeatableInput(path, this.terminal, async (open) => {
-      // Read the whole file first, to find errors before anything is written.
-      const warn = (message: string): void => this.terminal.error(`Warning: ${message}\n`);
-      const checked = readRecordFile(path, this.terminal, { ...options, warn }, open());
-      if (flags.overwrite || flags['same-cluster']) for await (const _writes of checked);
-      else await refuseContradictions(checked);
-      await this.#write(() => readRecordFile(path, this.terminal, options, open()), flags, asJson);
-    });
-  }
-
-  #write(
-    read: () => AsyncIterable<RecordWrite[]>,
-    flags: Input['flags'],
-    asJson: boolean,
-  ): Promise<void> {
-    return this.withSession(async (session) => {
-      const { kv } = await session.client();
-      const current = async (key: Buffer) => (await kv.range({ key }, session.deadline())).kvs[0];
-      const isStrict = !flags.overwrite && !flags['same-cluster'];
-      const records = flags.overwrite ? withoutGuards(read()) : read();
-      const writes = isStrict ? withStrictGuards(records, current) : records;
-      const counts = await writeKeys(writes, session, this.terminal, flags);
-      const done = flags['dry-run'] ? 'would be written' : 'written';
-      await this.write(asJson ? countsJson(counts) : countsText(counts, done));
-      if (isStrict && counts.newer > 0 && !asJson) this.terminal.error(KEPT_NOTE);
+    const { terminal } = this;
+    const { planImport } = await import('../tools/keys/import-plan.js');
+    const warn = (message: string): void => terminal.error(`Warning: ${message}\n`);
+    const replaces = flags.overwrite ? 'all' : flags['same-cluster'] ? 'same-cluster' : 'nothing';
+    await withRepeatableInput(path, terminal, async (open) => {
+      const plan = await planImport({
+        read: (isCheck) =>
+          readRecordFile(path, terminal, isCheck ? { ...options, warn } : options, open()),
+        replaces,
+        dropsLostLeases: flags['without-leases'],
+      });
+      await this.withSession(async (session) => {
+        const run = {
+          client: await session.client(),
+          session,
+          terminal,
+          isDryRun: flags['dry-run'],
+        };
+        const onOutcomes = listOutcomes(run, { ...REASONS, newer: NEWER });
+        const result = await writeKeys(plan, { ...run, onOutcomes });
+        const done = run.isDryRun ? 'would be written' : 'written';
+        await this.write(asJson ? countsJson(result) : countsText(result, done));
+        if (replaces === 'nothing' && result.counts.newer > 0 && !asJson) terminal.error(KEPT_NOTE);
+        if (!run.isDryRun) requireWritten(result);
+      });
     });
   }
 }
 
+const NEWER = 'has changed, and stays as it is';
 const KEPT_NOTE =
   'Keys that exist with another value count as changed, because the file may come from another cluster. If it comes from this one, set --same-cluster.\n';
 

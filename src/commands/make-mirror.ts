@@ -4,7 +4,6 @@ import { nodeClock } from '../base/platform/time/node-clock.js';
 import { singleArgument } from '../cli/args/argument-count.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
-import { Mirror } from '../cli/cluster/mirror.js';
 import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
 import type { MirrorClients } from '../cli/cluster/tracked-mirror.js';
 import { userOptions } from '../cli/connection/client-config.js';
@@ -13,6 +12,7 @@ import type { TlsOptions } from '../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
 import { RollbackError } from '../client/errors.js';
+import { Mirror } from '../tools/mirror/plain-mirror.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'copy only the keys that start with this'),

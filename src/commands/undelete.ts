@@ -8,7 +8,13 @@ import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
 import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
-import { countsJson, countsText, WRITE_FLAGS, writeKeys } from '../cli/keys/write-keys.js';
+import {
+  countsJson,
+  countsText,
+  requireWritten,
+  WRITE_FLAGS,
+  writeKeys,
+} from '../cli/keys/write-keys.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
 import { selectionScope } from '../cli/kubernetes/selection-flags.js';
@@ -120,47 +126,41 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
       'from-key': flags['from-key'],
     });
-    const { restoringWrites } = await import('../tools/sources/restore-keys.js');
+    const { planKeyRestore } = await import('../tools/keys/restore-plan.js');
     const kubernetes = await import('../cli/kubernetes/restore-objects.js');
-    const { RegistryWrites } = await import('../tools/kubernetes/restore/registry-writes.js');
     const decoding = await decodeOptions(flags);
     const names =
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     await this.withKeys(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
-      let kept = 0;
-      const past = await this.stateOf(other, state.revision);
-      if (flags.from !== '') {
-        // Read all keys once to find damage, and warn before anything is written: a damaged file
-        // may still show keys that were deleted long ago.
-        const count = await other.count(range, past.revision);
-        if (!flags['dry-run']) await this.tellDamage(other);
-        if (count === 0) {
-          this.terminal.error(
-            `${other.name} has none of these keys at revision ${past.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
-          );
-        }
+      const from = await this.stateOf(other, state.revision);
+      if (flags.from !== '' && (await other.count(range, from.revision)) === 0) {
+        this.terminal.error(
+          `${other.name} has none of these keys at revision ${from.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
+        );
       }
-      const now = await this.stateOf(cluster, undefined);
-      const writes = restoringWrites(past, now, range, {
-        overwrites: flags.overwrite,
-        onKept: () => {
-          kept++;
-        },
+      const plan = await planKeyRestore({
+        from,
+        into: cluster,
+        range,
+        replaces: flags.overwrite ? 'all' : 'nothing',
+        lostLeases: flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+        objectsIfIn: 'source',
+        keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
+        decoding,
       });
-      const leaseSource = flags['with-leases'] ? other : undefined;
-      const keepsLeased = flags['with-leases'] || flags['without-leases'];
-      const objects = new RegistryWrites({ past, witness: past, options: decoding, keepsLeased });
-      const others = kubernetes.otherWrites(objects, writes);
-      const counts = await writeKeys(others, session, this.terminal, flags, leaseSource);
+      const isDryRun = flags['dry-run'];
       const target = await this.#target(cluster, session, flags, decoding);
-      const reports = await kubernetes.restoreTaken(objects, range, target);
-      counts.written += kubernetes.restoredCount(reports);
-      counts.newer += kept + objects.keptBitmaps;
-      const done = flags['dry-run'] ? 'would be restored' : 'restored';
-      const json = countsJson(counts, kubernetes.reportsJson(reports));
-      await this.write(format === 'json' ? json : countsText(counts, done));
+      const result = await writeKeys(plan, { ...target, isDryRun });
+      const reports = await kubernetes.restoreTaken(plan.objects, range, target);
+      const objects = kubernetes.restoredCount(reports);
+      await this.write(
+        format === 'json'
+          ? countsJson(result, objects, kubernetes.reportsJson(reports))
+          : countsText(result, isDryRun ? 'would be restored' : 'restored', objects),
+      );
       await this.tellDamage(other);
+      if (!isDryRun) requireWritten(result);
       kubernetes.requireComplete(reports);
     });
   }

@@ -151,7 +151,7 @@ it('del prints a command that undoes the deletion without overwriting newer valu
   await run(['put', 'u/2', 'newer']);
   expect(await run(line.split(' '))).toEqual({
     stdout: '3 keys restored\nkept because changed since: 1 key (see --overwrite)\n',
-    stderr: '',
+    stderr: '! "u/2" has another value or lease, and stays as it is\n',
     exitCode: 0,
   });
   const values = await run(['get', '--prefix', 'u/', '--print-value-only']);

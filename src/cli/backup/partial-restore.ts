@@ -1,25 +1,23 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import type { WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import {
-  type DifferenceKind,
-  type KeyDifference,
-  keyDifferences,
-} from '../../tools/backup/partial/key-differences.js';
-import { isRestored, restoreKeys } from '../../tools/backup/partial/restore-keys.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
+import type { ApplyResult, KeyOutcome } from '../../tools/keys/apply-plan.js';
+import {
+  type KeyKind,
+  type KeyPlan,
+  type PlannedKey,
+  planKeyRestore,
+} from '../../tools/keys/restore-plan.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { RegistryWrites } from '../../tools/kubernetes/restore/registry-writes.js';
 import type { Source } from '../../tools/open/open-source.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { LeaseCopies } from '../../tools/sources/lease-copies.js';
 import { prefixRange } from '../../tools/sources/source.js';
+import { requireSound } from '../../tools/sources/source-damage.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { requireSound } from '../files/source-damage.js';
+import { REASONS, reasonLine, requireWritten, writeKeys } from '../keys/write-keys.js';
 import {
-  otherWrites,
   reportsJson,
   requireComplete,
   restoredCount,
@@ -27,14 +25,12 @@ import {
 } from '../kubernetes/restore-objects.js';
 import { objectCount } from '../kubernetes/restore-report.js';
 import { JsonObject } from '../printers/go-json.js';
+import { leaseId } from '../printers/go-text.js';
 import type { Progress } from '../reading.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 
-/** Number of lines that are written together. */
-const BATCH_LINES = 500;
-
-const SIGNS: Readonly<Record<DifferenceKind, string>> = {
+const SIGNS: Readonly<Record<KeyKind, string>> = {
   added: '+',
   changed: '~',
   conflict: '!',
@@ -76,47 +72,38 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       // Unpacking has compared the file with the hash in its manifest.
       checksHash: snapshot.manifest === undefined,
     });
-    const { header } = await client.kv.range({ ...range, countOnly: true }, callOptions());
-    const shownRevision = header?.revision ?? 0;
-    const { current, compacted } = await backup.revisions();
-    const stored = { source: backup, revision: current, compacted };
-    const differences = () =>
-      keyDifferences(stored, { source: cluster, revision: shownRevision }, range);
-    const refused = await showDifferences(differences(), options);
-    await requireSound(backup);
-    if (flags['dry-run']) return;
-    const leases = carriesLeases(options, header?.clusterId ?? 0n)
-      ? new LeaseCopies(backup, { lease: client.lease, callOptions })
-      : undefined;
-    // A cluster without namespaces has no controllers at work, and gets an exact copy.
-    const objects = new RegistryWrites({
-      past: stored,
-      witness: { source: cluster, revision: shownRevision },
-      options: options.decoding,
-      keepsLeased: flags['with-leases'] || flags['without-leases'],
-    });
-    const failed = await writeKeys(differences(), options, leases, {
-      filter: (writes) => otherWrites(objects, writes),
-      kv: client.kv,
-      lease: client.lease,
-      supplyLease: leases?.supply,
-      callOptions,
-      dropsLostLeases: flags['without-leases'],
-      overwrites: flags.overwrite,
+    const { header } = await client.kv.range({ key: range.key, countOnly: true }, callOptions());
+    const grantsLeases = carriesLeases(options, header?.clusterId ?? 0n);
+    const plan = await planKeyRestore({
+      from: { source: backup, revision: (await backup.revisions()).current },
+      into: cluster,
+      range,
+      replaces: flags.overwrite ? 'all' : 'older',
       deletesCreated: flags['delete-created'],
-      shownRevision,
+      lostLeases: grantsLeases ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+      keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
+      decoding: options.decoding,
     });
-    const reports = await restoreTaken(objects, range, { ...options, cluster, client });
+    await showPlan(plan, options);
+    await requireSound(backup);
+    const isDryRun = flags['dry-run'];
+    const onOutcomes = outcomeLister(options, grantsLeases);
+    const result = await writeKeys(plan, { ...options, client, isDryRun, onOutcomes });
+    if (!isDryRun) await options.write(options.isJson ? resultJson(result) : resultText(result));
+    const reports = await restoreTaken(plan.objects, range, { ...options, cluster, client });
     if (reports.length > 0) {
-      const text = `${objectCount(restoredCount(reports))} restored\n`;
+      const text = `${objectCount(restoredCount(reports))} ${isDryRun ? 'would be ' : ''}restored\n`;
       await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
     }
     // The leases are read only while keys are written.
     await requireSound(backup);
+    if (isDryRun) return;
+    requireWritten(result);
     requireComplete(reports);
-    if (refused + failed === 0) return;
-    const hint = refused === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
-    const message = `${refused + failed} keys were not put back`;
+    const { kept, newer, 'no-lease': endedLease } = result.counts;
+    if (kept + newer + endedLease === 0) return;
+    const hint = kept === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
+    const message = `${kept + newer + endedLease} keys were not put back`;
     throw new CommandFailure(ExitCode.Error, message, hint);
   });
 }
@@ -132,75 +119,57 @@ function carriesLeases({ snapshot, flags, given }: PutBackOptions, clusterId: bi
   return manifest.clusterId.padStart(16, '0') !== clusterId.toString(16).padStart(16, '0');
 }
 
-/** Prints the differences. Returns the number of conflicting keys that will not be restored. */
-async function showDifferences(
-  differences: AsyncIterable<KeyDifference>,
-  { flags, isJson, write }: PutBackOptions,
-): Promise<number> {
+async function showPlan(plan: KeyPlan, { isJson, write }: PutBackOptions): Promise<void> {
   const counts = { added: 0, changed: 0, conflict: 0, created: 0, unchanged: 0 };
-  const rules = { overwrites: flags.overwrite, deletesCreated: flags['delete-created'] };
-  let refused = 0;
-  let lines: string[] = [];
-  for await (const difference of differences) {
-    counts[difference.kind]++;
-    if (difference.kind === 'conflict' && !isRestored(difference, rules)) refused++;
-    if (difference.kind === 'unchanged') continue;
-    lines.push(isJson ? differenceJson(difference) : differenceText(difference));
-    if (lines.length < BATCH_LINES) continue;
-    await write(`${lines.join('\n')}\n`);
-    lines = [];
+  const lineOf = isJson ? differenceJson : differenceText;
+  for await (const keys of plan.keys()) {
+    for (const { kind } of keys) counts[kind]++;
+    const shown = keys.filter(({ kind }) => kind !== 'unchanged');
+    if (shown.length > 0) await write(`${shown.map(lineOf).join('\n')}\n`);
   }
   const { added, changed, conflict, created, unchanged } = counts;
-  lines.push(
-    isJson
-      ? JSON.stringify({ summary: counts })
-      : `${added} added, ${changed} changed, ${conflict} conflicts, ${unchanged} unchanged, ${created} created since the backup`,
-  );
-  await write(`${lines.join('\n')}\n`);
-  return refused;
-}
-
-/** Returns the number of keys that could not be written. */
-async function writeKeys(
-  differences: AsyncIterable<KeyDifference>,
-  { isJson, write }: PutBackOptions,
-  leases: LeaseCopies | undefined,
-  options: Parameters<typeof restoreKeys>[1],
-): Promise<number> {
-  const counts: Record<WriteResult, number> = { written: 0, unchanged: 0, newer: 0, 'no-lease': 0 };
-  const lost = leases ? 'has ended' : 'has ended or is unknown here (see --with-leases)';
-  for await (const outcomes of restoreKeys(differences, options)) {
-    const lines: string[] = [];
-    for (const { write: written, result } of outcomes) {
-      counts[result]++;
-      const key = quoteGo(written.key);
-      if (isJson) continue;
-      if (result === 'newer') lines.push(`! ${key} was changed meanwhile`);
-      if (result === 'no-lease') lines.push(`! ${key} had a lease that ${lost}`);
-    }
-    if (lines.length > 0) await write(`${lines.join('\n')}\n`);
-  }
-  const { written, newer, 'no-lease': endedLease } = counts;
-  const result = { written, changedMeanwhile: newer, endedLease, granted_leases: leases?.granted };
-  if (!isJson && leases?.granted) await write(`leases granted: ${leases.granted}\n`);
   await write(
     isJson
-      ? `${JSON.stringify({ result })}\n`
-      : `${written} ${written === 1 ? 'key' : 'keys'} put back or deleted\n`,
+      ? `${JSON.stringify({ summary: counts })}\n`
+      : `${added} added, ${changed} changed, ${conflict} conflicts, ${unchanged} unchanged, ${created} created since the backup\n`,
   );
-  return newer + endedLease;
 }
 
-function differenceText({ kind, key, stored, current }: KeyDifference): string {
+/** Lists the keys that are not as wanted, except the conflicts, which the plan has shown. */
+function outcomeLister({ isJson, write }: PutBackOptions, grantsLeases: boolean) {
+  const { kept: _shown, ...reasons } = REASONS;
+  if (!grantsLeases) reasons['no-lease'] += ' or is unknown here (see --with-leases)';
+  const jsonOf = ({ key, result }: KeyOutcome): string =>
+    `${JSON.stringify({ outcome: result, key: key.toString('base64') })}\n`;
+  return async (outcomes: readonly KeyOutcome[]): Promise<void> => {
+    const listed = outcomes.filter(({ result }) => result in reasons);
+    const lines = listed.map((each) => (isJson ? jsonOf(each) : reasonLine(each, reasons)));
+    if (lines.length > 0) await write(lines.join(''));
+  };
+}
+
+function resultText({ counts: { written }, grantedLeases }: ApplyResult): string {
+  const leases = grantedLeases ? `leases granted: ${grantedLeases}\n` : '';
+  return `${leases}${written} ${written === 1 ? 'key' : 'keys'} put back or deleted\n`;
+}
+
+function resultJson({ counts, grantedLeases }: ApplyResult): string {
+  const { written, newer, 'no-lease': endedLease } = counts;
+  const result = { written, changedMeanwhile: newer, endedLease, granted_leases: grantedLeases };
+  return `${JSON.stringify({ result })}\n`;
+}
+
+function differenceText({ kind, key, stored, current }: PlannedKey): string {
   const texts = [stored, current].flatMap((keyValue) => (keyValue ? [factsOf(keyValue)] : []));
   return `${SIGNS[kind]} ${quoteGo(key)} (${kind}: ${texts.join(' instead of ')})`;
 }
 
-function factsOf({ modRevision, value }: KeyValue): string {
-  return `revision ${modRevision}, ${value.length} bytes`;
+function factsOf({ modRevision, value, lease }: KeyValue): string {
+  const attached = lease === 0n ? '' : `, lease ${leaseId(lease)}`;
+  return `revision ${modRevision}, ${value.length} bytes${attached}`;
 }
 
-function differenceJson({ kind, key, stored, current }: KeyDifference): string {
+function differenceJson({ kind, key, stored, current }: PlannedKey): string {
   const json = new JsonObject()
     .requiredString('kind', kind)
     .raw('key', `"${key.toString('base64')}"`);

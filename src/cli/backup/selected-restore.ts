@@ -2,7 +2,7 @@ import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import type { SourceOptions } from '../../tools/open/open-source.js';
 import { olderBackups } from '../../tools/open/stored-history.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { requireSound } from '../files/source-damage.js';
+import { requireSound } from '../../tools/sources/source-damage.js';
 import { restoreSelection } from '../kubernetes/restore-objects.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';
 import type { PutBackOptions } from './partial-restore.js';

@@ -12,10 +12,10 @@ import {
 } from '../../tools/open/open-source.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
+import { damageLines } from '../../tools/sources/source-damage.js';
 import type { SourceState } from '../../tools/sources/source-diff.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { damageLines } from '../files/source-damage.js';
 import { type Progress, withProgress } from '../reading.js';
 import { ClientCommand } from './client-command.js';
 

@@ -1,7 +1,20 @@
+import type { Flags } from '../../base/flags/declaration.js';
 import { type PlainObject, plainObject } from '../../base/plain-value.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey } from '../../base/shown-key.js';
 import type { NamespaceDeletion } from '../../tools/kubernetes/namespace-life.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { UNPACK_FLAGS } from '../backup/source-flags.js';
+import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
+import { connectionFlags } from '../keys/undo-command.js';
+
+/** The flags, besides those of the connection, that a source needs to be read. */
+const SOURCE_FLAG_NAMES = [
+  'registry-prefix',
+  ...Object.keys({ ...UNPACK_FLAGS, ...PROVIDER_CONFIG_FLAG }),
+];
 
 /** What `history` says about a deleted namespace. */
 export interface DeletionReport {
@@ -9,14 +22,37 @@ export interface DeletionReport {
   readonly record: PlainObject;
 }
 
-export interface DeletionContext {
+interface DeletionContext {
   /** The flags with which another command reaches the same source and the same cluster. */
   readonly sourceWords: readonly string[];
   /** Whether the source was read up to its last revision. */
   readonly isLatest: boolean;
 }
 
-export function deletionReport(
+/**
+ * Describes deleted namespaces.
+ * @param source undefined for the cluster of `--endpoints`
+ */
+export async function deletionReports(
+  deletions: readonly [name: string, NamespaceDeletion][],
+  input: ParsedArguments<Flags>,
+  source: string | undefined,
+  isLatest: boolean,
+): Promise<DeletionReport[]> {
+  const { flags, given } = input;
+  const hasCluster = ['endpoints', 'discovery-srv'].some((name) => given.has(name));
+  const isTarget = source !== undefined && !hasCluster && (await isEndpoint(nodeFs, source));
+  const sourceWords = [
+    ...(source === undefined ? [] : [`--${isTarget ? 'endpoints' : 'from'}=${source}`]),
+    ...SOURCE_FLAG_NAMES.filter((name) => given.has(name)).map(
+      (name) => `--${name}=${flags[name]}`,
+    ),
+    ...connectionFlags(input),
+  ];
+  return deletions.map((each) => deletionReport(...each, { sourceWords, isLatest }));
+}
+
+function deletionReport(
   name: string,
   deletion: NamespaceDeletion,
   context: DeletionContext,

@@ -1,5 +1,6 @@
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
 import type { DeleteRangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { ClientContext } from '../bases/client-command.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { shownKey } from '../printers/shown-value.js';
 
@@ -8,7 +9,7 @@ const SAMPLE_KEYS = 10;
 /** Describes what a deletion would remove: the number of keys, and the first few keys. */
 export async function deletionPreview(
   { key, rangeEnd }: DeleteRangeRequest,
-  { client, options }: ClientContext,
+  { client, options }: { readonly client: Client; readonly options: CallOptions },
   asJson: boolean,
 ): Promise<string> {
   const request = { key, rangeEnd, limit: SAMPLE_KEYS, keysOnly: true };

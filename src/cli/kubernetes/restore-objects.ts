@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatGoDuration } from '../../base/go-format.js';
 import { plainJson } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { GuardedWrite } from '../../client/bulk-write.js';
 import type { Client } from '../../client/client.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
@@ -68,16 +67,8 @@ export async function restoreSelection(
   requireComplete([report]);
 }
 
-/** Yields the writes of a range of keys that are not those of Kubernetes objects. */
-export async function* otherWrites(
-  objects: RegistryWrites,
-  writes: AsyncIterable<readonly GuardedWrite[]>,
-): AsyncGenerator<GuardedWrite[]> {
-  yield* objects.others(writes);
-}
-
 /**
- * Restores the objects that {@link otherWrites} has kept back. Prints only as text.
+ * Restores the objects that the plan for a range of keys has left out. Prints only as text.
  * @throws CommandFailure
  */
 export async function restoreTaken(

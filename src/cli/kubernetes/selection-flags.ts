@@ -1,14 +1,14 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { shellWord } from '../../base/shell-word.js';
-import { shownKey } from '../../base/shown-key.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import type { Resource } from '../../tools/kubernetes/resources.js';
 import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
-import { CommandFailure, ExitCode } from '../exit.js';
 
-export { requireKnownKinds } from '../../tools/kubernetes/selection-matches.js';
+export {
+  nothingSelected,
+  requireKnownKinds,
+} from '../../tools/kubernetes/selection-matches.js';
 
 const NOT_EMPTY = { mayBeEmpty: false };
 
@@ -51,17 +51,6 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
   return isSet ? { namespaces, kinds, names, registryPrefix } : undefined;
 }
 
-/** Returns the flags that make a selection, as words of a command line. */
-function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
-  const values = {
-    namespace: namespaces.join(),
-    kind: kinds.join(),
-    name: names.join(),
-    'registry-prefix': registryPrefix ?? '',
-  };
-  return Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, value] : []));
-}
-
 /** Returns the keys that must be readable to find the objects of a selection. */
 export function selectionScope({ registryPrefix }: Selection): SourceRange {
   if (!registryPrefix?.startsWith('/')) return ALL_KEYS;
@@ -80,19 +69,4 @@ export async function findSelectedKeys(
 ): Promise<SelectedKeys> {
   const { selectKeys } = await import('../../tools/sources/selected-objects.js');
   return selectKeys(states, selection, options, defined);
-}
-
-/**
- * Returns the failure for a selection that matches nothing.
- * @param where completes the sentence: `in backup.db at revision 17`
- */
-export function nothingSelected(
-  { selection, prefix }: Pick<SelectedKeys['selector'], 'selection' | 'prefix'>,
-  where: string,
-  hint?: string,
-): CommandFailure {
-  const words = selectionWords({ ...selection, registryPrefix: undefined }).map(shellWord);
-  const verb = words.length === 0 ? 'is' : `matches ${words.join(' ')}`;
-  const message = `no Kubernetes object under ${shownKey(Buffer.from(prefix))} ${verb} ${where}`;
-  return new CommandFailure(ExitCode.Error, message, hint === undefined ? {} : { hint });
 }

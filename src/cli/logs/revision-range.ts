@@ -1,8 +1,8 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { KeySource } from '../../tools/sources/source.js';
+import { requireSound } from '../../tools/sources/source-damage.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
-import { requireSound } from '../files/source-damage.js';
 
 export interface RevisionRange {
   /** Undefined means the oldest revision that has not been compacted. */

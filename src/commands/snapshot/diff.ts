@@ -1,5 +1,6 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
+import { joinKeys, type KeyDifference } from '../../base/key-join.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { twoArguments } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
@@ -10,7 +11,6 @@ import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure } from '../../cli/exit.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../../cli/files/diff-exit.js';
 import { JsonObject } from '../../cli/printers/go-json.js';
-import type { KeyDifference } from '../../tools/offline/keys/database-diff.js';
 import type { LiveEntry } from '../../tools/offline/keys/live-entries.js';
 import type { Source } from '../../tools/open/open-source.js';
 
@@ -57,7 +57,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
 
   async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
     const { liveEntries } = await import('../../tools/offline/keys/live-entries.js');
-    const { differences } = await import('../../tools/offline/keys/database-diff.js');
+    const equality = comparesRevisions ? 'revisions' : 'lease';
     const counts = { added: 0, removed: 0, changed: 0 };
     const paths = [await before.path(), await after.path()] as const;
     await this.reading('comparing', async (onProgress) => {
@@ -66,7 +66,8 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
       const left = await entriesOf(before, paths[0]);
       const right = await entriesOf(after, paths[1]);
       let waiting: string[] = [];
-      for await (const difference of differences(left, right, { comparesRevisions })) {
+      for await (const difference of joinKeys(left, right, equality)) {
+        if (difference.kind === 'equal') continue;
         counts[difference.kind]++;
         waiting.push(asJson ? differenceJson(difference) : differenceText(difference));
         if (waiting.length < BATCH_LINES) continue;
@@ -80,7 +81,10 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   }
 }
 
-function summary(counts: Readonly<Record<KeyDifference['kind'], number>>, asJson: boolean): string {
+function summary(
+  counts: Readonly<Record<KeyDifference<LiveEntry>['kind'], number>>,
+  asJson: boolean,
+): string {
   const { added, removed, changed } = counts;
   if (!asJson) return `${added} added, ${removed} removed, ${changed} changed`;
   const json = new JsonObject()
@@ -90,7 +94,7 @@ function summary(counts: Readonly<Record<KeyDifference['kind'], number>>, asJson
   return new JsonObject().raw('summary', json.toString()).toString();
 }
 
-function differenceText(difference: KeyDifference): string {
+function differenceText(difference: KeyDifference<LiveEntry>): string {
   const key = quoteGo(Buffer.from(difference.key, 'latin1'));
   switch (difference.kind) {
     case 'added':
@@ -107,7 +111,7 @@ function entryText({ modRevision, version, valueBytes, lease }: LiveEntry): stri
   return `revision ${modRevision}, version ${version}, ${valueBytes} bytes${attached}`;
 }
 
-function differenceJson(difference: KeyDifference): string {
+function differenceJson(difference: KeyDifference<LiveEntry>): string {
   const { kind, key } = difference;
   const json = new JsonObject()
     .requiredString('kind', kind)

@@ -5,7 +5,7 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
 import {
   nothingSelected,
   SELECTION_FLAGS,
@@ -105,7 +105,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
       requireDecrypted(decoding);
     } catch (error) {
       if (error instanceof SeveralRegistriesError) throw badArguments(error.message);
-      const failure = logFailure(error, path);
+      const failure = toolFailure(logFailure(error, path));
       if (!(failure instanceof CommandFailure)) throw failure;
       const { message, hint, exitCode } = failure;
       if (exitCode === ExitCode.BadArguments) throw failure;

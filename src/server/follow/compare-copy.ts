@@ -1,7 +1,7 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { joinKeys } from '../../base/key-join.js';
 import type { KeyRange } from '../../base/key-range-set.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { encodeKeyValue, keyOf } from '../../protocol/proto/hot/key-value.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { PinnedReader } from '../../storage/mvcc/pinned-reader.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
@@ -29,8 +29,11 @@ export async function compareCopy(parts: FollowParts, signal: AbortSignal): Prom
         // The page ends where ours does, because etcd visits all keys of a range to count them.
         const page = { key: keyBytes(start), rangeEnd: keyBytes(next ?? rangeEnd) };
         const request = { ...page, revision: reader.revision, limit: rows.length + 1 };
-        const differing = firstDifference(rows, (await parts.source.range(request, signal)).kvs);
-        if (differing !== undefined) return { keys, differing };
+        const { kvs } = await parts.source.range(request, signal);
+        const copies = rows.map((row) => KeyValue.decode(row));
+        for await (const pair of joinKeys(copies, kvs, 'revisions')) {
+          if (pair.kind !== 'equal') return { keys, differing: pair.key };
+        }
         keys += rows.length;
         start = next;
       }
@@ -56,14 +59,4 @@ function readPage(
     bytes += row.length;
   }
   return { rows, next };
-}
-
-function firstDifference(rows: readonly Buffer[], kvs: readonly KeyValue[]): Buffer | undefined {
-  for (const [position, row] of rows.entries()) {
-    const kv = kvs[position];
-    if (kv === undefined) return keyOf(row);
-    if (!row.equals(encodeKeyValue(kv)))
-      return kv.key.compare(keyOf(row)) < 0 ? kv.key : keyOf(row);
-  }
-  return kvs[rows.length]?.key;
 }

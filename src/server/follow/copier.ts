@@ -1,4 +1,5 @@
 import { keyText } from '../../base/bytes.js';
+import type { Revision } from '../../client/feed/revision-feed.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import { type CopiedRow, CopiedRows } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { AlarmType, CompactionRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -6,11 +7,11 @@ import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
-import { ChangeFeed, type SourceRevision } from './change-feed.js';
 import { refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { copyAll } from './full-copy.js';
 import { hasSameHistory, sourceChange } from './source-change.js';
+import { SourceChanges } from './source-changes.js';
 
 /**
  * Brings the copy up to date and keeps it so. Only the leader does this. Returns after a full copy,
@@ -86,7 +87,7 @@ async function copyChanges(
   const { following } = member;
   const { copy } = following.state;
   let after = following.state.revision;
-  const feed = await ChangeFeed.open(source, { after, signal });
+  const feed = await SourceChanges.open(source, { after, signal });
   const isOver = (): boolean => following.state.isOutdated || following.state.copy !== copy;
   const stopListening = following.onChange(() => {
     if (isOver()) feed.end();
@@ -111,7 +112,7 @@ async function requestOf(
   { member, source, keys }: FollowParts,
   copy: bigint,
   afterRevision: number,
-  revisions: readonly SourceRevision[],
+  revisions: readonly Revision[],
 ): Promise<CopiedRows> {
   const rows: CopiedRow[] = [];
   const leaseIds = new Set<bigint>();

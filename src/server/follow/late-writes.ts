@@ -1,11 +1,12 @@
 import { keyText } from '../../base/bytes.js';
+import type { Revision } from '../../client/feed/revision-feed.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { ChangeFeed, type SourceRevision } from './change-feed.js';
 import { claimKey } from './claims.js';
 import type { FollowParts } from './follow-parts.js';
 import { rangeFields } from './followed-keys.js';
 import { NAMED_KEYS, NamedKeys } from './named-keys.js';
+import { SourceChanges } from './source-changes.js';
 
 const TAKEN_BYTES = 1024 * 1024;
 
@@ -30,7 +31,7 @@ export class LateWrites {
     // Another cluster under the same address has other revisions, and other clients.
     if (clusterId !== state.sourceClusterId) return;
     const after = this.#checked ?? state.revision;
-    const feed = await ChangeFeed.open(source, { after, wantsPreviousValues: true, signal });
+    const feed = await SourceChanges.open(source, { after, wantsPreviousValues: true, signal });
     try {
       onWatching();
       for (;;) for (const revision of await feed.take(TAKEN_BYTES)) await this.#examine(revision);
@@ -42,7 +43,7 @@ export class LateWrites {
     }
   }
 
-  async #examine({ revision, events }: SourceRevision): Promise<void> {
+  async #examine({ revision, events }: Revision): Promise<void> {
     const { source, keys, logger } = this.#parts;
     const own = claimKey(this.#parts);
     const moved = events.flatMap(({ kv }) => (kv && keys.isMoved(keyText(kv.key)) ? [kv.key] : []));

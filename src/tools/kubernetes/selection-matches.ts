@@ -1,4 +1,5 @@
 import { shellWord } from '../../base/shell-word.js';
+import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { ObjectKey } from './object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from './object-selector.js';
@@ -43,4 +44,30 @@ export function requireKnownKinds({
   throw new ToolError('invalid-argument', `unknown --kind ${unknownKinds.map(shellWord).join()}`, {
     hint: 'it is neither built into Kubernetes nor a custom resource here; "etcdkit data du --by kind" lists the kinds',
   });
+}
+
+/** Returns the flags that make a selection, as words of a command line. */
+function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
+  const values = {
+    namespace: namespaces.join(),
+    kind: kinds.join(),
+    name: names.join(),
+    'registry-prefix': registryPrefix ?? '',
+  };
+  return Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, value] : []));
+}
+
+/**
+ * Returns the error for a selection that matches nothing.
+ * @param where completes the sentence: `in backup.db at revision 17`
+ */
+export function nothingSelected(
+  { selection, prefix }: { readonly selection: Selection; readonly prefix: string },
+  where: string,
+  hint?: string,
+): ToolError {
+  const words = selectionWords({ ...selection, registryPrefix: undefined }).map(shellWord);
+  const verb = words.length === 0 ? 'is' : `matches ${words.join(' ')}`;
+  const message = `no Kubernetes object under ${shownKey(Buffer.from(prefix))} ${verb} ${where}`;
+  return new ToolError('failed', message, { hint });
 }

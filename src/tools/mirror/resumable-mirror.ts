@@ -1,18 +1,17 @@
 import { quoteGo } from '../../base/go-format.js';
 import { pause } from '../../base/platform/time/pause.js';
-import { RollbackError } from '../../client/errors.js';
+import { errorFromReason, RollbackError } from '../../client/errors.js';
+import { RevisionFeed } from '../../client/feed/revision-feed.js';
 import { changeOf } from '../../client/seen-history.js';
 import { isUnanswered } from '../../client/unanswered.js';
-import { isProgress } from '../../client/watcher.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { ClusterSource } from '../sources/cluster-source.js';
-import type { SourceChange } from '../sources/source.js';
-import { ChangeFeed } from './change-feed.js';
+import { changesOf, type SourceChange } from '../sources/source.js';
 import { Checkpoint } from './checkpoint.js';
 import { isRefusal, MirrorError, SideError } from './errors.js';
 import { MirroredLeases } from './mirrored-leases.js';
-import { type Position, positionAfter, requireHistory } from './position.js';
+import { type Position, positionAfter, rangeReadOf, requireHistory } from './position.js';
 import { mirroredPairs, type Sides } from './sides.js';
 import { type Step, StepWriter, sizeOf, type Write } from './step-writer.js';
 
@@ -44,6 +43,10 @@ export interface MirrorProgress {
   readonly isComparing: boolean;
   readonly written: number;
   readonly deleted: number;
+}
+
+function sourceFailure(error: Error): Error {
+  return error instanceof RollbackError ? error : new SideError('source', error);
 }
 
 /**
@@ -158,13 +161,16 @@ export class ResumableMirror {
     let [steps, bytes] = [[] as Step[], 0];
     let [keyCount, extra] = [0, 0];
     let newest: KeyValue | undefined;
-    for await (const { key, left, right } of mirroredPairs(this.#sides, revision)) {
+    for await (const { kind, key, before: left, after: right } of mirroredPairs(
+      this.#sides,
+      revision,
+    )) {
       const write = this.#writeOf(key, left);
       if (left !== undefined) keyCount++;
       if (left !== undefined && left.modRevision > (newest?.modRevision ?? 0)) newest = left;
       if (left === undefined && !this.#options.deletesExtra) {
         extra++;
-      } else if (right && right.lease === write.content?.lease && left?.value.equals(right.value)) {
+      } else if (kind === 'equal' && right.lease === write.content?.lease) {
         if (right.lease !== 0n) this.#leases?.adopt(right.lease);
       } else {
         steps.push({ writes: [write], position });
@@ -196,8 +202,7 @@ export class ResumableMirror {
         await this.#writer.write(this.#stepsOf(changes, 0));
       }
     } catch (error) {
-      const isOfSource = error instanceof RpcError && !(error instanceof RollbackError);
-      throw isOfSource ? new SideError('source', error) : error;
+      throw error instanceof RpcError ? sourceFailure(error) : error;
     }
     await this.#writer.write(this.#stepsOf([], revision));
     await this.#leases?.refreshDue();
@@ -208,37 +213,36 @@ export class ResumableMirror {
   /** Writes changes as they happen. Returns if it finds that it must compare. */
   async #follow(): Promise<void> {
     const { source, keys } = this.#sides;
-    const { clock } = source.options;
+    const { clock, signal } = source.options;
     const { revision: startRevision } = await source.header(keys.range.key);
-    const feed = new ChangeFeed(source, keys.range, this.#checkpoint.position);
-    let connection: object | undefined;
+    const { position } = this.#checkpoint;
+    const feed = new RevisionFeed(source.client.caller, {
+      range: keys.range,
+      after: position.revision,
+      read: rangeReadOf(position),
+      requireLeader: true,
+      // Keeps the position of a quiet prefix ahead of compactions.
+      progress: 'periodic',
+    });
     let ownedMillis = clock.monotonicMillis();
     try {
       while (!this.#mustCompare) {
-        const updates = await feed.take(TICK_MILLIS);
-        if (connection !== feed.connection) {
-          connection = feed.connection;
-          // A watch may start at the very revision of a compaction, but older releases have dropped
-          // the deletions of that revision. Then the revision before it cannot be read.
-          const { revision } = this.#checkpoint.position;
-          await source.range({ key: keys.range.key, revision, countOnly: true });
-        }
-        const changes = updates.flatMap(({ events }) =>
-          events.flatMap(({ type, kv }) =>
-            kv === undefined ? [] : [{ isDelete: type === Event_EventType.DELETE, keyValue: kv }],
-          ),
-        );
-        const progress = updates.findLast(isProgress)?.header?.revision ?? 0;
-        await this.#writer.write(this.#stepsOf(changes, progress));
+        const revisions = await feed.take({ millis: TICK_MILLIS, clock }).catch((error: Error) => {
+          throw sourceFailure(error instanceof RpcError ? error : errorFromReason(error.message));
+        });
+        signal.throwIfAborted();
+        if (revisions === undefined) throw sourceFailure(new Error('the watch has ended'));
+        const changes = revisions.flatMap(({ events }) => changesOf(events));
+        await this.#writer.write(this.#stepsOf(changes, revisions.at(-1)?.revision ?? 0));
         await this.#restoreLostKeys();
-        const isIdle = updates.length === 0;
+        const isIdle = revisions.length === 0;
         if (isIdle || this.#checkpoint.position.revision >= startRevision) await this.#count();
         if (isIdle && clock.monotonicMillis() - ownedMillis < OWNERSHIP_MILLIS) continue;
         if (isIdle) await this.#checkpoint.requireOwnership();
         ownedMillis = clock.monotonicMillis();
       }
     } finally {
-      feed.close();
+      feed.end();
     }
   }
 

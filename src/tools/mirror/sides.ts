@@ -1,6 +1,6 @@
+import { joinKeys, type KeyPair } from '../../base/key-join.js';
 import type { Random } from '../../base/platform/random/random.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type KeyPair, keyPairs } from '../sources/key-pairs.js';
 import { keyPages, type PageRequest } from '../sources/source.js';
 import { isRefusal, MirrorError } from './errors.js';
 import type { KeyMap } from './key-map.js';
@@ -21,16 +21,16 @@ export interface Sides {
 }
 
 /**
- * Yields the keys of both sides in order, under their names in the destination. `left` is the
- * source's.
+ * Yields the keys of both sides in order, under their names in the destination. `before` is the
+ * source's. Leases are compared only if they are carried.
  * @param destinationRevision if undefined, each page is read as it is then, which no compaction can
  *   interrupt
  */
 export function mirroredPairs(
-  { source, destination, keys, checkpointKey }: Sides,
+  { source, destination, keys, checkpointKey, withLeases }: Sides,
   revision: number,
   destinationRevision?: number,
-): AsyncGenerator<KeyPair> {
+): AsyncGenerator<KeyPair<KeyValue>> {
   async function* originals(): AsyncGenerator<KeyValue> {
     for await (const { keyValues } of keyPages(source, { range: keys.range, revision })) {
       yield* keyValues.map((kv) => ({ ...kv, key: keys.destinationKey(kv.key) }));
@@ -43,7 +43,7 @@ export function mirroredPairs(
       yield* keyValues.filter(({ key }) => checkpointKey?.equals(key) !== true);
     }
   }
-  return keyPairs(originals(), copies());
+  return joinKeys(originals(), copies(), withLeases ? 'lease' : 'value');
 }
 
 /** @throws MirrorError if the mirror would feed on its own writes or renewals */

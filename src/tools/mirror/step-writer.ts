@@ -1,15 +1,13 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { errorText } from '../../client/errors.js';
+import { exceededLimit, Packer } from '../../client/packer.js';
 import { operation } from '../../client/transactions.js';
 import type { RequestOp, ResponseOp } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Checkpoint } from './checkpoint.js';
-import { isRefusal, MirrorError, SideError } from './errors.js';
+import { isRefusal, MirrorError } from './errors.js';
 import type { MirroredLeases } from './mirrored-leases.js';
 import type { Position } from './position.js';
 
-/** Size up to which steps are joined in a transaction; etcd's default limit is 1.5 MiB. */
-const JOINED_BYTES = 1024 * 1024;
 /** Estimated size of an operation without its key and value. */
 const OPERATION_BYTES = 30;
 /** A lease can expire again before the write that it was granted for arrives, but not for ever. */
@@ -46,9 +44,7 @@ export interface StepWriterOptions {
 export class StepWriter {
   readonly #options: StepWriterOptions;
   readonly #maxWrites: number;
-  /** The limits for joining steps. They are lowered if the destination allows less. */
-  #joinedWrites: number;
-  #joinedBytes = JOINED_BYTES;
+  readonly #packer: Packer;
   #isSplitTold = false;
   /** Number of keys that were put, and deleted. */
   readonly counts = { written: 0, deleted: 0 };
@@ -57,45 +53,25 @@ export class StepWriter {
     this.#options = options;
     this.#maxWrites = options.maxTxnOps || Number.POSITIVE_INFINITY;
     // The checkpoint is an operation, too.
-    this.#joinedWrites = this.#maxWrites - 1;
+    this.#packer = new Packer({ operations: this.#maxWrites - 1 });
   }
 
   /** @throws MirrorError */
-  async write(steps: readonly Step[]): Promise<void> {
-    let joined: Step[] = [];
-    let [count, bytes] = [0, 0];
-    for (const step of steps) {
-      const size = sizeOf(step.writes);
-      const isFull = count + step.writes.length > this.#joinedWrites;
-      if (isFull || bytes + size > this.#joinedBytes) {
-        await this.#writeJoined(joined);
-        [joined, count, bytes] = [[], 0, 0];
-      }
-      joined.push(step);
-      count += step.writes.length;
-      bytes += size;
-    }
-    await this.#writeJoined(joined);
-  }
-
-  async #writeJoined(steps: readonly Step[]): Promise<void> {
-    const position = steps.at(-1)?.position;
-    if (position === undefined) return;
-    const writes = lastWrites(steps.flatMap((step) => step.writes));
-    if (writes.length > this.#maxWrites) return this.#split(writes, position);
-    try {
-      return await this.#commit(writes, position);
-    } catch (error) {
-      const hasTooMany = isRefusal(error, 'TooManyOps');
-      const [first, second] = writes;
-      if (first === undefined || !(hasTooMany || isTooLarge(error))) throw error;
-      if (second === undefined) throw hasTooMany ? error : tooLarge(first, error);
-      if (hasTooMany) this.#joinedWrites = Math.min(this.#joinedWrites, writes.length >> 1);
-      else this.#joinedBytes = Math.min(this.#joinedBytes, sizeOf(writes) / 2);
-    }
-    if (steps.length === 1) return this.#split(writes, position);
-    await this.write(steps.slice(0, steps.length >> 1));
-    await this.write(steps.slice(steps.length >> 1));
+  write(steps: readonly Step[]): Promise<void> {
+    return this.#packer.write(steps, {
+      sizeOf: ({ writes }) => ({ operations: writes.length, bytes: sizeOf(writes) }),
+      send: (joined) => {
+        const writes = lastWrites(joined.flatMap((step) => step.writes));
+        const { position } = joined.at(-1) as Step;
+        const fits = writes.length <= this.#maxWrites;
+        return fits ? this.#commit(writes, position) : this.#split(writes, position);
+      },
+      onRefused: (step, error) => {
+        const writes = lastWrites(step.writes);
+        if (writes.length > 1) return this.#split(writes, step.position);
+        throw writes[0] && exceededLimit(error) === 'bytes' ? tooLarge(writes[0], error) : error;
+      },
+    });
   }
 
   /** Writes one step in parts. The position stays before it until the last part is written. */
@@ -153,7 +129,7 @@ export class StepWriter {
 }
 
 /** Returns the last write of each key. A transaction must not write a key twice. */
-function lastWrites(writes: readonly Write[]): Write[] {
+export function lastWrites(writes: readonly Write[]): Write[] {
   const last = new Map<KeyText, Write>();
   for (const write of writes) last.set(keyText(write.key), write);
   return [...last.values()];
@@ -165,12 +141,6 @@ export function sizeOf(writes: readonly Write[]): number {
     bytes += OPERATION_BYTES + key.length + (content?.value.length ?? 0);
   }
   return bytes;
-}
-
-/** The server and gRPC, on both ends, each have a limit of their own. */
-function isTooLarge(error: unknown): boolean {
-  if (isRefusal(error, 'RequestTooLarge')) return true;
-  return error instanceof SideError && /message larger than max/.test(errorText(error.cause));
 }
 
 function tooLarge({ key, content }: Write, error: unknown): MirrorError {

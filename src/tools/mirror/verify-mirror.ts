@@ -1,6 +1,6 @@
 import { quoteGo } from '../../base/go-format.js';
 import { pause } from '../../base/platform/time/pause.js';
-import { searchChange } from '../sources/change-search.js';
+import { searchChange } from '../../client/feed/change-search.js';
 import { decodeCheckpoint } from './checkpoint-format.js';
 import { isRefusal, MirrorError } from './errors.js';
 import { mirroredPairs, type Sides } from './sides.js';
@@ -36,15 +36,13 @@ export async function verifyMirror(
   const counts = { equal: 0, missing: 0, extra: 0, value: 0, lease: 0 };
   let leased = 0;
   const pairs = mirroredPairs(sides, revisions.source, revisions.destination);
-  for await (const { key, left, right } of pairs) {
+  for await (const pair of pairs) {
     let kind: MismatchKind | undefined;
-    if (left === undefined) kind = 'extra';
-    else if (right === undefined) kind = 'missing';
-    else if (!left.value.equals(right.value)) kind = 'value';
-    else if (sides.withLeases && left.lease !== right.lease) kind = 'lease';
+    if (pair.kind === 'changed') kind = pair.differsIn === 'value' ? 'value' : 'lease';
+    else if (pair.kind !== 'equal') kind = pair.kind === 'added' ? 'extra' : 'missing';
     counts[kind ?? 'equal']++;
-    if (left !== undefined && left.lease !== 0n) leased++;
-    if (kind !== undefined) await report(kind, key);
+    if (pair.before?.lease) leased++;
+    if (kind !== undefined) await report(kind, pair.key);
   }
   return { counts, leased };
 }

@@ -1,19 +1,22 @@
-import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
+import { keyBytes } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
-import { CompactedError } from '../../client/errors.js';
+import {
+  compactedRevision,
+  PastEvents,
+  type PastEventsOptions,
+} from '../../client/feed/past-events.js';
 import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
-import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { hashOf } from '../offline/keys/key-row.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
-import { PastEvents } from './past-events.js';
-import { PastWatch, type PastWatchOptions } from './past-watch.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
+  changesOf,
   type KeyPage,
   type KeySource,
   keyAt,
@@ -122,9 +125,7 @@ export class ClusterSource implements KeySource {
       startRevision,
       revision,
     )) {
-      yield events.flatMap(({ type, kv }) =>
-        kv === undefined ? [] : [{ isDelete: type === EventType.DELETE, keyValue: kv }],
-      );
+      yield changesOf(events);
     }
   }
 
@@ -133,7 +134,7 @@ export class ClusterSource implements KeySource {
     return TTL < 0 ? undefined : grantedTTL;
   }
 
-  #watchOptions(): PastWatchOptions {
+  #watchOptions(): PastEventsOptions {
     const { timeoutMillis, deadlineMillis = 0 } = this.#callOptions();
     const callMillis = timeoutMillis ?? deadlineMillis - this.#clock.monotonicMillis();
     const silenceMillis = callMillis > 0 ? SILENT_CALLS * callMillis : DEFAULT_SILENCE_MILLIS;
@@ -145,10 +146,6 @@ export class ClusterSource implements KeySource {
     };
   }
 
-  /**
-   * Returns the compacted revision. The server reports it only to a watch that starts at an earlier
-   * revision.
-   */
   async #compacted(): Promise<number> {
     const { key } = this.#scope;
     try {
@@ -158,18 +155,7 @@ export class ClusterSource implements KeySource {
     } catch (error) {
       if (!isEtcdError(error, 'Compacted')) throw error;
     }
-    const watch = new PastWatch(this.#watchOptions(), { key, rangeEnd: EMPTY_BYTES }, 1);
-    try {
-      for (;;) {
-        await watch.poll();
-        watch.requireActivity();
-      }
-    } catch (error) {
-      if (error instanceof CompactedError) return error.compactRevision;
-      throw error;
-    } finally {
-      watch.close();
-    }
+    return compactedRevision(this.#watchOptions(), key);
   }
 
   /** Does nothing: the client belongs to the caller. */

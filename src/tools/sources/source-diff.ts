@@ -1,10 +1,6 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../../base/key-join.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import {
-  type DiffOptions,
-  differences,
-  type KeyDifference,
-} from '../offline/keys/database-diff.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
@@ -23,7 +19,7 @@ export interface SourceState {
 
 /** A key that differs between two states: added, removed or changed. */
 export interface ContentDifference {
-  readonly kind: KeyDifference['kind'];
+  readonly kind: KeyDifference<KeyValue>['kind'];
   readonly key: Buffer;
   /** Undefined if the key was added. */
   readonly before: KeyValue | undefined;
@@ -32,7 +28,7 @@ export interface ContentDifference {
 }
 
 /**
- * Yields the keys whose value or lease differs between two states, together with both values. The
+ * Yields the keys that differ between two states, together with both values. The
  * keys come in batches, in key order. Two revisions of a cluster are compared without reading the
  * values of keys that did not change.
  */
@@ -40,24 +36,29 @@ export async function* sourceDifferences(
   before: SourceState,
   after: SourceState,
   range: SourceRange,
-  options: DiffOptions = {},
+  equality: Equality = 'lease',
+  signal?: AbortSignal,
 ): AsyncGenerator<ContentDifference[]> {
   const isOneCluster = before.source === after.source && before.source.kind === 'cluster';
   const entriesOf = ({ source, revision }: SourceState): AsyncIterable<LiveEntry> =>
     isOneCluster ? entriesByRevision(source, range, revision) : source.summaries(range, revision);
   const batchKeys = isOneCluster ? BATCH_UNKNOWN : BATCH_KEYS;
-  let waiting: KeyDifference[] = [];
+  let waiting: KeyDifference<LiveEntry>[] = [];
   let bytes = 0;
   const fetch = async (): Promise<ContentDifference[]> => {
     const found = await withContents(waiting, before, after);
     waiting = [];
     bytes = 0;
-    return found.filter((difference) => !isSame(difference, options));
+    // A key may have been changed, and then have got its old content back.
+    return found.filter(
+      (each) => !each.before || !each.after || differenceOf(each.before, each.after, equality),
+    );
   };
-  for await (const difference of differences(entriesOf(before), entriesOf(after), options)) {
-    waiting.push(difference);
-    if ('before' in difference) bytes += difference.before.valueBytes;
-    if ('after' in difference) bytes += difference.after.valueBytes;
+  for await (const pair of joinKeys(entriesOf(before), entriesOf(after), equality)) {
+    signal?.throwIfAborted();
+    if (pair.kind === 'equal') continue;
+    waiting.push(pair);
+    bytes += (pair.before?.valueBytes ?? 0) + (pair.after?.valueBytes ?? 0);
     if (waiting.length === batchKeys || bytes >= BATCH_BYTES) yield await fetch();
   }
   yield await fetch();
@@ -78,17 +79,17 @@ async function* entriesByRevision(
 }
 
 async function withContents(
-  found: readonly KeyDifference[],
+  found: readonly KeyDifference<LiveEntry>[],
   before: SourceState,
   after: SourceState,
 ): Promise<ContentDifference[]> {
   const old = await contentsOf(
     before,
-    found.flatMap((each) => ('before' in each ? [each.before] : [])),
+    found.flatMap((each) => each.before ?? []),
   );
   const current = await contentsOf(
     after,
-    found.flatMap((each) => ('after' in each ? [each.after] : [])),
+    found.flatMap((each) => each.after ?? []),
   );
   return found.map(({ kind, key }) => ({
     kind,
@@ -104,13 +105,4 @@ async function contentsOf(
 ): Promise<Map<KeyText, KeyValue>> {
   const keyValues = await source.fetch(entries, revision);
   return new Map(keyValues.map((keyValue) => [keyText(keyValue.key), keyValue]));
-}
-
-/** Returns whether a key was changed and then got its old content back. */
-function isSame(
-  { before, after }: ContentDifference,
-  { comparesRevisions = false }: DiffOptions,
-): boolean {
-  if (comparesRevisions || before === undefined || after === undefined) return false;
-  return before.lease === after.lease && before.value.equals(after.value);
 }

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
 
 /**
@@ -94,6 +94,12 @@ export interface SourceChange {
   readonly keyValue: KeyValue;
 }
 
+export function changesOf(events: readonly Event[]): SourceChange[] {
+  return events.flatMap(({ type, kv }) =>
+    kv === undefined ? [] : [{ isDelete: type === Event_EventType.DELETE, keyValue: kv }],
+  );
+}
+
 /** A part of a source that could not be read. */
 export interface SourceDamage {
   readonly file: string;
@@ -163,6 +169,14 @@ const KEY_BYTES = 100;
 export interface KeysRequest extends Omit<PageRequest, 'limit'> {
   /** Number of keys in the first page. Later pages hold about 4 MB each. */
   readonly firstPage?: number | undefined;
+}
+
+/** Yields the keys of {@link keyPages} one by one. */
+export async function* eachKey(
+  source: Pick<KeySource, 'page'>,
+  request: KeysRequest,
+): AsyncGenerator<KeyValue> {
+  for await (const { keyValues } of keyPages(source, request)) yield* keyValues;
 }
 
 /** Yields all keys of a range at one revision, page by page. */

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { Client } from '../../../src/client/client.js';
+import { PastEvents } from '../../../src/client/feed/past-events.js';
+import { reportsProgressInOrder } from '../../../src/client/feed/releases.js';
 import { startCluster, startEtcd } from '../../../src/testing.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
-import { PastEvents } from '../../../src/tools/sources/past-events.js';
 import { keyPages, prefixRange } from '../../../src/tools/sources/source.js';
-import { reportsProgressInOrder } from '../../../src/tools/sources/watch-end.js';
 
 it('reads pages, revisions and all changes that remain after a compaction', async () => {
   const etcd = await startEtcd();

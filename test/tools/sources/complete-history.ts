@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
+import { searchChange } from '../../../src/client/feed/change-search.js';
 import { PermissionType } from '../../../src/client/messages.js';
 import { prefixRange } from '../../../src/client/request-fields.js';
 import { operation } from '../../../src/client/transactions.js';
-import { searchChange } from '../../../src/tools/sources/change-search.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { startSwitchedLink } from '../../support/switched-link.js';
 

@@ -4,8 +4,9 @@ import { encodeRecord } from '../../../src/cli/keys/key-records.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../../src/client/bulk-write.js';
 import type { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { decodeRecord } from '../../../src/tools/import/json-records.js';
+import { applyPlan } from '../../../src/tools/keys/apply-plan.js';
+import { KeyPlan } from '../../../src/tools/keys/restore-plan.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
-import { restoringWrites } from '../../../src/tools/sources/restore-keys.js';
 import { prefixRange } from '../../../src/tools/sources/source.js';
 import { sourceDifferences } from '../../../src/tools/sources/source-diff.js';
 import { anyHistory, World } from './world.js';
@@ -148,7 +149,10 @@ it('undelete restores deleted keys and optionally reverts changed keys, but skip
           }
         }
         const range = prefixRange(Buffer.from(prefix, 'latin1'));
-        await resultsOf(world, restoringWrites(past, now, range, { overwrites }));
+        const replaces = overwrites ? 'all' : 'nothing';
+        const plan = new KeyPlan({ from: past, into: source, range, replaces }, now.revision);
+        const grant = () => Promise.reject(new Error('no lease is granted'));
+        await applyPlan(plan, { client: { kv: world.kv, lease: { ...world.lease, grant } } });
         expect(contentsOf(await world.live())).toEqual(expected);
         await source.close();
         await world.close();

@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
+import { reportsProgressInOrder } from '../../../src/client/feed/releases.js';
 import { PermissionType } from '../../../src/client/messages.js';
 import { prefixRange } from '../../../src/client/request-fields.js';
 import { operation } from '../../../src/client/transactions.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
-import { reportsProgressInOrder } from '../../../src/tools/sources/watch-end.js';
 import { describeReleases } from '../../support/describe-releases.js';
 import { startRealEtcd } from '../../support/real-etcd.js';
 import { testCompleteHistory } from './complete-history.js';
@@ -36,7 +36,8 @@ describeReleases('the history of a real etcd', ['main', 4], (release) => {
     const isOrdered = reportsProgressInOrder((await root.maintenance.status()).version);
     const first = (client: Client) =>
       new ClusterSource({ client, name: '', scope: range })
-        .changes({ range, from: revision + 1 })
+        // The revision before the first has no event in the range, whose response would prove the end.
+        .changes({ range, from: revision + 2 })
         .next();
     expect((await first(root)).done).toBe(true);
 

@@ -14,7 +14,7 @@ export type FollowerEvent =
   | { readonly kind: 'problem'; readonly problem: string };
 
 export interface FollowerOptions {
-  readonly client: Pick<Client, 'kv' | 'watch' | 'lease' | 'maintenance'>;
+  readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance'>;
   readonly store: BackupStore;
   readonly clock: Clock;
   /** If given, all segments are encrypted with these keys. */

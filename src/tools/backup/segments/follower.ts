@@ -13,9 +13,9 @@ import { BackupChoice, type FollowedBackup } from './backup-choice.js';
 import type { FollowerOptions } from './follower-options.js';
 import {
   HistoryLostError,
+  HistoryWatch,
   ReconnectedError,
   type RevisionPart,
-  watchHistory,
 } from './history-watch.js';
 import { LeaseTimes } from './lease-times.js';
 import { OpenSegment } from './open-segment.js';
@@ -152,14 +152,14 @@ export class Follower {
     const sinceMillis = Math.max(untilMillis, this.#liveMillis);
     const isShort = clock.wallMillis() - sinceMillis < LATE_MILLIS;
     const missed = { revision: head, sinceMillis: isShort ? undefined : sinceMillis };
-    const watch = watchHistory(client, end);
+    const watch = new HistoryWatch(client, end);
     this.#hasFollowed = true;
     this.#owedMillis = undefined;
     onEvent({ kind: 'following', backup: manifest.name, revision: end.revision });
     let open = new OpenSegment(end, untilMillis);
     let due = clock.monotonicMillis() + intervalMillis;
     const publish = async (): Promise<void> => {
-      const startHash = open.start.hash ?? watch.startHash();
+      const startHash = open.start.hash ?? watch.startHash;
       open = await this.#publish({ followed, open, startHash, keys });
       // End the watch if the store fails, so that the failure is not hidden for a whole interval.
       this.#publishing.catch(() => watch.cancel());

@@ -1,7 +1,7 @@
 import type { CallOptions } from '../../../client/caller.js';
 import type { KvClient } from '../../../client/kv-client.js';
+import { exceededLimit, Packer } from '../../../client/packer.js';
 import { compare, operation } from '../../../client/transactions.js';
-import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { ConditionalPut } from './allocations.js';
 import { type Finding, REPLACED, type RestorePlan } from './restore-plan.js';
 import {
@@ -19,6 +19,7 @@ import type { Step } from './write-order.js';
 const MAX_ATTEMPTS = 20;
 /** How often an object is written again after the control plane has deleted it. */
 const MAX_REWRITES = 2;
+const TOO_LARGE = 'it is too large for the --max-request-bytes of the cluster';
 
 export interface WriterOptions {
   readonly kv: Pick<KvClient, 'txn'>;
@@ -43,6 +44,7 @@ export class ObjectWriter {
   readonly #options: WriterOptions;
   /** The objects that are still to be written, with the mod_revision that their keys must have. */
   readonly #pending: Map<StoredObject, number>;
+  readonly #packer = new Packer();
   readonly #written = new Set<StoredObject>();
   readonly #replaced: Finding[] = [];
   readonly #failed = new Map<StoredObject, string>();
@@ -119,7 +121,18 @@ export class ObjectWriter {
     if (this.#written.size > before) await this.#options.pause();
   }
 
-  async #write(batch: Transaction): Promise<void> {
+  #write(batch: Transaction): Promise<void> {
+    return this.#packer.write(batch, {
+      sizeOf: ({ keyValue }) => ({ operations: 1, bytes: keyValue.value.length }),
+      send: (objects) => this.#send(objects),
+      onRefused: async (object, error) => {
+        if (exceededLimit(error) !== 'bytes') throw error;
+        this.#fail(object, TOO_LARGE);
+      },
+    });
+  }
+
+  async #send(batch: Transaction): Promise<void> {
     const { allocations } = this.#plan;
     const { kv, callOptions, wallMillis } = this.#options;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -134,18 +147,10 @@ export class ObjectWriter {
         compare: puts.map(({ key, modRevision }) => compare(key, 'modRevision', '=', modRevision)),
         success: puts.map(({ key, value }) => operation.put({ key, value })),
       };
-      try {
-        if ((await kv.txn(request, callOptions())).succeeded) {
-          allocations.written(services, reservation);
-          for (const object of objects) this.#succeed(object);
-          return;
-        }
-      } catch (error) {
-        const isLarge = isEtcdError(error, 'TooManyOps') || isEtcdError(error, 'RequestTooLarge');
-        if (!isLarge || objects.length === 1) throw error;
-        const half = Math.ceil(objects.length / 2);
-        await this.#write(objects.slice(0, half));
-        return this.#write(objects.slice(half));
+      if ((await kv.txn(request, { ...callOptions(), expected: 'any' })).succeeded) {
+        allocations.written(services, reservation);
+        for (const object of objects) this.#succeed(object);
+        return;
       }
       await this.#dropChanged(objects);
     }

@@ -26,8 +26,6 @@ export interface RegistryWritesSettings {
 export class RegistryWrites {
   /** The objects that were taken, for each registry of the past state. */
   readonly taken = new Map<Registry, ObjectSet>();
-  /** Number of bitmaps of allocations that were not overwritten. */
-  keptBitmaps = 0;
   readonly #settings: RegistryWritesSettings;
   readonly #rejected = new Set<string>();
 
@@ -36,31 +34,26 @@ export class RegistryWrites {
   }
 
   /**
-   * Yields the other writes.
+   * Returns the other writes, except those that would replace a bitmap of allocations.
    * @throws RestoreTooLargeError
    */
-  async *others(batches: AsyncIterable<readonly GuardedWrite[]>): AsyncGenerator<GuardedWrite[]> {
-    for await (const writes of batches) {
-      const others: GuardedWrite[] = [];
-      const paths = new Map<Registry, string[]>();
-      for (const write of writes) {
-        const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
-        const registry = key === undefined ? undefined : await this.#registryOf(key);
-        if (key !== undefined && registry !== undefined) {
-          addTo(paths, registry, key.slice(registry.prefix.length));
-        } else if (write.notAfter !== 0 && BITMAPS.some((path) => key?.endsWith(`/${path}`))) {
-          // An old bitmap would free what has been allocated since.
-          this.keptBitmaps++;
-        } else {
-          others.push(write);
-        }
+  async others(writes: readonly GuardedWrite[]): Promise<GuardedWrite[]> {
+    const others: GuardedWrite[] = [];
+    const paths = new Map<Registry, string[]>();
+    for (const write of writes) {
+      const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
+      const registry = key === undefined ? undefined : await this.#registryOf(key);
+      if (key !== undefined && registry !== undefined) {
+        addTo(paths, registry, key.slice(registry.prefix.length));
+      } else if (write.notAfter === 0 || !BITMAPS.some((path) => key?.endsWith(`/${path}`))) {
+        others.push(write);
       }
-      for (const [registry, some] of paths) {
-        const objects = await registry.getAll(some, this.#settings.past.revision);
-        for (const object of objects.values()) this.taken.get(registry)?.add(object);
-      }
-      yield others;
     }
+    for (const [registry, some] of paths) {
+      const objects = await registry.getAll(some, this.#settings.past.revision);
+      for (const object of objects.values()) this.taken.get(registry)?.add(object);
+    }
+    return others;
   }
 
   /**

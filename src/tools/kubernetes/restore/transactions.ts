@@ -1,8 +1,7 @@
+import { USUAL_LIMITS } from '../../../client/packer.js';
 import { SERVICES, type StoredObject } from './stored-object.js';
 import type { Family, Step } from './write-order.js';
 
-/** Below etcd's default limit of 1.5 MiB, with room for keys and bitmaps. */
-const MAX_TRANSACTION_BYTES = 1024 * 1024;
 const MAX_CONCURRENT_TRANSACTIONS = 16;
 
 /**
@@ -36,7 +35,7 @@ function split(family: Family, predecessors: Predecessors): Transaction[] {
   for (const object of family) {
     const size = object.keyValue.value.length;
     const fits =
-      bytes + size <= MAX_TRANSACTION_BYTES &&
+      bytes + size <= USUAL_LIMITS.bytes &&
       !together.some(({ directory }) => directory === object.directory) &&
       !predecessors.get(object)?.some((predecessor) => alone.has(predecessor));
     if (fits || together.length === 0) {

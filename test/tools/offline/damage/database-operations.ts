@@ -1,3 +1,4 @@
+import { joinKeys } from '../../../../src/base/key-join.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
@@ -7,7 +8,6 @@ import { decodeRow } from '../../../../src/tools/offline/database/decode-row.js'
 import { fileHash } from '../../../../src/tools/offline/database/file-hash.js';
 import { scanLeaves } from '../../../../src/tools/offline/database/scan-keys.js';
 import { verifyFile } from '../../../../src/tools/offline/database/verify-file.js';
-import { differences } from '../../../../src/tools/offline/keys/database-diff.js';
 import { diskUsage } from '../../../../src/tools/offline/keys/disk-usage.js';
 import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
 import { liveEntries } from '../../../../src/tools/offline/keys/live-entries.js';
@@ -74,7 +74,8 @@ async function compare(fs: Fs, path: string): Promise<unknown> {
     const right = liveEntries(fs, path, { temporary: directories[2] });
     const digest = new Digest();
     let count = 0;
-    for await (const { kind, key, ...sides } of differences(left, right)) {
+    for await (const { kind, key, ...sides } of joinKeys(left, right, 'lease')) {
+      if (kind === 'equal') continue;
       const text = (_name: string, part: unknown) => (typeof part === 'bigint' ? `${part}` : part);
       digest.add(kind, key, JSON.stringify(sides, text));
       count++;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { differences } from '../../../../src/tools/offline/keys/database-diff.js';
+import { joinKeys } from '../../../../src/base/key-join.js';
 import { liveEntries } from '../../../../src/tools/offline/keys/live-entries.js';
 import { bboltImage, keyRow, withFile } from '../support.js';
 
@@ -50,10 +50,9 @@ describe('the differences between two databases', () => {
           const before = await entriesOf(left, runBytes);
           const after = await entriesOf(right, runBytes);
           const found: string[] = [];
-          for await (const { kind, key } of differences(before.entries, after.entries, {
-            comparesRevisions,
-          })) {
-            found.push(`${kind} ${Buffer.from(key, 'latin1')}`);
+          const equality = comparesRevisions ? 'revisions' : 'lease';
+          for await (const { kind, key } of joinKeys(before.entries, after.entries, equality)) {
+            if (kind !== 'equal') found.push(`${kind} ${Buffer.from(key, 'latin1')}`);
           }
           const [a, b] = [stateOf(left), stateOf(right)];
           const expected = [...new Set([...a.keys(), ...b.keys()])]

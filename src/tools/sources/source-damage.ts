@@ -1,5 +1,5 @@
-import type { KeySource } from '../../tools/sources/source.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { KeySource } from './source.js';
 
 /** Returns a line for each damage in what has been read from a source. */
 export async function damageLines(source: KeySource): Promise<string[]> {
@@ -13,9 +13,9 @@ export async function damageLines(source: KeySource): Promise<string[]> {
 /**
  * A source reads past damage, and may then lack keys or have outdated ones. Call this after reading
  * and before acting on the result.
- * @throws CommandFailure if the source is damaged
+ * @throws ToolError if the source is damaged
  */
 export async function requireSound(source: KeySource): Promise<void> {
   const lines = await damageLines(source);
-  if (lines.length > 0) throw new CommandFailure(ExitCode.Error, lines.join('\n'));
+  if (lines.length > 0) throw new ToolError('failed', lines.join('\n'));
 }

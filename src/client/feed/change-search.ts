@@ -1,11 +1,10 @@
-import type { CallOptions } from '../../client/caller.js';
-import type { Client } from '../../client/client.js';
-import { operation } from '../../client/transactions.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import type { SourceRange } from './source.js';
+import type { CallOptions } from '../caller.js';
+import type { Client } from '../client.js';
+import { USUAL_LIMITS } from '../packer.js';
+import { operation } from '../transactions.js';
+import type { FeedRange } from './revision-feed.js';
 
-/** etcd's default limit of operations in a transaction. */
-const MAX_COUNTS = 128;
 /** The cost of a count is the number of keys that the server visits, plus this. */
 const COUNT_COST = 100;
 /** Limit of the cost of one transaction, and of a search. A search takes at most some seconds. */
@@ -15,7 +14,7 @@ const MAX_SEARCH_COST = 50_000_000;
 export interface ChangeSearch {
   readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
   readonly callOptions: () => CallOptions;
-  readonly range: SourceRange;
+  readonly range: FeedRange;
   /** The search covers the revisions after this one, which is at least 1 and not compacted... */
   readonly after: number;
   /** ...up to and including this one. */
@@ -42,7 +41,7 @@ export async function searchChange(search: ChangeSearch): Promise<SearchResult> 
   if (kvs[0] !== undefined) return kvs[0].modRevision;
   const cost = COUNT_COST + count;
   const isCostly = (revision - after) * cost > MAX_SEARCH_COST;
-  let step = Math.max(1, Math.min(MAX_COUNTS, Math.floor(MAX_CALL_COST / cost)));
+  let step = Math.max(1, Math.min(USUAL_LIMITS.operations, Math.floor(MAX_CALL_COST / cost)));
   for (let next = after; next < revision; ) {
     const success = Array.from({ length: Math.min(step, revision - next) }, (_, index) =>
       operation.range({ ...range, revision: next + index, countOnly: true }),

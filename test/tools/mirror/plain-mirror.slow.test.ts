@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
-import { Mirror, type MirrorOptions } from '../../../src/cli/cluster/mirror.js';
 import { GrpcCode, RpcError } from '../../../src/protocol/proto/errors.js';
 import type { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { Mirror, type MirrorOptions } from '../../../src/tools/mirror/plain-mirror.js';
 
 const clock: Pick<Clock, 'setTimer'> = {
   setTimer(_millis, run) {

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
 import type { GuardedWrite } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { RecordWrite } from '../../tools/import/record-decoder.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import type { RecordWrite } from '../import/record-decoder.js';
+import type { WritePlan } from './apply-plan.js';
 
 /** Number of keys that are read from the cluster at the same time. */
 const MAX_READS = 32;
@@ -12,10 +13,39 @@ const MAX_REMEMBERED_KEYS = 2_000_000;
 
 type Batches = AsyncIterable<readonly RecordWrite[]>;
 
-export async function* withoutGuards(batches: Batches): AsyncGenerator<GuardedWrite[]> {
-  for await (const writes of batches) {
-    yield writes.map((write) => ({ ...write, notAfter: undefined }));
-  }
+export interface ImportOptions {
+  /** Reads the whole file, which is done twice. `isCheck` is true the first time. */
+  readonly read: (isCheck: boolean) => Batches;
+  /**
+   * Which existing keys are replaced: none, unless a record names the very revision; those that
+   * have not changed since the revision in a file from the `same-cluster`; or all.
+   */
+  readonly replaces: 'nothing' | 'same-cluster' | 'all';
+  /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
+  readonly dropsLostLeases: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Plans to write the records of a file. Reads it once, to find errors before anything is written.
+ * @throws ToolError if a key occurs with different values; the errors of `read`
+ */
+export async function planImport(options: ImportOptions): Promise<WritePlan> {
+  const { read, replaces, dropsLostLeases, signal } = options;
+  if (replaces === 'nothing') await refuseContradictions(read(true), signal);
+  else for await (const _writes of read(true)) signal?.throwIfAborted();
+  return {
+    dropsLostLeases,
+    async *batches(current) {
+      const records = replaces === 'nothing' ? withStrictGuards(read(false), current) : read(false);
+      for await (const writes of records) {
+        const isForced = replaces === 'all';
+        yield {
+          writes: isForced ? writes.map((each) => ({ ...each, notAfter: undefined })) : writes,
+        };
+      }
+    },
+  };
 }
 
 /**
@@ -26,7 +56,7 @@ export async function* withoutGuards(batches: Batches): AsyncGenerator<GuardedWr
  * - A difference applies only to the revision and the value that it names.
  * @param read returns the current state of a key
  */
-export async function* withStrictGuards(
+async function* withStrictGuards(
   batches: Batches,
   read: (key: Buffer) => Promise<KeyValue | undefined>,
 ): AsyncGenerator<GuardedWrite[]> {
@@ -47,19 +77,19 @@ export async function* withStrictGuards(
 /**
  * Reads all writes. If a key has two values, the first would be written and would keep out the
  * second, which is usually the newer one.
- * @throws CommandFailure if a key occurs with different values
  */
-export async function refuseContradictions(batches: Batches): Promise<void> {
+async function refuseContradictions(batches: Batches, signal?: AbortSignal): Promise<void> {
   const digest = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('binary');
   const values = new Map<string, string>();
   for await (const writes of batches) {
+    signal?.throwIfAborted();
     for (const { key, content, isExact } of writes) {
       if (isExact || content === undefined) continue;
       const name = digest(key);
       const value = digest(content.value);
       if ((values.get(name) ?? value) !== value) {
-        throw new CommandFailure(
-          ExitCode.InvalidInput,
+        throw new ToolError(
+          'invalid-input',
           `the key ${shownKey(key)} occurs with different values`,
           { hint: 'remove all but one; with --overwrite, the last one counts' },
         );

@@ -1,14 +1,33 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
+import type { Clock } from '../../base/platform/time/clock.js';
 import { Pending } from '../../base/platform/time/pending.js';
-import { CallError, diagnosesOf, errorFromReason, errorText } from '../../client/errors.js';
-import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
-import type { ResponseHeader } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { GrpcCode, isEtcdError } from '../../protocol/proto/errors.js';
 import type { Event } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { CallOptions } from '../caller.js';
+import type { Client } from '../client.js';
+import {
+  CallError,
+  CompactedError,
+  canceledError,
+  diagnosesOf,
+  errorFromReason,
+  errorText,
+} from '../errors.js';
 import { type SearchResult, searchChange } from './change-search.js';
-import { PastWatch, type PastWatchOptions } from './past-watch.js';
-import { ALL_KEYS, type SourceRange } from './source.js';
-import { type EndSignal, endSignalOf, provenRevision } from './watch-end.js';
+import type { EndSignal } from './releases.js';
+import {
+  EVERY_KEY,
+  type FeedOptions,
+  type FeedRange,
+  type Revision,
+  RevisionFeed,
+} from './revision-feed.js';
 
+/** The read fails if it is interrupted this often without an event in between. */
+const MAX_INTERRUPTIONS = 5;
+/** The server looks for old events at this interval. */
+const POLL_MILLIS = 100;
 /**
  * After this much silence, reads find out whether more events are due. The times only choose when to
  * spend these reads; silence itself proves nothing.
@@ -18,6 +37,15 @@ const SEARCH_AFTER_MILLIS: Readonly<Record<EndSignal, number>> = {
   'short-batch': 300,
   none: 300,
 };
+
+export interface PastEventsOptions {
+  readonly client: Client;
+  readonly clock: Pick<Clock, 'setTimer'>;
+  /** Returns the options of a call that starts now. */
+  readonly callOptions: () => CallOptions;
+  /** How long the server may send nothing while an event is due. */
+  readonly silenceMillis: number;
+}
 
 /** It is not certain that all changes that were asked for have arrived. */
 export class IncompleteHistoryError extends CallError {
@@ -29,23 +57,22 @@ export class IncompleteHistoryError extends CallError {
 }
 
 /**
- * Reads the events of a range between two revisions. The iteration ends only when a revision proves
- * that no event is missing:
+ * Reads a feed up to a revision. The iteration ends only when a revision proves that no event is
+ * missing:
  *
- * - that of an event, or of a response that shows that the watch has caught up (`watch-end.ts`);
+ * - that of an event, or of a response that shows that the watch has caught up (`releases.ts`);
  * - that of reads which show that the range has not changed since (`change-search.ts`). This is for
  *   old releases and proxies, which cannot say that there are no more events;
  * - if those reads would cost too much, that of an event on any key: every revision has one.
  */
 export class PastEvents {
-  readonly #options: PastWatchOptions;
-  readonly #range: SourceRange;
+  readonly #options: PastEventsOptions;
+  readonly #range: FeedRange;
   readonly #revision: number;
   /** All events up to this revision have been yielded. */
   #proven: number;
-  #member: { readonly header: ResponseHeader; readonly signal: EndSignal } | undefined;
 
-  constructor(options: PastWatchOptions, range: SourceRange, from: number, to: number) {
+  constructor(options: PastEventsOptions, range: FeedRange, from: number, to: number) {
     this.#options = options;
     this.#range = range;
     this.#revision = to;
@@ -68,38 +95,24 @@ export class PastEvents {
   /** Watches the range. Returns early if the end cannot be proved in this way. */
   async *#ofRange(): AsyncGenerator<Event[]> {
     if (this.#proven >= this.#revision) return;
-    const watch = new PastWatch(this.#options, this.#range, this.#proven + 1);
+    const feed = feedOf(this.#options, {
+      range: this.#range,
+      after: this.#proven,
+      progress: 'requested',
+    });
     const abort = new AbortController();
     let search: Pending<SearchResult> | undefined;
     /** The watch is known to get at least this far, so no search is needed before. */
     let owed = 0;
-    let asked: ResponseHeader | undefined;
     try {
       while (this.#proven < this.#revision) {
-        const update = await watch.poll();
-        const signal = await this.#endSignal(watch.header);
-        if (update !== undefined) {
-          // A queued update may come from the member before the last reconnect.
-          const isOfMember = update.header?.memberId === watch.header?.memberId;
-          if (update.events.length === 0 && !(isOfMember && signal === 'progress')) {
-            // The request was meant for another member. This answer may have come too early, and
-            // would make the watch skip events after a reconnect.
-            watch.restart(this.#proven + 1);
-            continue;
-          }
-          yield* this.#wanted(update.events);
-          const proven = provenRevision(update, isOfMember ? signal : 'none');
-          this.#proven = Math.max(this.#proven, proven);
-        }
-        // The server ignores the request while it has old events to send, so it is repeated.
-        if (signal === 'progress' && (update === undefined || asked !== watch.header)) {
-          asked = watch.header;
-          watch.requestProgress();
-        }
-        if (update !== undefined) continue;
+        const signal = await feed.requestProgress();
+        const revisions = await poll(feed, this.#options);
+        yield* this.#wanted(revisions);
+        if (revisions.length > 0) continue;
         if (search === undefined) {
-          watch.requireActivity();
-          if (this.#proven < owed || watch.quietMillis < SEARCH_AFTER_MILLIS[signal]) continue;
+          requireActivity(feed, this.#options);
+          if (this.#proven < owed || feed.quietMillis < SEARCH_AFTER_MILLIS[signal]) continue;
           search = new Pending(this.#search(abort.signal));
         }
         try {
@@ -121,21 +134,18 @@ export class PastEvents {
       }
     } finally {
       abort.abort();
-      watch.close();
+      feed.end();
     }
   }
 
   /** Watches all keys, and yields the events of the range. */
   async *#ofAllKeys(): AsyncGenerator<Event[]> {
     if (this.#proven >= this.#revision) return;
-    const watch = new PastWatch(this.#options, ALL_KEYS, this.#proven + 1);
+    const feed = feedOf(this.#options, { range: EVERY_KEY, after: this.#proven });
     try {
       while (this.#proven < this.#revision) {
-        const update = await watch.poll();
-        watch.requireActivity();
-        if (update === undefined) continue;
-        yield* this.#wanted(update.events.filter(({ kv }) => kv && isIn(this.#range, kv.key)));
-        this.#proven = Math.max(this.#proven, provenRevision(update, 'none'));
+        yield* this.#wanted(await poll(feed, this.#options));
+        requireActivity(feed, this.#options);
       }
     } catch (error) {
       if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
@@ -144,13 +154,16 @@ export class PastEvents {
         'this server does not say when it has sent all changes; ask for fewer keys or revisions, or as a user who may read all keys',
       );
     } finally {
-      watch.close();
+      feed.end();
     }
   }
 
-  *#wanted(events: readonly Event[]): Generator<Event[]> {
-    const wanted = events.filter(({ kv }) => kv !== undefined && kv.modRevision <= this.#revision);
+  *#wanted(revisions: readonly Revision[]): Generator<Event[]> {
+    const wanted = revisions
+      .flatMap(({ revision, events }) => (revision <= this.#revision ? events : []))
+      .filter(({ kv }) => kv !== undefined && isIn(this.#range, kv.key));
     if (wanted.length > 0) yield wanted;
+    this.#proven = Math.max(this.#proven, revisions.at(-1)?.revision ?? 0);
   }
 
   #search(signal: AbortSignal): Promise<SearchResult> {
@@ -163,36 +176,50 @@ export class PastEvents {
       revision: this.#revision,
     });
   }
+}
 
-  /** Returns the signal of the member that serves the watch. Members may run different releases. */
-  async #endSignal(header: ResponseHeader | undefined): Promise<EndSignal> {
-    if (header === undefined) return 'none';
-    if (this.#member?.header !== header) {
-      this.#member = { header, signal: await this.#askMember(header.memberId) };
+/**
+ * Returns the revision of the last compaction, for a cluster that has had one. The server reports
+ * it only to a watch that starts earlier.
+ * @param key any key that the user may read
+ */
+export async function compactedRevision(options: PastEventsOptions, key: Buffer): Promise<number> {
+  const feed = feedOf(options, { range: { key, rangeEnd: EMPTY_BYTES }, after: 0 });
+  try {
+    for (;;) {
+      await poll(feed, options);
+      requireActivity(feed, options);
     }
-    return this.#member.signal;
-  }
-
-  async #askMember(memberId: bigint): Promise<EndSignal> {
-    const { client, callOptions } = this.#options;
-    // Calls go to the endpoints in turn.
-    for (let left = client.caller.transport.endpointCount; left > 0; left--) {
-      try {
-        const status = await client.maintenance.status({ ...callOptions(), expected: 'any' });
-        if (status.header?.memberId === memberId) return endSignalOf(status.version);
-      } catch (error) {
-        // The releases that reserve Status for root all report progress in order.
-        if (isEtcdError(error, 'PermissionDenied')) return 'progress';
-        // The other proofs need no version, and will report a server that does not answer.
-        if (error instanceof RpcError) return 'none';
-        throw error;
-      }
-    }
-    return 'none';
+  } catch (error) {
+    if (error instanceof CompactedError) return error.compactRevision;
+    throw error;
+  } finally {
+    feed.end();
   }
 }
 
-function isIn({ key: start, rangeEnd }: SourceRange, key: Buffer): boolean {
+function feedOf({ client, callOptions }: PastEventsOptions, options: FeedOptions): RevisionFeed {
+  const limits = { callOptions, maxInterruptions: MAX_INTERRUPTIONS };
+  return new RevisionFeed(client.caller, { ...options, ...limits });
+}
+
+async function poll(feed: RevisionFeed, { client, clock }: PastEventsOptions): Promise<Revision[]> {
+  const revisions = await feed.take({ millis: POLL_MILLIS, clock });
+  if (revisions === undefined || client.caller.transport.closed) throw canceledError();
+  return revisions;
+}
+
+/** @throws CallError if the server has been silent for too long */
+function requireActivity(feed: RevisionFeed, { client, silenceMillis }: PastEventsOptions): void {
+  if (feed.quietMillis < silenceMillis) return;
+  const message = `the server has sent nothing new for ${Math.round(silenceMillis / 1000)} s`;
+  throw new CallError(GrpcCode.DeadlineExceeded, message, {
+    contextEnded: true,
+    diagnoses: client.diagnoses(),
+  });
+}
+
+function isIn({ key: start, rangeEnd }: FeedRange, key: Buffer): boolean {
   if (rangeEnd.length === 0) return key.equals(start);
   return key.compare(start) >= 0 && (rangeEnd.equals(FROM_KEY_END) || key.compare(rangeEnd) < 0);
 }

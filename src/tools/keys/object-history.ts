@@ -1,37 +1,26 @@
-import type { Flags } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { DEFINITIONS_DIRECTORY, definedResource } from '../../tools/kubernetes/definitions.js';
-import { NamespaceLife } from '../../tools/kubernetes/namespace-life.js';
+import type { DecodeOptions } from '../kubernetes/decode-value.js';
+import { DEFINITIONS_DIRECTORY, definedResource } from '../kubernetes/definitions.js';
+import { type NamespaceDeletion, NamespaceLife } from '../kubernetes/namespace-life.js';
 import {
   hasCustomKinds,
   NAMESPACES_DIRECTORY,
   type ObjectSelector,
   type Selection,
-} from '../../tools/kubernetes/object-selector.js';
-import { SelectionMatches } from '../../tools/kubernetes/selection-matches.js';
-import { isEndpoint } from '../../tools/sources/endpoint-text.js';
-import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
-import { findMatches, selectKeys } from '../../tools/sources/selected-objects.js';
+} from '../kubernetes/object-selector.js';
+import {
+  nothingSelected,
+  requireKnownKinds,
+  SelectionMatches,
+} from '../kubernetes/selection-matches.js';
+import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { findMatches, selectKeys } from '../sources/selected-objects.js';
 import {
   type KeySource,
   keyAt,
   prefixRange,
   type SourceChange,
   type SourceRevisions,
-} from '../../tools/sources/source.js';
-import type { ParsedArguments } from '../args/flag-set.js';
-import { UNPACK_FLAGS } from '../backup/source-flags.js';
-import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
-import { connectionFlags } from '../keys/undo-command.js';
-import { nothingSelected, requireKnownKinds } from '../kubernetes/selection-flags.js';
-import { type DeletionReport, deletionReport } from './deletion-report.js';
-
-/** The flags, besides those of the connection, that a source needs to be read. */
-const SOURCE_FLAG_NAMES = [
-  'registry-prefix',
-  ...Object.keys({ ...UNPACK_FLAGS, ...PROVIDER_CONFIG_FLAG }),
-];
+} from '../sources/source.js';
 
 /** Reads the changes of selected Kubernetes objects from sources that follow each other. */
 export class ObjectHistory {
@@ -99,43 +88,24 @@ export class ObjectHistory {
     await findMatches(start, keys, this.#matches);
   }
 
-  /**
-   * Describes the selected namespaces that were deleted.
-   * @param source undefined for the cluster of `--endpoints`
-   * @param isLatest whether the source was read up to its last revision
-   */
-  async deletions(
-    input: ParsedArguments<Flags>,
-    source: string | undefined,
-    isLatest: boolean,
-  ): Promise<DeletionReport[]> {
-    const { flags, given } = input;
-    const hasCluster = ['endpoints', 'discovery-srv'].some((name) => given.has(name));
-    const isTarget = source !== undefined && !hasCluster && (await isEndpoint(nodeFs, source));
-    const sourceWords = [
-      ...(source === undefined ? [] : [`--${isTarget ? 'endpoints' : 'from'}=${source}`]),
-      ...SOURCE_FLAG_NAMES.filter((name) => given.has(name)).map(
-        (name) => `--${name}=${flags[name]}`,
-      ),
-      ...connectionFlags(input),
-    ];
-    return [...this.#lives].flatMap(([name, { deletion }]) =>
-      deletion === undefined ? [] : [deletionReport(name, deletion, { sourceWords, isLatest })],
-    );
+  /** The selected namespaces that were deleted in the revisions so far. */
+  get deletions(): [name: string, NamespaceDeletion][] {
+    return [...this.#lives].flatMap(([name, { deletion }]) => (deletion ? [[name, deletion]] : []));
   }
 
-  /** @throws CommandFailure if a kind is unknown, or a part of the selection has matched nothing */
-  requireMatch(source: string, compacted: number): void {
+  /** @throws ToolError if a kind is unknown, or a part of the selection has matched nothing */
+  requireMatch(source: string, compacted = 0): void {
     const selector = this.#selector;
     if (selector === undefined) return;
     const unseen = selector.unknownKinds(this.#directories);
     requireKnownKinds({ unknownKinds: this.#unknownKinds.filter((kind) => unseen.includes(kind)) });
-    const unmatched = this.#matches.unmatched();
-    if (unmatched === undefined) return;
+    const selection = this.#matches.unmatched();
+    if (selection === undefined) return;
     const hint = `what was deleted before revision ${compacted} is compacted; --from reads backups`;
+    const where = `in these revisions of ${source}`;
     throw nothingSelected(
-      { selection: unmatched, prefix: selector.prefix },
-      `in these revisions of ${source}`,
+      { selection, prefix: selector.prefix },
+      where,
       compacted > 0 ? hint : undefined,
     );
   }

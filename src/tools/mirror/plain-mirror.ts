@@ -1,19 +1,21 @@
 import { doublingMillis } from '../../base/backoff.js';
-import { type KeyText, keyText } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Client } from '../../client/client.js';
+import { RevisionFeed } from '../../client/feed/revision-feed.js';
+import { Packer } from '../../client/packer.js';
 import { newestOf, type RangeRead } from '../../client/seen-history.js';
+import { operation } from '../../client/transactions.js';
 import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
-import type { RequestOp } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { DeleteRangeRequest, PutRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { KeyMap } from '../../tools/mirror/key-map.js';
+import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import {
+  changesOf,
   keyPages,
   type PageRequest,
   pageOfResponse,
   rangeRequestOf,
-} from '../../tools/sources/source.js';
+} from '../sources/source.js';
+import { KeyMap } from './key-map.js';
+import { lastWrites, sizeOf } from './step-writer.js';
 
 /** Number of puts that may wait for the destination at the same time. */
 const OPEN_PUTS = 32;
@@ -23,7 +25,7 @@ const MAX_PAUSE_MILLIS = 2000;
 
 /** What a mirror copies, and how it writes. */
 export interface MirrorOptions {
-  readonly source: Pick<Client, 'kv' | 'watch'>;
+  readonly source: Pick<Client, 'kv' | 'caller'>;
   readonly destination: Pick<Client, 'kv'>;
   /** The prefix of the keys to copy; empty for all keys. */
   readonly prefix: Buffer;
@@ -36,8 +38,8 @@ export interface MirrorOptions {
 
 /**
  * Copies keys to another cluster, then copies every later change in order. All changes of one
- * revision are written in one transaction, unless their number exceeds `maxTxnOps` (etcd:
- * client/v3/mirror).
+ * revision are written in one transaction, unless they exceed `maxTxnOps` or a limit of the
+ * destination (etcd: client/v3/mirror).
  */
 export class Mirror {
   readonly #options: MirrorOptions;
@@ -81,11 +83,9 @@ export class Mirror {
    *   fails; otherwise the method runs forever
    */
   async copyChanges(startRevision: number): Promise<never> {
-    const { source } = this.#options;
-    const watcher = source.watch.watch({ ...this.#keys.range, startRevision, after: this.#read });
-    for await (const { events, error } of watcher) {
-      if (error !== undefined) throw error;
-      await this.#apply(events);
+    const options = { range: this.#keys.range, after: startRevision - 1, read: this.#read };
+    for await (const revisions of new RevisionFeed(this.#options.source.caller, options)) {
+      for (const { events } of revisions) await this.#apply(events);
     }
     throw new Error('the watch of the source has ended');
   }
@@ -103,25 +103,24 @@ export class Mirror {
     await Promise.all(Array.from({ length: OPEN_PUTS }, putRest));
   }
 
-  async #apply(events: readonly Event[]): Promise<void> {
-    const { maxTxnOps } = this.#options;
-    // A revision may delete a key and put it again, but the destination would refuse both at once.
-    const operations = new Map<KeyText, RequestOp>();
-    let revision = 0;
-    const commit = async (): Promise<void> => {
-      if (operations.size === 0) return;
-      const success = [...operations.values()];
-      await this.#repeated(() => this.#options.destination.kv.txn({ success }));
-      this.#copied += operations.size;
-      operations.clear();
-    };
-    for (const { type, kv } of events) {
-      if (kv === undefined) continue;
-      if (kv.modRevision !== revision || operations.size === maxTxnOps) await commit();
-      revision = kv.modRevision;
-      operations.set(keyText(kv.key), this.#operation(type, kv));
-    }
-    await commit();
+  #apply(events: readonly Event[]): Promise<void> {
+    const { destination, maxTxnOps } = this.#options;
+    const writes = changesOf(events).map(({ isDelete, keyValue: { key, value } }) => ({
+      key: this.#keys.destinationKey(key),
+      content: isDelete ? undefined : { value, lease: 0n },
+    }));
+    // Limits that were learned earlier would split revisions that fit.
+    const packer = new Packer({ operations: maxTxnOps || Infinity, bytes: Infinity });
+    return packer.write(lastWrites(writes), {
+      sizeOf: (write) => ({ operations: 1, bytes: sizeOf([write]) }),
+      send: async (some) => {
+        const success = some.map(({ key, content }) =>
+          content ? operation.put({ key, ...content }) : operation.deleteRange({ key }),
+        );
+        await this.#repeated(() => destination.kv.txn({ success }));
+        this.#copied += some.length;
+      },
+    });
   }
 
   /**
@@ -144,14 +143,5 @@ export class Mirror {
         );
       });
     }
-  }
-
-  #operation(type: Event_EventType, kv: KeyValue): RequestOp {
-    const key = this.#keys.destinationKey(kv.key);
-    if (type === Event_EventType.DELETE) {
-      const value = DeleteRangeRequest.create({ key });
-      return { request: { $case: 'requestDeleteRange', value } };
-    }
-    return { request: { $case: 'requestPut', value: PutRequest.create({ key, value: kv.value }) } };
   }
 }

@@ -1,0 +1,32 @@
+/** What the watches of a release of etcd can be trusted with. */
+
+/** The first patch releases of 3.4 and 3.5 with a fix. Later minor releases always have it. */
+function hasFix(version: string, fixedIn: Readonly<Record<number, number>>): boolean {
+  const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number);
+  if (major !== 3) return major > 3;
+  return minor > 5 || patch >= (fixedIn[minor] ?? Number.POSITIVE_INFINITY);
+}
+
+/**
+ * Whether a server answers a progress request only after it has sent all old events. Periodic
+ * notifications are in order in every release.
+ */
+export function reportsProgressInOrder(version: string): boolean {
+  return hasFix(version, { 4: 25, 5: 8 });
+}
+
+/** Whether a watch that begins at the very revision of a compaction gets its deletions. */
+export function keepsCompactedDeletions(version: string): boolean {
+  return hasFix(version, { 4: 34, 5: 16 });
+}
+
+/**
+ * How a member shows that it has sent all old events: by its answer to a progress request, by a
+ * response that is not full, or in no way that is known.
+ */
+export type EndSignal = 'progress' | 'short-batch' | 'none';
+
+export function endSignalOf(version: string): EndSignal {
+  if (reportsProgressInOrder(version)) return 'progress';
+  return /^3\.[2-5]\.\d/.test(version) ? 'short-batch' : 'none';
+}
