@@ -68,7 +68,7 @@ export function changeRecord(
     previous && recordFields(previous, format, decoding).filter(([name]) => !isKey(name));
   const record = plainObject([
     ['type', isDelete ? 'DELETE' : 'PUT'],
-    ...recordFields(keyValue, format, decoding),
+    ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
   ]);
