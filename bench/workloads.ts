@@ -74,7 +74,7 @@ export const WORKLOAD_GROUPS = [
   'auth',
   'large',
 ] as const;
-export type WorkloadGroup = (typeof WORKLOAD_GROUPS)[number];
+type WorkloadGroup = (typeof WORKLOAD_GROUPS)[number];
 
 export interface RateWorkload {
   readonly name: WorkloadName;

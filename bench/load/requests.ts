@@ -14,7 +14,7 @@ export const KEY_PREFIX = 'bench/';
 export const KEY_PREFIX_END = Buffer.from('bench0');
 const KEY_DIGITS = 10;
 const KEY_LENGTH = KEY_PREFIX.length + KEY_DIGITS;
-export const VALUE_LENGTH = 256;
+const VALUE_LENGTH = 256;
 /**
  * Distance between the keys of two consecutive requests. Key counts are powers of ten, and this
  * number is coprime with them, so the requests use every key once before any key repeats.

@@ -8,7 +8,7 @@ const TOKEN =
   /[\s,:]*(?:([{}[\]])|"([^"\\]*(?:\\.[^"\\]*)*)("?)|(-?\d+(?:\.\d*)?(?:[eE][-+]?\d*)?)|(true|false|null))/sy;
 
 /** The character index at which parsing failed, and the reason. */
-export interface JsonFault {
+interface JsonFault {
   readonly end: number;
   readonly reason: string;
 }

@@ -20,20 +20,20 @@ export interface HttpProxy {
   readonly authorization?: string;
 }
 
-export interface TcpTarget {
+interface TcpTarget {
   readonly kind: 'tcp';
   /** Host name or IP address, without brackets. */
   readonly host: string;
   readonly port: number;
 }
 
-export interface UnixTarget {
+interface UnixTarget {
   readonly kind: 'unix';
   readonly path: string;
 }
 
 /** An address that cannot be used. Calls to it wait until their deadline, as in etcd's client. */
-export interface InvalidTarget {
+interface InvalidTarget {
   readonly kind: 'invalid';
   readonly reason: string;
   /** The correct spelling, if it is known. */

@@ -2,7 +2,7 @@ import { isError } from '../base/errors.js';
 import { resolveServices } from '../base/platform/network/dns-services.js';
 
 /** An address from an SRV record. */
-export interface SrvRecord {
+interface SrvRecord {
   readonly name: string;
   readonly port: number;
   readonly priority?: number;
@@ -18,7 +18,7 @@ export interface DiscoveredEndpoint extends SrvRecord {
 export type SrvResolver = (name: string) => Promise<SrvRecord[]>;
 
 /** The lookups of both services have failed. The message is etcd's. */
-export class DiscoveryError extends Error {
+class DiscoveryError extends Error {
   override readonly name = 'DiscoveryError';
 }
 

@@ -89,7 +89,7 @@ export async function bindListeners(group: ListenerGroup): Promise<string[]> {
 }
 
 /** Whether the scheme of a URL requires TLS. */
-export function isSecure({ scheme }: MemberUrl): boolean {
+function isSecure({ scheme }: MemberUrl): boolean {
   return scheme === 'https' || scheme === 'unixs';
 }
 

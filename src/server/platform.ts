@@ -29,7 +29,7 @@ import type { ConnectPeer } from './peers/peer-agent.js';
 /** Interval between log lines about the progress of the database check, ms. */
 const PROGRESS_MILLIS = 2000;
 
-export interface BackendRequest {
+interface BackendRequest {
   /** The `snap` directory of the member. It must exist. */
   readonly directory: string;
   /** Maximum time between commits, ms. */

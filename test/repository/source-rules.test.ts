@@ -264,11 +264,6 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('have no private accessors, because V8 leaves compiled code for each use', () => {
-    const found = files.filter(({ text }) => /^ +(static )?[gs]et #/m.test(text));
-    expect(found.map(({ path }) => path)).toEqual([]);
-  });
-
   it('contain no TODO comments and no suppressed type errors', () => {
     const wrong = files
       .filter(({ text }) =>

@@ -21,7 +21,7 @@ export const parseFlagValue: {
 };
 
 /** Parses like Go's `strconv.ParseBool`. */
-export function parseGoBool(text: string): boolean {
+function parseGoBool(text: string): boolean {
   const value = readGoBool(text);
   if (value === undefined) throw numberError('ParseBool', text, 'invalid syntax');
   return value;

@@ -2,7 +2,7 @@ import { fsyncSync } from 'node:fs';
 import { isErrno } from './errno.js';
 
 /** Looks up functions of the C library by their C declaration. */
-export interface CLibrary {
+interface CLibrary {
   func(definition: string): (...values: unknown[]) => number;
 }
 

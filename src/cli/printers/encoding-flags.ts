@@ -9,7 +9,7 @@ import type { OutputFormat } from './output-format.js';
  * unchanged. `auto` prints binary data in base64, and `text` prints it as a quoted string with
  * escapes.
  */
-export const BYTE_ENCODINGS = ['auto', 'text', 'base64', 'hex'] as const;
+const BYTE_ENCODINGS = ['auto', 'text', 'base64', 'hex'] as const;
 
 export type ByteEncoding = (typeof BYTE_ENCODINGS)[number];
 

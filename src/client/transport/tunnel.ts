@@ -4,7 +4,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import type { HttpProxy } from '../endpoint.js';
 
 /** A proxy did not open a tunnel. The message does not contain the credentials for the proxy. */
-export class TunnelError extends Error {
+class TunnelError extends Error {
   override readonly name = 'TunnelError';
 }
 

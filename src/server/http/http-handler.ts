@@ -26,7 +26,7 @@ export interface HttpHandlerOptions {
 }
 
 /** Serves a request and returns true, or returns false if the endpoint does not handle the path. */
-export type Endpoint = (
+type Endpoint = (
   request: IncomingMessage,
   url: URL,
   response: ServerResponse,

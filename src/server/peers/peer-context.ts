@@ -11,7 +11,7 @@ import { IncompatiblePeerError, REFUSALS } from './peer-errors.js';
 import type { peerMetrics } from './peer-metrics.js';
 import { MIN_CLUSTER_VERSION } from './peer-version.js';
 
-export type PeerMetrics = ReturnType<typeof peerMetrics>;
+type PeerMetrics = ReturnType<typeof peerMetrics>;
 
 export interface HttpPeerTransportOptions {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import { BinaryWriter } from '../../protocol/proto/wire/writer.js';
 
 /** A kind of measured value and its unit, for example `cpu` and `nanoseconds`. */
-export interface ValueType {
+interface ValueType {
   readonly type: string;
   readonly unit: string;
 }

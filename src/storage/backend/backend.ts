@@ -47,11 +47,6 @@ export function mapBuckets<T>(make: (bucket: Bucket) => T): Record<Bucket, T> {
   return Object.fromEntries(BUCKETS.map((bucket) => [bucket, make(bucket)])) as Record<Bucket, T>;
 }
 
-/** Returns `record[bucket]`. V8 finds a property faster by a fixed name, and most rows are revisions. */
-export function ofBucket<T>(record: Readonly<Record<Bucket, T>>, bucket: Bucket): T {
-  return bucket === 'key' ? record.key : record[bucket];
-}
-
 /**
  * Thrown if the database cannot be opened: permission is denied, the file is damaged or belongs to
  * another program, or the native module is missing.

@@ -1,6 +1,6 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
 import { queueLimits } from '../../base/queue-limits.js';
-import { BackendDamageError, type BackendSnapshot, type Bucket, ofBucket } from './backend.js';
+import { BackendDamageError, type BackendSnapshot, type Bucket } from './backend.js';
 import type { BatchTimer } from './batch-timer.js';
 import type { DeferredRows } from './sorted-rows.js';
 import type { ArenaSlab } from './value-arena.js';
@@ -104,7 +104,7 @@ export class CommitQueue {
     // The pending batch is the newest one.
     for (let index = this.#sealed.length; index >= 0; index--) {
       const rows = this.#sealed[index]?.rows ?? this.#pending;
-      const table = ofBucket(rows.tables, bucket);
+      const table = rows.tables[bucket];
       if (table.size === 0) continue;
       text ??= keyText(key);
       const value = table.get(text);

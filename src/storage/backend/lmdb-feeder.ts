@@ -1,5 +1,5 @@
 import { type KeyText, keyText } from '../../base/bytes.js';
-import { BUCKETS, type Bucket, ofBucket, type RowBatch } from './backend.js';
+import { BUCKETS, type Bucket, type RowBatch } from './backend.js';
 import { LastLeaf } from './last-leaf.js';
 import type { LmdbRowPages } from './lmdb-row-pages.js';
 import type { LmdbTables, LmdbValue, LmdbView } from './lmdb-view.js';
@@ -134,7 +134,7 @@ export class LmdbFeeder {
     if (this.digests === undefined || value === null) return batch.view(value);
     const stored = batch.withChecksum(value, keyChecksum(bucket, key));
     const { checksum } = stored;
-    ofBucket(this.digests, bucket).add(checksum);
+    this.digests[bucket].add(checksum);
     this.#partWith(bucket, key)?.add(checksum);
     return stored;
   }

@@ -54,7 +54,7 @@ export interface LmdbFileTable {
  * Called with the pages `first` to `first + count - 1`: one page of a tree, or all pages of a
  * value.
  */
-export type LmdbPageVisitor = (first: number, count: number, kind: 'page' | 'value') => void;
+type LmdbPageVisitor = (first: number, count: number, kind: 'page' | 'value') => void;
 
 export interface LmdbWalkOptions {
   /** Called with each page before its contents are examined. */

@@ -214,7 +214,7 @@ function requireNotNewer(page: LmdbPage, last: number): void {
 }
 
 /** The page number stored in the page header. */
-export function pageNumberOf(bytes: Buffer): number {
+function pageNumberOf(bytes: Buffer): number {
   return uint64At(bytes, 0);
 }
 

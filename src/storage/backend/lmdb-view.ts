@@ -8,7 +8,6 @@ import {
   type Bucket,
   type FileCopy,
   isStorableKey,
-  ofBucket,
   type Row,
   type RowVisitor,
 } from './backend.js';
@@ -174,7 +173,7 @@ export class LmdbView implements BackendSnapshot {
   #stored(bucket: Bucket, key: Uint8Array | KeyText): Buffer | undefined {
     this.#requireOpen();
     try {
-      return ofBucket(this.#parts.tables, bucket).getBinaryFast(key, this.#reading);
+      return this.#parts.tables[bucket].getBinaryFast(key, this.#reading);
     } catch (error) {
       throw this.#damaged(`a row of the bucket ${bucket} cannot be read: ${errorMessage(error)}`);
     }

@@ -1,7 +1,7 @@
 import { type KeyText, setUint32Le, writeBytes } from '../../base/bytes.js';
 import { crc32c, crc32cOfText, crc32cRange } from '../../base/crc32c.js';
 import { reseedCrc32c } from '../../base/crc32c-shift.js';
-import { type Bucket, mapBuckets, ofBucket } from './backend.js';
+import { type Bucket, mapBuckets } from './backend.js';
 
 /*
  * In format 2, every stored value is followed by its row's checksum: the CRC-32C of the bucket's
@@ -22,7 +22,7 @@ const withRoom = new WeakSet<Buffer>();
 
 /** Returns the CRC of everything that precedes a key of this length. */
 export function seedOf(bucket: Bucket, keyLength: number): number {
-  const seeds = ofBucket(SEEDS, bucket);
+  const seeds = SEEDS[bucket];
   let seed = seeds[keyLength];
   if (seed === undefined) {
     seed = crc32c(Buffer.of(keyLength & 0xff, keyLength >> 8), crc32c(Buffer.from(bucket))) | 0;

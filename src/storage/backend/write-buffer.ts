@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { type Bucket, mapBuckets, ofBucket } from './backend.js';
+import { type Bucket, mapBuckets } from './backend.js';
 import { withChecksum } from './row-checksum.js';
 import { type DeferredRows, SortedRows } from './sorted-rows.js';
 import { StoredValue } from './stored-value.js';
@@ -24,7 +24,7 @@ export class WriteBuffer {
 
   /** @param value null deletes the row */
   set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
-    ofBucket(this.tables, bucket).set(key, value === null ? null : this.keep(value));
+    this.tables[bucket].set(key, value === null ? null : this.keep(value));
     this.operations++;
     this.bytes += key.length + (value?.length ?? 0);
   }

@@ -276,7 +276,7 @@ export class Trial {
  * Whether an error means that the server lacks a feature. Servers other than etcd report this with
  * various status codes.
  */
-export function isUnsupported(error: unknown): boolean {
+function isUnsupported(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false;
   return error.code === GrpcCode.Unimplemented || /not supported|unsupported/.test(error.message);
 }

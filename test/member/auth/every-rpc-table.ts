@@ -92,7 +92,7 @@ const WATCH_DEFAULTS = {
 const permission = { permType: Permission_Type.READ, key: bytes('a'), rangeEnd: bytes('') };
 const leader = { name: bytes('x-election'), key: bytes('x-election/1'), rev: 1, lease: 1n };
 
-export const ROWS: readonly Row[] = [
+const ROWS: readonly Row[] = [
   row(kv.range, { key: FOREIGN }, ...forKeys),
   row(kv.range, { key: OWN }, ...forOwnKeys),
   row(kv.range, { key: OWN, serializable: true }, ...forOwnKeys),

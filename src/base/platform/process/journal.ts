@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import type { LogLevel } from '../../logger.js';
 
 /** The systemd journal socket for line-based logging; see sd_journal_stream_fd(3). */
-export const JOURNAL_SOCKET = '/run/systemd/journal/stdout';
+const JOURNAL_SOCKET = '/run/systemd/journal/stdout';
 
 /** The priorities of syslog(3). */
 const PRIORITIES: Readonly<Record<LogLevel, number>> = {

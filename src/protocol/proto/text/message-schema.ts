@@ -14,10 +14,10 @@ import { BinaryReader } from '../wire/reader.js';
  * The type of a field. An enum is given as the list of its value names, indexed by number. A
  * message is given as a function that returns its schema.
  */
-export type FieldType = ScalarKind | readonly string[] | (() => MessageSchema);
+type FieldType = ScalarKind | readonly string[] | (() => MessageSchema);
 
 /** Only one of the fields marked `oneof` is set. That field is shown even if its value is zero. */
-export type FieldRule = 'single' | 'repeated' | 'oneof';
+type FieldRule = 'single' | 'repeated' | 'oneof';
 
 export interface FieldSchema {
   /** The name in the .proto file. */

@@ -8,7 +8,7 @@ import type { Environment, ProfileDefaults } from './s3-location.js';
 export type Profile = Environment;
 
 /** Returns the text of a file, or undefined if the file does not exist. */
-export type ReadText = (path: string) => Promise<string | undefined>;
+type ReadText = (path: string) => Promise<string | undefined>;
 
 export interface AwsFileOptions {
   readonly environment: Environment;

@@ -49,7 +49,7 @@ const POD_REFERENCES: Readonly<Record<string, readonly string[]>> = {
 const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
 
 /** What a CustomResourceDefinition demands of its objects. */
-export interface Definition {
+interface Definition {
   readonly kind: string | undefined;
   readonly scope: string | undefined;
   readonly versions: readonly string[];
