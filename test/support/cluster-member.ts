@@ -74,13 +74,13 @@ export class ClusterMember {
   }
 
   /** Starts the process without waiting for it to be ready. */
-  start(flags: readonly string[] = []): void {
+  start(flags: readonly string[] = [], environment: Readonly<Record<string, string>> = {}): void {
     if (this.isRunning) throw new Error(`${this.name} runs`);
     const [program, ...leading] =
       this.kind === 'real' ? realProgram(this.release) : [process.execPath, binaryPath('etcd')];
     const child = spawn(program ?? '', [...leading, ...this.#flags, ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: this.#environment,
+      env: { ...this.#environment, ...environment },
     });
     const hear = (chunk: Buffer): void => {
       this.log += chunk.toString();

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { ClusterMember } from './cluster-member.js';
 
 export const REPAIRED = 'repaired the database';
+export const RECOVERED = 'recovered the log';
 
 export function databaseOf({ dataDir }: ClusterMember): string {
   return join(dataDir, 'member/snap/db.lmdb');
