@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { flipText, REPAIRED, timesLogged } from '../support/damaged-member.js';
@@ -52,5 +53,35 @@ describeReleases('a damaged member', ['main', 4], (release) => {
     await second.end();
     await repair(2);
     expect(timesLogged(ours, 'received the state')).toBe(snapshots + 1);
+  });
+
+  it('says why it waits if the only other voter has a shorter log, and its advice works', async () => {
+    const plan = { kinds: 'ro', release, flagsOf: () => ['--snapshot-count=10'] };
+    const cluster = await ClusterProcesses.start(await tempDir(), plan);
+    onTestFinished(() => cluster.stop());
+    const [real, ours] = cluster.members as [ClusterMember, ClusterMember];
+    const row = { key: Buffer.from('k'), value: Buffer.from('balance=1') };
+    await cluster.moveLeader(ours);
+    await ours.client.kv.put(row);
+    await cluster.requireEqualHashes();
+    // The entry reaches only the leader's log. Its step down takes an election timeout.
+    await real.end();
+    const bounds = { deadlineMillis: ours.client.deadlineIn(1000) };
+    await expect(ours.client.kv.put({ key: Buffer.from('lost') }, bounds)).rejects.toThrow();
+    await ours.end('SIGTERM');
+    expect(flipText(ours, 'balance=1')).toBe(true);
+    real.start();
+    ours.start();
+    await ours.until('gives the reason', () =>
+      /has a shorter log.*--force-new-cluster.*--join/.test(ours.log),
+    );
+
+    await Promise.all([ours.end(), real.end()]);
+    real.start(['--force-new-cluster']);
+    await real.untilServing();
+    rmSync(ours.dataDir, { recursive: true });
+    ours.start([`--join=${real.endpoint}`]);
+    await ours.untilServing();
+    expect((await ours.client.kv.range({ key: row.key })).kvs).toMatchObject([row]);
   });
 });

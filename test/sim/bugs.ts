@@ -1,6 +1,8 @@
+import { LeaseClock } from '../../src/member/lease/lease-clock.js';
 import { Lessor } from '../../src/member/lease/lessor.js';
 import { LocalMember } from '../../src/member/local-member.js';
 import { IndexWaits } from '../../src/member/raft-loop/index-waits.js';
+import { StallWatch } from '../../src/member/raft-loop/stall-watch.js';
 import { WatchHub } from '../../src/member/watch/watch-hub.js';
 import { WatchStream } from '../../src/member/watch/watch-stream.js';
 import { RaftLog } from '../../src/raft/log.js';
@@ -268,6 +270,20 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'treat a lagging member as one that has caught up',
     firstSeed: 21,
     plant: () => replace(IndexWaits.prototype, 'wait', () => async () => {}),
+  },
+  {
+    name: 'let leases expire on a leader whose disk hangs',
+    profile: { members: 3, faults: ['hung-disk'], holdsLease: true, durationMillis: 15_000 },
+    plant: () =>
+      both(
+        replace(StallWatch.prototype, 'look', () => () => 0),
+        replace(Lessor.prototype, 'prolong', () => () => {}),
+      ),
+  },
+  {
+    name: 'let leases expire while the process is paused',
+    profile: { members: 1, faults: ['pause'], faultMillis: 2500, holdsLease: true },
+    plant: () => replace(LeaseClock.prototype, 'allow', () => () => {}),
   },
 ];
 

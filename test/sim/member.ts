@@ -96,6 +96,7 @@ export class SimulatedMember {
   #life: Life | undefined;
   #process: SimulatedProcess | undefined;
   #isLogDamaged = false;
+  #hasOldDamage = false;
   #isTorn = false;
   /** Whether the member's disk may fail. If so, errors from the member are expected. */
   #mayFail = false;
@@ -209,6 +210,7 @@ export class SimulatedMember {
     };
     this.#life = life;
     this.#hasJoined = true;
+    if (member.isCatchingUp) this.#hasOldDamage = false;
     member.start();
     versions.start();
     const attributes = { name: this.name, clientUrls: [`http://${this.name}:2379`] };
@@ -313,7 +315,9 @@ export class SimulatedMember {
 
   /** Ends the process, and makes a hole in the log or removes its end. */
   async damageLog(): Promise<void> {
-    if (!this.#hasServed) return;
+    // Damage to an old segment may have stayed, and only a sound log can be damaged exactly.
+    if (!this.#hasServed || this.#hasOldDamage) return;
+    this.#hasOldDamage = true;
     this.crash('keep');
     this.#isLogDamaged = true;
     const damage = await this.disk.damageLog(DIRECTORIES.wal);

@@ -21,6 +21,7 @@ const OPTIONAL_PROGRAMS = [
   'age',
   'faketime',
   'fish',
+  'gcc',
   'jq',
   'ssh-keygen',
   'systemd-analyze',

@@ -65,11 +65,16 @@ async function openIntact(options: OpenMemberOptions): Promise<OpenedMember> {
 
 async function openNew(options: OpenMemberOptions): Promise<CreatedMember> {
   await refuseDatabaseWithoutLog(options);
-  const { index = 0 } = (await readDatabase(options)) ?? {};
-  if (index > 0) throw databaseAhead(options, index, 0);
+  await requireUnusedDatabase(options);
   await makeDurableDirectory(options.fs, options.directories.wal);
   await warnOfOtherFiles(options);
   return openFrom(options, await newLog(options));
+}
+
+/** Keeps a member that has applied entries from starting like a new one. */
+async function requireUnusedDatabase(options: OpenMemberOptions): Promise<void> {
+  const { index = 0 } = (await readDatabase(options)) ?? {};
+  if (index > 0) throw databaseAhead(options, index, 0);
 }
 
 /** Ends with an error if the database is damaged again and again, because repairs are limited. */
@@ -92,6 +97,7 @@ async function openExisting(
   rejoining: Rejoining | undefined,
 ): Promise<CreatedMember> {
   const log = await readLog(logOptions(options));
+  if (!log.isBegun) await requireUnusedDatabase(options);
   warnOfDiscovery(options);
   const isTakenOver = await takeOver(options, log);
   let opened: CreatedMember | undefined;

@@ -14,7 +14,10 @@ type Three = [ClusterMember, ClusterMember, ClusterMember];
 
 async function write({ client }: ClusterMember, prefix: string, count: number): Promise<void> {
   for (let number = 0; number < count; number++) {
-    await client.kv.put({ key: Buffer.from(`${prefix}/${number}`), value: Buffer.alloc(2000, 'v') });
+    await client.kv.put({
+      key: Buffer.from(`${prefix}/${number}`),
+      value: Buffer.alloc(2000, 'v'),
+    });
   }
 }
 
@@ -127,7 +130,9 @@ it('a member that is alone stops, changes nothing, and says how to save its data
     member.start(flags);
     expect(await member.exit).toBe(1);
     expect(member.log).toContain('"msg":"the log has lost entries"');
-    expect(member.log).toContain(`etcdkit salvage ${member.dataDir} --to ${member.dataDir}.salvaged`);
+    expect(member.log).toContain(
+      `etcdkit salvage ${member.dataDir} --to ${member.dataDir}.salvaged`,
+    );
     expect(usedPart(logOf(member)).equals(evidence)).toBe(true);
   }
 });
