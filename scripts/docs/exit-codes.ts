@@ -67,6 +67,12 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': { 1: 'none of the members can start with its data' },
+  salvage: {
+    0: 'the result is exact',
+    1: 'there is no result: nothing is left, a server uses the directory, or the target cannot be written',
+    3: 'the backup is damaged, or belongs to another cluster',
+    7: 'the result was written, but something is or may be lost',
+  },
   'snapshot diff': LIKE_DIFF,
   'snapshot save': { 5: 'any failure after the arguments were checked' },
   top: { 1: 'without a terminal: the report is incomplete' },

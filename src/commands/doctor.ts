@@ -7,6 +7,7 @@ import { ClientCommand } from '../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { WAL_DIR_FLAG } from '../cli/files/member-findings.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import { connectionFlags } from '../cli/keys/undo-command.js';
 import { withProgress } from '../cli/reading.js';
@@ -16,6 +17,7 @@ import { isEndpoint } from '../tools/sources/endpoint-text.js';
 const FLAGS = {
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
   'key-names': boolFlag('include key prefixes in the bundle'),
+  ...WAL_DIR_FLAG,
 };
 
 /** `doctor`, which only etcdkit has: says what is wrong with a cluster, and how to fix it. */
@@ -46,8 +48,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       if (await isEndpoint(nodeFs, name)) endpoints.push(name);
       else paths.push(name);
     }
+    if (flags['wal-dir'] !== '' && paths.length !== 1) {
+      throw new CommandFailure(ExitCode.BadArguments, '--wal-dir needs exactly one data directory');
+    }
     await this.withSession(async (session) => {
-      const directories = await this.#examineDirectories(paths);
+      const directories = await this.#examineDirectories(paths, flags['wal-dir']);
       const asksCluster =
         positionals.length === 0 ||
         ['endpoints', 'kubeadm', 'static-pod'].some((name) => given.has(name));
@@ -65,7 +70,10 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  async #examineDirectories(paths: readonly string[]): Promise<readonly DirectoryFacts[]> {
+  async #examineDirectories(
+    paths: readonly string[],
+    walDirectory: string,
+  ): Promise<readonly DirectoryFacts[]> {
     if (paths.length === 0) return [];
     const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
     const found: DirectoryFacts[] = [];
@@ -80,7 +88,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       }
       const format = this.requireFormat('simple', 'json');
       const read = withProgress(this.terminal, format, `reading ${path}`, (onProgress) =>
-        examineDirectory(nodeFs, path, onProgress),
+        examineDirectory(nodeFs, { dataDirectory: path, walDirectory }, onProgress),
       );
       found.push(await read);
     }

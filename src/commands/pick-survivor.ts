@@ -6,7 +6,7 @@ import { DatabaseCommand } from '../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { shownKey } from '../cli/printers/shown-value.js';
-import type { Survivor } from '../tools/offline/members/survivors.js';
+import type { Survivor } from '../tools/examination/survivors.js';
 
 type NoFlags = Record<string, never>;
 
@@ -28,7 +28,7 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
     const format = this.requireFormat('simple', 'json', 'table');
-    const { bestSurvivor, examineSurvivor } = await import('../tools/offline/members/survivors.js');
+    const { bestSurvivor, examineSurvivor } = await import('../tools/examination/survivors.js');
     const survivors: Survivor[] = [];
     for (const path of positionals) {
       const survivor = await this.reading(
@@ -48,7 +48,15 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
       if (best !== undefined) await this.write(advice(best, survivors));
     }
     if (best === undefined) {
-      throw new CommandFailure(ExitCode.Error, 'none of the members can start with its data');
+      const [most] = survivors.toSorted(byEntries);
+      const path = shellWord(most?.path ?? '');
+      const hint = `this saves what is left of the one that has the most: etcdkit salvage ${path} --to NEW_DATA_DIR`;
+      const options = most?.committedIndex === 0 ? {} : { hint };
+      throw new CommandFailure(
+        ExitCode.Error,
+        'none of the members can start with its data',
+        options,
+      );
     }
   }
 }
@@ -61,10 +69,15 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
   throw new CommandFailure(ExitCode.BadArguments, message);
 }
 
+function byEntries(a: Survivor, b: Survivor): number {
+  return b.committedIndex - a.committedIndex || b.lastIndex - a.lastIndex;
+}
+
 function cells(survivor: Survivor): string[] {
   const { path, memberId, committedIndex, lastIndex, lastTerm, problem = '' } = survivor;
   const numbers = [committedIndex, lastIndex, lastTerm].map(String);
-  return [shownKey(argumentBytes(path)), memberId, ...numbers, problem];
+  const shown = problem === '' ? '' : shownKey(Buffer.from(problem));
+  return [shownKey(argumentBytes(path)), memberId, ...numbers, shown];
 }
 
 function advice(best: Survivor, survivors: readonly Survivor[]): string {
@@ -77,6 +90,12 @@ function advice(best: Survivor, survivors: readonly Survivor[]): string {
           `The last ${lost === 1 ? 'entry' : `${lost} entries`} may have been confirmed to clients, and would be lost. If a majority of the members can still start, start those instead: then nothing is lost.`,
         ]
       : []),
+    ...survivors
+      .filter(({ committedIndex }) => committedIndex > best.committedIndex)
+      .map(
+        ({ path, committedIndex }) =>
+          `${shownKey(argumentBytes(path))} cannot start, but had entries up to ${committedIndex}. \`etcdkit salvage\` may save more from it.`,
+      ),
     'Copy the directory, then continue with this member as a new cluster of one. Add the other flags that it had, such as those for URLs and TLS:',
     `  ${commandFor(best)}`,
     'When it runs, start it again without --force-new-cluster, and add new members with empty directories. Never start the other old members with their data again: they could continue the old cluster beside this one.',

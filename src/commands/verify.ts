@@ -5,24 +5,22 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { DatabaseCommand } from '../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { adviceHint, noteLines, WAL_DIR_FLAG } from '../cli/files/member-findings.js';
 import { JsonObject } from '../cli/printers/go-json.js';
-import { damagePhrase } from '../tools/offline/database/verify-file.js';
-import { type MemberVerdict, verifyMember } from '../tools/offline/members/verify-member.js';
+import type { Examination } from '../tools/examination/examine-member.js';
+import { problemsIn } from '../tools/examination/finding.js';
+import { committedSnapshots, endOf } from '../tools/examination/log-coverage.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {
     hidden: true,
   }),
-  'wal-dir': valueFlag(
-    'string',
-    '',
-    'directory of the write-ahead log, if it is outside the data directory',
-  ),
+  ...WAL_DIR_FLAG,
 };
 
 /**
- * `verify`, which only etcdkit has: runs the check that etcd uses in its own tests (etcd:
- * server/verify/verify.go), and that of `db verify`.
+ * `verify`, which only etcdkit has: reports all findings of a member's examination. They include
+ * those of the check that etcd uses in its own tests (etcd: server/verify/verify.go).
  */
 export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
@@ -41,42 +39,65 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
       'verify requires exactly one argument: the data directory of a stopped member',
     );
     const format = this.requireFormat('simple', 'json');
-    const verdict = await this.reading('verifying', async (onProgress) => {
-      const found = await verifyMember(nodeFs, directory, flags['wal-dir']);
-      const damage = await damagePhrase(nodeFs, directory, onProgress);
-      if (damage === undefined) return found;
-      return { ...found, problems: [...found.problems, `the database ${damage}`] };
-    });
-    await this.write(format === 'json' ? json(verdict) : text(verdict));
-    if (verdict.problems.length > 0) {
-      throw new CommandFailure(ExitCode.Error, verdict.problems.join('\n'));
+    const place = { dataDirectory: directory, walDirectory: flags['wal-dir'] };
+    const { examineMember } = await import('../tools/examination/examine-member.js');
+    const examination = await this.reading('verifying', (onProgress) =>
+      examineMember(nodeFs, place, onProgress),
+    );
+    const { log, findings } = examination;
+    if (log instanceof Error && examination.database === undefined) {
+      throw new CommandFailure(ExitCode.Error, log.message);
+    }
+    const problems = problemsIn(findings).map(({ text, etcdText }) => etcdText ?? text);
+    const facts = factsOf(examination);
+    await this.write(
+      format === 'json' ? json(facts, problems) : text(facts, noteLines(findings), problems),
+    );
+    if (problems.length > 0) {
+      throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint: adviceHint(place) });
     }
   }
 }
 
-function text({ log, backend, problems }: MemberVerdict): string {
-  const version = backend.storageVersion === '' ? 'unknown' : backend.storageVersion;
+function factsOf({ log, database }: Examination) {
+  const outline = log instanceof Error ? undefined : log.outline;
+  return {
+    term: outline?.hardState.term ?? 0,
+    commit: outline?.hardState.commit ?? 0,
+    lastIndex: outline === undefined ? 0 : endOf(outline),
+    snapshotIndex: (outline && committedSnapshots(outline).at(-1)?.index) ?? 0,
+    isTorn: outline?.torn !== undefined,
+    consistentIndex: database?.position?.appliedIndex ?? 0,
+    backendTerm: database?.position?.term ?? 0,
+    storageVersion: database?.position?.storageVersion ?? '',
+  };
+}
+
+type Facts = ReturnType<typeof factsOf>;
+
+function text(facts: Facts, notes: readonly string[], problems: readonly string[]): string {
   const lines = [
-    `log: term ${log.hardState.term}, commit ${log.hardState.commit}, last index ${log.lastIndex}, last snapshot ${log.snapshotIndex}`,
-    `database: consistent index ${backend.consistentIndex}, term ${backend.term}, storage version ${version}`,
-    ...(log.torn === undefined
-      ? []
-      : ['the last record of the log is incomplete; the next start removes it']),
+    `log: term ${facts.term}, commit ${facts.commit}, last index ${facts.lastIndex}, last snapshot ${facts.snapshotIndex}`,
+    `database: consistent index ${facts.consistentIndex}, term ${facts.backendTerm}, storage version ${facts.storageVersion || 'unknown'}`,
+    ...(facts.isTorn && problems.length === 0
+      ? ['the last record of the log is incomplete; the next start removes it']
+      : []),
+    ...notes,
     ...(problems.length === 0 ? ['the log and the database are consistent'] : []),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function json({ log, backend, problems }: MemberVerdict): string {
+function json(facts: Facts, problems: readonly string[]): string {
   const object = new JsonObject()
-    .requiredNumber('term', log.hardState.term)
-    .requiredNumber('commit', log.hardState.commit)
-    .requiredNumber('lastIndex', log.lastIndex)
-    .requiredNumber('snapshotIndex', log.snapshotIndex)
-    .requiredBoolean('torn', log.torn !== undefined)
-    .requiredNumber('consistentIndex', backend.consistentIndex)
-    .requiredNumber('backendTerm', backend.term)
-    .requiredString('storageVersion', backend.storageVersion)
+    .requiredNumber('term', facts.term)
+    .requiredNumber('commit', facts.commit)
+    .requiredNumber('lastIndex', facts.lastIndex)
+    .requiredNumber('snapshotIndex', facts.snapshotIndex)
+    .requiredBoolean('torn', facts.isTorn)
+    .requiredNumber('consistentIndex', facts.consistentIndex)
+    .requiredNumber('backendTerm', facts.backendTerm)
+    .requiredString('storageVersion', facts.storageVersion)
     .strings('problems', problems);
   return `${object.toString()}\n`;
 }

@@ -1,5 +1,6 @@
 import type { LogLevel } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shellWord } from '../../base/shell-word.js';
 import type {
   DirectoryOptions,
   RestoredMember,
@@ -81,6 +82,17 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     const alarms = await storedAlarms(nodeFs, path);
     this.terminal.error(alarmWarnings(alarms));
     return alarms;
+  }
+
+  /** Warns if the restored database is that of a member whose log has later changes. */
+  protected async tellLaterChanges(path: string): Promise<void> {
+    const { laterChanges } = await import('../../tools/examination/later-changes.js');
+    const later = await laterChanges(nodeFs, path);
+    if (later === undefined) return;
+    const { dataDirectory, appliedIndex, lastIndex } = later;
+    this.terminal.error(
+      `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.\n`,
+    );
   }
 
   /** The least level of the log lines that are shown. etcd's tools log each step of a restore. */

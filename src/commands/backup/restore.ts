@@ -101,6 +101,7 @@ export default class BackupRestore extends RestoreCommand {
       isWholeCluster: flags['all-members'],
       alarms: await this.tellAlarms(snapshot.path),
     };
+    await this.tellLaterChanges(snapshot.path);
     await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
   }
 

@@ -6,9 +6,8 @@ import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { otherPartWarnings } from '../../cli/files/member-findings.js';
 import { verdictJson, verdictText } from '../../cli/files/verdict-text.js';
-import { databasePath } from '../../tools/offline/database/database.js';
-import { verifyFile } from '../../tools/offline/database/verify-file.js';
 import { withSource } from '../../tools/open/open-source.js';
 
 /** `db verify`, which only etcdkit has: checks a database file. */
@@ -16,7 +15,7 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
   static override summary =
     'Checks every page and row of a database file, and reports what is still readable';
   static override description =
-    'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1. The source may also be a backup: a packed or encrypted snapshot, or a directory or bucket of backups.';
+    'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1. The database of a data directory must also fit its log. The source may also be a backup: a packed or encrypted snapshot, or a directory or bucket of backups.';
   static override usage = 'db verify <filename or data dir>';
   static override examples = ['<%= config.bin %> db verify backup.db'];
   static override section: Section = 'Utility commands';
@@ -35,14 +34,16 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const [file, verdict] = await withSource(source, (opened) =>
+    const { examineDatabaseAt } = await import('../../tools/examination/parts.js');
+    const { file, verdict, others } = await withSource(source, (opened) =>
       this.reading('verifying', async (onProgress) => {
         const path = await opened.path();
-        const found = await databasePath(nodeFs, path);
-        return [path === name ? found : name, await verifyFile(nodeFs, found, onProgress)] as const;
+        const found = await examineDatabaseAt(nodeFs, path, onProgress);
+        return path === name ? found : { ...found, file: name };
       }),
     );
     await this.write(format === 'json' ? verdictJson(file, verdict) : verdictText(file, verdict));
+    this.terminal.error(otherPartWarnings(name, others));
     if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
   }
 }

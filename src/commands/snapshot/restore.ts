@@ -44,6 +44,7 @@ export default class SnapshotRestore extends RestoreCommand {
       const path = await opened.path();
       await this.restore(path, flags);
       await this.tellAlarms(path);
+      await this.tellLaterChanges(path);
     });
   }
 }

@@ -4,8 +4,8 @@ import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { otherPartWarnings } from '../../cli/files/member-findings.js';
 import { logVerdictJson, logVerdictText } from '../../cli/logs/log-verdict.js';
-import { verifyLog } from '../../tools/offline/logs/verify-log.js';
 
 type NoFlags = Record<string, never>;
 
@@ -14,8 +14,8 @@ export default class WalVerify extends DatabaseCommand<NoFlags> {
   static override summary =
     'Checks every record of a write-ahead log, and reports what is still readable';
   static override description =
-    'Checks every record of the write-ahead log in a data directory or WAL directory: checksums, the order of files, entries, terms and commits, and the .snap files. If the log is damaged, reports the file, offset and record where the damage begins and which entries are still readable, and exits with 1. An incomplete last record, as a crash leaves it, is reported but is not damage: the next start removes it.';
-  static override usage = 'wal verify <data dir or WAL dir>';
+    'Checks every record of the write-ahead log in a data directory, a WAL directory or a single file: checksums, the order of files, entries, terms and commits, and the .snap files. In a data directory it also finds entries that the database has and the log has lost. If the log is damaged, reports the file, offset and record where the damage begins and which entries are still readable, and exits with 1. An incomplete last record, as a crash leaves it, is reported but is not damage: the next start removes it.';
+  static override usage = 'wal verify <data dir, WAL dir or file>';
   static override examples = ['<%= config.bin %> wal verify default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -23,10 +23,12 @@ export default class WalVerify extends DatabaseCommand<NoFlags> {
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     const path = singleArgument(positionals, 'wal verify requires exactly one argument');
     const format = this.requireFormat('simple', 'json');
-    const verdict = await this.reading('verifying', (onProgress) =>
-      verifyLog(nodeFs, path, onProgress),
+    const { examineLog } = await import('../../tools/examination/parts.js');
+    const { verdict, others } = await this.reading('verifying', (onProgress) =>
+      examineLog(nodeFs, path, onProgress),
     );
     await this.write(format === 'json' ? `${logVerdictJson(verdict)}\n` : logVerdictText(verdict));
+    this.terminal.error(otherPartWarnings(path, others));
     if (!verdict.isSound) throw new CommandFailure(ExitCode.Error);
   }
 }

@@ -1,3 +1,4 @@
+import { basename, join, resolve } from 'node:path';
 import { shellWord } from '../../base/shell-word.js';
 import { SILENCE } from '../../client/diagnosis.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
@@ -47,7 +48,13 @@ export function commandLine(words: readonly string[]): string {
   return words.map(shellWord).join(' ');
 }
 
-function endpointsFlag(endpoints: readonly string[]): string[] {
+/** Returns a path beside a directory, however the user has spelled that: `a/` gives `a.new`. */
+export function besideOf(path: string, ending: string): string {
+  const trimmed = join(path, '.').replace(/(?<=.)[\\/]$/, '');
+  return `${['.', '..'].includes(basename(trimmed)) ? resolve(trimmed) : trimmed}.${ending}`;
+}
+
+export function endpointsFlag(endpoints: readonly string[]): string[] {
   return endpoints.length === 0 ? [] : [`--endpoints=${endpoints.join()}`];
 }
 
@@ -61,8 +68,8 @@ function listenUrls(urls: readonly string[]): string {
 
 /** Returns the command that starts a member with its data directory. */
 export function startCommand(
-  { path, program }: DirectoryFacts,
-  { name, peerUrls, clientUrls }: MemberFacts,
+  { path, program, walDirectory }: Pick<DirectoryFacts, 'path' | 'program' | 'walDirectory'>,
+  { name, peerUrls, clientUrls }: Pick<MemberFacts, 'name' | 'peerUrls' | 'clientUrls'>,
   more: readonly string[] = [],
 ): string {
   const peers = peerUrls.join();
@@ -71,6 +78,7 @@ export function startCommand(
     ...(program === 'etcd' ? ['etcd'] : ['etcdkit', 'serve']),
     ...(name === '' ? [] : [`--name=${name}`]),
     `--data-dir=${path}`,
+    ...(walDirectory === undefined ? [] : [`--wal-dir=${walDirectory}`]),
     ...(peers === ''
       ? []
       : [`--listen-peer-urls=${listenUrls(peerUrls)}`, `--initial-advertise-peer-urls=${peers}`]),
@@ -165,13 +173,21 @@ function startAnew(
   others: readonly MemberFacts[],
   directory: DirectoryFacts,
 ): readonly Step[] {
-  const { path } = directory;
+  const { path, walDirectory } = directory;
   const initial = [...others, member].flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name}=${url}`),
   );
   const joining = [`--initial-cluster=${initial.join()}`, '--initial-cluster-state=existing'];
   return [
-    { text: 'Move its old data aside', command: commandLine(['mv', path, `${path}.old`]) },
+    ...(walDirectory === undefined
+      ? []
+      : [
+          {
+            text: 'Move its old log aside',
+            command: commandLine(['mv', walDirectory, besideOf(walDirectory, 'old')]),
+          },
+        ]),
+    { text: 'Move its old data aside', command: commandLine(['mv', path, besideOf(path, 'old')]) },
     { text: `Start it ${OTHER_FLAGS}`, command: startCommand(directory, member, joining) },
   ];
 }

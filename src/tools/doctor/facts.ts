@@ -168,8 +168,20 @@ export interface DirectoryFacts {
   readonly alarms: readonly AlarmKind[];
   /** Damage to the log or the database that prevents the member from starting. */
   readonly damage: readonly string[];
-  /** Whether only etcdkit's database is damaged, and the member would repair it from another. */
+  /** Whether the member runs etcdkit, and would repair the damage from another member. */
   readonly isRepairable?: boolean;
+  /** Whether the log is among the damaged parts. */
+  readonly isLogDamaged?: boolean;
+  /** Damage to history that a start does not read. */
+  readonly oldDamage?: readonly string[];
+  /** Faults of files that are spare, or that a start makes again. */
+  readonly notes?: readonly string[];
+  /** The member's `--wal-dir`, if it was named. */
+  readonly walDirectory?: string | undefined;
+  /** Whether there is no directory for the log, as if the member ran with `--wal-dir`. */
+  readonly lacksWalDirectory?: boolean;
+  /** The last entry of which the log or the database knows. */
+  readonly lastIndex?: number;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }

@@ -24,6 +24,9 @@ export function reportText(
           ...facts.directories.flatMap((directory) => soundLines(facts, directory)),
         ]
       : []),
+    ...facts.directories
+      .flatMap(({ notes = [] }) => notes)
+      .map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
     ...facts.omissions
       .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
       .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
@@ -97,8 +100,10 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
 
 /** Formats the result as a JSON object. */
 export function reportJson(facts: Facts, verdicts: readonly Verdict[]): string {
-  const { omissions } = facts;
-  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions })}\n`;
+  const { omissions, directories } = facts;
+  const found = directories.flatMap(({ notes = [] }) => notes);
+  const notes = found.length === 0 ? undefined : found;
+  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions, notes })}\n`;
 }
 
 /**

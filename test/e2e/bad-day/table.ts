@@ -159,6 +159,7 @@ export const TABLE: readonly Row[] = [
   files('link', '--dir=IN/backups'),
   files('manifests', 'IN/snapshot.db --to=OUT/all'),
   files('pick-survivor', 'IN/data'),
+  files('salvage', 'IN/data --to=OUT/data'),
   files('serve', '--read-only=IN/snapshot.db'),
   files('snapshot diff', 'IN/snapshot.db IN/data'),
   files('top', 'IN/snapshot.db'),

@@ -8,8 +8,8 @@ import { MAX_REPAIRS, setAside } from '../../../src/member/repair/damaged-file.j
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { startEtcd } from '../../../src/testing.js';
 import { examineDirectory } from '../../../src/tools/doctor/collect/examine-directory.js';
-import { learnChange } from '../../../src/tools/doctor/collect/known-members.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
+import { learnChange } from '../../../src/tools/examination/known-members.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { cluster } from './facts.js';
 import { commandsOf } from './verdicts.js';
@@ -36,7 +36,7 @@ async function verdictOf(other: 'stays' | 'is removed', repairs = 0) {
   writeFileSync(file, bytes.replaceAll('balance=1000', 'balance=9000'), 'latin1');
   for (let done = 0; done < repairs; done++)
     await setAside(nodeFs, dirname(file), Date.now(), false);
-  const directories = [await examineDirectory(nodeFs, directory.path)];
+  const directories = [await examineDirectory(nodeFs, { dataDirectory: directory.path })];
   const verdict = diagnose(cluster([], { directories })).find(({ id }) => id === 'data-damaged');
   if (verdict === undefined) throw new Error('the damage was not found');
   return verdict;
@@ -93,7 +93,7 @@ it('an empty database is no damage while the log has every entry', async () => {
   };
   await withClient((client) => client.put('account', 'balance=1000'));
   writeFileSync(join(directory.path, 'member/snap/db.lmdb'), '');
-  expect((await examineDirectory(nodeFs, directory.path)).damage).toEqual([]);
+  expect((await examineDirectory(nodeFs, { dataDirectory: directory.path })).damage).toEqual([]);
   const range = await withClient(({ kv }) => kv.range({ key: Buffer.from('account') }));
   expect(range).toMatchObject({ kvs: [{ value: Buffer.from('balance=1000') }] });
 });

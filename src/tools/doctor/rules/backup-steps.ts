@@ -13,7 +13,7 @@ export interface Sources {
 
 /** Follows advice that needs another member, unless one is known to be intact. */
 export const LAST_RESORT: Step = {
-  text: 'If no other member is intact, none of this helps: restore a backup on all members instead',
+  text: 'If no other member is intact, none of this helps: run the doctor on the data directories of all members, to salvage one or restore a backup',
 };
 
 export const ALL_DAMAGED = 'every member of the cluster is damaged, so none can supply the state';

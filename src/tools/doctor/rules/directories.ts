@@ -3,13 +3,7 @@ import { answering, commandLine, nameOf, rejoinSteps } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { isReplaced } from '../member-state.js';
 import type { Rule, Verdict } from '../verdict.js';
-import {
-  ALL_DAMAGED,
-  LAST_RESORT,
-  restoreClusterStep,
-  restoreCommand,
-  sourcesIn,
-} from './backup-steps.js';
+import { oldDamage, recovery } from './recovery.js';
 
 /** Size of a log segment file. etcd preallocates each segment. */
 const SEGMENT_BYTES = 64_000_000;
@@ -52,8 +46,11 @@ export const damagedDirectories: Rule = (facts) =>
     const found: Verdict[] = [];
     if (isReplaced(facts, directory)) return found;
     if (damage.length > 0) {
-      found.push({ id: 'data-damaged', ...recovery(facts, directory) });
-    }
+      found.push({
+        id: 'data-damaged',
+        ...recovery(facts, directory, isRemoved(facts, directory)),
+      });
+    } else found.push(...oldDamage(directory));
     if (freeBytes < SEGMENT_BYTES) {
       found.push({
         id: 'disk-full',
@@ -71,37 +68,6 @@ export const damagedDirectories: Rule = (facts) =>
     }
     return found;
   });
-
-/**
- * Says how to recover from a damaged directory. The data is copied from the other members or,
- * if none of them is intact, restored from a backup.
- */
-function recovery(facts: Facts, directory: DirectoryFacts): Omit<Verdict, 'id'> {
-  const { memberId, clusterId, self, members, path, damage } = directory;
-  const own = facts.members.find(({ id }) => id === memberId) ?? self;
-  const others = (facts.members.length > 0 ? facts.members : members).length - 1;
-  const verdict = { title: `No member can start with ${path}`, evidence: damage };
-  const verify = {
-    text: 'See which keys can still be read',
-    command: commandLine(['etcdkit', 'db', 'verify', path]),
-  };
-  if (own === undefined || others <= 0) {
-    const text = 'Restore a backup into a new directory, and start the member with that';
-    const command = restoreCommand(`${path}.new`, own, own === undefined ? [] : [own]);
-    return { ...verdict, next: [verify, { text, command }] };
-  }
-  const rejoin = rejoinSteps(facts, own, directory);
-  if (isRemoved(facts, directory)) return { ...verdict, next: rejoin };
-  const sources = sourcesIn(facts, clusterId);
-  if (sources.state === 'none') {
-    const restore = restoreClusterStep(`${path}.new`, own, sources.members);
-    return { ...verdict, evidence: [...damage, ALL_DAMAGED], next: [verify, restore] };
-  }
-  const next = sources.state === 'intact' ? rejoin : [...rejoin, LAST_RESORT];
-  if (!directory.isRepairable) return { ...verdict, next };
-  const text = `Start ${nameOf(own)} again: it repairs its database from another member. Take the next steps only if it exits instead`;
-  return { ...verdict, title: `The database in ${path} is damaged`, next: [{ text }, ...next] };
-}
 
 /** Reports a stopped member whose directory records that the database was full. */
 export const fullDirectories: Rule = (facts) =>

@@ -20,7 +20,7 @@ import { decodeLeaf } from '../../../storage/bbolt/leaf.js';
 import { decodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PageKind } from '../../../storage/bbolt/page.js';
 import { FileWindows } from '../../../storage/file-windows.js';
-import { databasePath } from './database.js';
+import { type Database, databasePath } from './database.js';
 import { isRevisionKey } from './keyspace.js';
 
 const WINDOW_BYTES = 256 * 1024;
@@ -50,23 +50,36 @@ export type ScannedPage =
  * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
  * overwritten. In an LMDB file, only the rows of the bucket `key` are found, and a row that does
  * not match its checksum is reported as a problem.
+ * @param kind the file's format; if it is given, the meta pages may be damaged
  * @throws BboltError if the first page of a bbolt file is damaged
  * @throws ErrnoException, and any error from `databasePath`
  */
-export async function* scanLeaves(fs: Fs, path: string): AsyncGenerator<ScannedPage> {
+export async function* scanLeaves(
+  fs: Fs,
+  path: string,
+  kind?: Database['kind'],
+): AsyncGenerator<ScannedPage> {
   const file = await fs.open(await databasePath(fs, path), { read: true });
   try {
     const head = await file.read(0, PAGE_BYTES);
-    yield* looksLikeLmdb(head) ? scanLmdb(file) : scanBbolt(file, head);
+    if (kind === 'lmdb' || looksLikeLmdb(head)) return yield* scanLmdb(file);
+    const meta = decodeMetaPage(head, 0);
+    if (kind === undefined) {
+      if (typeof meta === 'string') throw new BboltError({ file: file.path, offset: 0 }, meta);
+      return yield* scanBbolt(file, meta.pageBytes, meta.highWaterMark);
+    }
+    const pageBytes = typeof meta === 'string' ? PAGE_BYTES : meta.pageBytes;
+    yield* scanBbolt(file, pageBytes, Math.floor((await file.size()) / pageBytes));
   } finally {
     await file.close();
   }
 }
 
-async function* scanBbolt(file: FileHandle, head: Buffer): AsyncGenerator<ScannedPage> {
-  const meta = decodeMetaPage(head, 0);
-  if (typeof meta === 'string') throw new BboltError({ file: file.path, offset: 0 }, meta);
-  const { pageBytes, highWaterMark } = meta;
+async function* scanBbolt(
+  file: FileHandle,
+  pageBytes: number,
+  highWaterMark: number,
+): AsyncGenerator<ScannedPage> {
   const windows = new FileWindows(file, Math.max(WINDOW_BYTES, pageBytes));
   let next = 2;
   while (next < highWaterMark) {

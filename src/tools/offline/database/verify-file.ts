@@ -77,7 +77,7 @@ export async function verifyFile(
   } catch (error) {
     const damage = damageOf(error, pageBytes);
     if (damage === undefined) throw error;
-    return { isSound: false, damage, salvage: await salvage(fs, path) };
+    return { isSound: false, damage, salvage: await readableParts(fs, path) };
   }
 }
 
@@ -90,7 +90,11 @@ export async function damagePhrase(
   path: string,
   onProgress?: VerifyProgress,
 ): Promise<string | undefined> {
-  const verdict = await verifyFile(fs, path, onProgress);
+  return damageText(await verifyFile(fs, path, onProgress));
+}
+
+/** Like {@link damagePhrase}, for a verdict. */
+export function damageText(verdict: Verdict): string | undefined {
   if (verdict.isSound) return undefined;
   const { offset, reason } = verdict.damage;
   return `is damaged${offset === undefined ? '' : ` at offset ${offset}`}: ${reason}`;
@@ -112,7 +116,8 @@ function damageOf(error: unknown, pageBytes: number): DamageSite | undefined {
   return undefined;
 }
 
-async function salvage(fs: Fs, path: string): Promise<Salvage> {
+/** Determines what can be read in a damaged file. */
+export async function readableParts(fs: Fs, path: string): Promise<Salvage> {
   const scanned = await scan(fs, path);
   const buckets: ReadableBucket[] = [];
   await untilDamage(async () => {

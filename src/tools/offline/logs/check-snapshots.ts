@@ -1,9 +1,10 @@
 import { join } from 'node:path';
+import { isSystemError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { SnapError } from '../../../storage/snap/snap-error.js';
 import { snapshotFileName } from '../../../storage/snap/snapshot-file.js';
-import type { LogCheck } from './log-check.js';
 import { readSnapshotFile, snapshotNames } from './log-directory.js';
+import type { LogOutline } from './log-outline.js';
 
 /** A `.snap` file. */
 export interface SnapshotFacts {
@@ -28,12 +29,12 @@ interface Checked extends SnapshotFacts {
 export async function checkSnapshots(
   fs: Fs,
   directory: string,
-  check: LogCheck,
+  log: LogOutline,
   isWhole: boolean,
 ): Promise<{ snapshots: SnapshotFacts[]; problems: string[] }> {
-  const { commit } = check.hardState;
+  const { commit } = log.hardState;
   const recorded = new Map(
-    check.snapshots
+    log.snapshots
       .filter(({ index }) => index > 0 && index <= commit)
       .map(({ index, term }) => [snapshotFileName(term, index), index]),
   );
@@ -45,7 +46,7 @@ export async function checkSnapshots(
   const problems = files
     .filter(({ isRecorded, fault }) => isRecorded && fault !== undefined)
     .map(({ name, fault }) => `${name}: ${fault}`);
-  const { firstIndex } = check.extent;
+  const firstIndex = log.gaps.length > 0 ? (log.gaps.at(-1)?.to ?? 0) + 1 : log.firstIndex;
   const good = files.filter(({ isRecorded, fault }) => isRecorded && fault === undefined);
   if (isWhole && firstIndex > 1 && !good.some(({ index }) => index >= firstIndex - 1)) {
     const text = `the log begins with entry ${firstIndex}, but no usable .snap file covers the earlier entries`;
@@ -61,7 +62,7 @@ async function faultOf(fs: Fs, directory: string, name: string): Promise<string 
     if (snapshotFileName(term, index) === name) return undefined;
     return `it holds the snapshot of term ${term} and index ${index}`;
   } catch (error) {
-    if (error instanceof SnapError) return error.message;
+    if (error instanceof SnapError || isSystemError(error)) return error.message;
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { WalError } from '../../../storage/wal/wal-error.js';
 import { findLog, type LogFiles } from './find-log.js';
 import { KeptSegments } from './log-directory.js';
 import { type EntryRun, type LogOutline, OutlineBuilder } from './log-outline.js';
-import { PROGRESS_BYTES, type ScannedRecord, scanRecords } from './scan-records.js';
+import { type LogDamage, PROGRESS_BYTES, type ScannedRecord, scanRecords } from './scan-records.js';
 import { type Frame, SegmentWindow } from './segment-window.js';
 
 /** Runs of at most this many entries are read in small chunks. */
@@ -39,6 +39,8 @@ export interface LogReaderOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /** Called for each record of the first pass. */
   readonly onRecord?: ((record: ScannedRecord) => void) | undefined;
+  /** Called between the records, for each part that is no sound record. */
+  readonly onDamage?: ((damage: LogDamage) => void) | undefined;
 }
 
 /**
@@ -75,7 +77,7 @@ export class LogReader {
     options: LogReaderOptions = {},
   ): Promise<LogReader> {
     const files = typeof log === 'object' && 'files' in log ? log : await findLog(fs, log);
-    const { onProgress, onRecord } = options;
+    const { onProgress, onRecord, onDamage } = options;
     const kept = new KeptSegments(fs);
     const builder = new OutlineBuilder();
     try {
@@ -84,7 +86,10 @@ export class LogReader {
           builder.record(record);
           onRecord?.(record);
         },
-        damage: (damage) => builder.damage(damage),
+        damage: (damage) => {
+          builder.damage(damage);
+          onDamage?.(damage);
+        },
         onProgress,
       });
       return new LogReader(files, builder.finish(end), kept, options);

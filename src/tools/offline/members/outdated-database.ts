@@ -2,7 +2,8 @@ import { basename, dirname, join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { snapshotDatabaseName } from '../../../storage/snap/snapshot-file.js';
 import { appliedIndexOf } from '../database/applied-index.js';
-import { inspectLog, NoLogError } from '../logs/verify-log.js';
+import { NoLogError } from '../logs/find-log.js';
+import { inspectLog } from '../logs/verify-log.js';
 
 /**
  * Returns a phrase such as `is older than ...` if the database of an etcdkit member lacks entries
@@ -26,7 +27,7 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
 }
 
 /** Returns 0 for a name that is not that of a `.snap` file. */
-function snapshotIndexOf(name: string): number {
+export function snapshotIndexOf(name: string): number {
   return Number.parseInt(/^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/.exec(name)?.[1] ?? '0', 16);
 }
 

@@ -12,7 +12,7 @@ import { decodeEntryContent } from '../../../../src/tools/offline/logs/decode-en
 import { readEntries } from '../../../../src/tools/offline/logs/dump-outline.js';
 import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
 import { openLog } from '../../../../src/tools/offline/logs/open-log.js';
-import { type LogVerdict, verifyLog } from '../../../../src/tools/offline/logs/verify-log.js';
+import { inspectLog, type LogVerdict } from '../../../../src/tools/offline/logs/verify-log.js';
 import { readLogFacts } from '../../../../src/tools/offline/members/verify-member.js';
 import { readWalWithRepair } from '../../../support/repaired-log.js';
 import { DatabaseDamageFound, Digest } from './answers.js';
@@ -71,7 +71,7 @@ export async function dumpFrom(fs: Fs, snapshotName: string): Promise<unknown> {
 
 /** Returns what `wal verify` prints about a valid log. */
 async function inspect(fs: Fs): Promise<unknown> {
-  return factsOf(await verifyLog(fs, '/'));
+  return factsOf(await inspectLog(fs, '/'));
 }
 
 /** @throws DatabaseDamageFound if the log is damaged or contradicts itself or its `.snap` files */

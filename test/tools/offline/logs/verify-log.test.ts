@@ -3,7 +3,8 @@ import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
 import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import type { WalWriter } from '../../../../src/storage/wal/writer.js';
-import { inspectLog, NoLogError } from '../../../../src/tools/offline/logs/verify-log.js';
+import { NoLogError } from '../../../../src/tools/offline/logs/find-log.js';
+import { inspectLog } from '../../../../src/tools/offline/logs/verify-log.js';
 import {
   createWriter,
   entries,

@@ -1,0 +1,111 @@
+import { valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { singleArgument } from '../cli/args/argument-count.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { namedSource } from '../cli/backup/named-source.js';
+import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
+import { OfflineCommand } from '../cli/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { WAL_DIR_FLAG } from '../cli/files/member-findings.js';
+import { salvageJson, salvageText } from '../cli/files/salvage-report.js';
+import { progressDisplay } from '../cli/reading.js';
+import { undoneBySignals } from '../cli/terminal/interruption.js';
+import { commandLine, startCommand } from '../tools/doctor/advice.js';
+import { alarmWarnings } from '../tools/offline/database/stored-alarms.js';
+import { withSource } from '../tools/open/open-source.js';
+import type {
+  SalvageFormat,
+  SalvageOptions,
+  SalvageReport,
+} from '../tools/salvage/salvage-member.js';
+
+const FORMATS = ['etcd', 'etcdkit', 'snapshot'] as const;
+
+const FLAGS = {
+  to: valueFlag('string', '', 'data directory or snapshot file to create'),
+  ...WAL_DIR_FLAG,
+  backup: valueFlag(
+    'string',
+    '',
+    'an older snapshot of the cluster, or a directory or bucket of backups; used if the member has no better database',
+  ),
+  format: valueFlag(
+    'string',
+    '',
+    'etcd (a data directory for etcd and etcdkit), etcdkit (one that needs no import) or snapshot (default: snapshot if --to ends with .db, otherwise etcd)',
+    { values: FORMATS },
+  ),
+  ...UNPACK_FLAGS,
+};
+
+/** `salvage`, which only etcdkit has: makes a new member from the remains of a damaged one. */
+export default class Salvage extends OfflineCommand<typeof FLAGS> {
+  static override summary = 'Saves the newest state that the files of a damaged member support';
+  static override description =
+    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Never changes the member's files. Says what it used, up to which revision the result is exact, and what is lost; exits with 0 only if nothing is. If other members of the cluster are healthy, replace the member instead.";
+  static override usage = 'salvage <data dir> --to <new data dir or file>';
+  static override examples = [
+    '<%= config.bin %> salvage default.etcd --to salvaged.etcd',
+    '# With an older backup, into a snapshot\n<%= config.bin %> salvage default.etcd --backup backup.db --to salvaged.db',
+  ];
+  static override section: Section = 'Cluster maintenance commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const from = singleArgument(
+      positionals,
+      'salvage requires exactly one argument: the data directory of a stopped member',
+    );
+    const { to, backup: name } = flags;
+    if (to === '') throw badArguments('salvage requires --to, the directory or file to create');
+    const output = this.requireFormat('simple', 'json');
+    const format = formatOf(flags.format, to);
+    const { terminal } = this;
+    const options: SalvageOptions = {
+      fs: nodeFs,
+      dataDirectory: from,
+      walDirectory: flags['wal-dir'],
+      to,
+      format,
+      onProgress: progressDisplay(terminal, output),
+    };
+    const report =
+      name === ''
+        ? await salvage(options)
+        : await withSource(namedSource(name, { terminal, flags, format: output }), async (source) =>
+            salvage({ ...options, backup: { name, path: await source.path() } }),
+          );
+    const run = { from, to, format, command: nextCommand(report, to, format) };
+    await this.write(output === 'json' ? salvageJson(report, run) : salvageText(report, run));
+    terminal.error(alarmWarnings(report.alarms));
+    if (report.losses.length > 0) throw new CommandFailure(ExitCode.Incomplete);
+  }
+}
+
+function formatOf(given: string, to: string): SalvageFormat {
+  if (given === '') return to.endsWith('.db') ? 'snapshot' : 'etcd';
+  const format = FORMATS.find((each) => each === given);
+  if (format !== undefined) return format;
+  throw badArguments(`unknown --format "${given}": it is etcd, etcdkit or snapshot`);
+}
+
+async function salvage(options: SalvageOptions): Promise<SalvageReport> {
+  const { salvageMember } = await import('../tools/salvage/salvage-member.js');
+  return undoneBySignals((signal) => salvageMember({ ...options, signal }));
+}
+
+function nextCommand(
+  { member, program }: SalvageReport,
+  to: string,
+  format: SalvageFormat,
+): string {
+  if (format === 'snapshot') {
+    return commandLine(['etcdkit', 'snapshot', 'restore', to, '--data-dir=DATA_DIR']);
+  }
+  return startCommand({ path: to, program: format === 'etcdkit' ? format : program }, member);
+}

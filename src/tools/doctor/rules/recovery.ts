@@ -1,0 +1,179 @@
+import {
+  answering,
+  besideOf,
+  commandLine,
+  endpointsFlag,
+  nameOf,
+  OTHER_FLAGS,
+  rejoinSteps,
+  startCommand,
+} from '../advice.js';
+import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
+import { isDown } from '../member-state.js';
+import type { Step, Verdict } from '../verdict.js';
+import {
+  ALL_DAMAGED,
+  LAST_RESORT,
+  restoreClusterStep,
+  restoreCommand,
+  sourcesIn,
+} from './backup-steps.js';
+
+const SALVAGE =
+  'Build a new directory from all that is left. This says what is lost, if anything; with --backup it also uses an older backup';
+
+/**
+ * Gives the remedy for a damaged directory that loses least: the data of the other members, else
+ * what `salvage` finds in the directory, and a backup only after that.
+ */
+export function recovery(
+  facts: Facts,
+  directory: DirectoryFacts,
+  isRemoved: boolean,
+): Omit<Verdict, 'id'> {
+  const { path, damage, lacksWalDirectory } = directory;
+  const verdict = { title: `No member can start with ${path}`, evidence: damage };
+  const found = { ...verdict, ...remedy(facts, directory, isRemoved) };
+  if (lacksWalDirectory !== true) return found;
+  const elsewhere = {
+    text: 'If the member runs with --wal-dir, its log is not lost. Name that directory, and ignore the other steps',
+    command: commandLine(['etcdkit', 'doctor', path, '--wal-dir=WAL_DIR']),
+  };
+  return { ...found, next: [elsewhere, ...found.next] };
+}
+
+function remedy(
+  facts: Facts,
+  directory: DirectoryFacts,
+  isRemoved: boolean,
+): Pick<Verdict, 'next'> & Partial<Verdict> {
+  const { clusterId, path, damage, isRepairable, isLogDamaged } = directory;
+  const own = ownerOf(facts, directory);
+  const members = facts.members.length > 0 && own !== undefined ? facts.members : directory.members;
+  const others = members.filter(({ id }) => id !== own?.id);
+  if (own === undefined) {
+    if (others.length < 2) return { next: aloneSteps(directory) };
+    const text =
+      'Start it again while the others run: it repairs its log from them. Take the next steps only if it exits instead';
+    const restart = isRepairable && others.length > 2 ? [{ text }] : [];
+    return { next: [...restart, ...identifySteps(facts, directory)] };
+  }
+  const rejoin = rejoinSteps(facts, own, directory);
+  if (isRemoved) return { next: rejoin };
+  if (others.length === 0) return { next: aloneSteps(directory, own) };
+  const sources = sourcesIn(facts, clusterId);
+  if (sources.state === 'none') {
+    const restore = restoreClusterStep(besideOf(path, 'new'), own, sources.members);
+    const next = [...clusterSalvageSteps(facts, directory, own), restore];
+    return { evidence: [...damage, ALL_DAMAGED], next };
+  }
+  const voters = others.filter(({ isLearner }) => !isLearner);
+  const replace = replaceSteps(facts, directory, own, voters);
+  const next =
+    sources.state === 'intact' || voters.length === 0 ? replace : [...replace, LAST_RESORT];
+  // A log is repaired from a majority without the member, and a database from any other member.
+  if (!isRepairable || (isLogDamaged && voters.length < (own.isLearner ? 1 : 2))) return { next };
+  const [part, source] = isLogDamaged ? ['log', 'the others'] : ['database', 'another member'];
+  const text = `Start ${nameOf(own)} again: it repairs its ${part} from ${source}. Take the next steps only if it exits instead`;
+  return { title: `The ${part} in ${path} is damaged`, next: [{ text }, ...next] };
+}
+
+/**
+ * Returns the member whose directory it is. Only the log says that, so without a log it is known
+ * only if all other members of the directory's cluster answer.
+ */
+function ownerOf(
+  facts: Facts,
+  { memberId, self, members }: DirectoryFacts,
+): MemberFacts | undefined {
+  const named = facts.members.find(({ id }) => id === memberId) ?? self;
+  if (named !== undefined || answering(facts).length === 0) return named;
+  const down = facts.members.filter((member) => isDown(facts, member));
+  return down.length === 1 && members.some(({ id }) => id === down[0]?.id) ? down[0] : undefined;
+}
+
+function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryFacts): Step[] {
+  const endpoints = members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const doctor = ['etcdkit', 'doctor', path, ...walFlag(walDirectory), ...endpointsFlag(endpoints)];
+  const names = members.map(nameOf).join(', ');
+  return [
+    {
+      text: `It belongs to one of ${names}, and only its log said to which. Replace that member: start it on an empty directory with --join and --replace, or use member remove and member add. While the others run, this prints the commands`,
+      command: commandLine([...doctor, ...facts.connectionFlags]),
+    },
+    LAST_RESORT,
+  ];
+}
+
+/** Replacing a member is a change that a majority of the old voters must commit. */
+function replaceSteps(
+  facts: Facts,
+  directory: DirectoryFacts,
+  own: MemberFacts,
+  voters: readonly MemberFacts[],
+): readonly Step[] {
+  const [first] = voters;
+  if (first === undefined) return salvageSteps(directory, own, SALVAGE);
+  if (voters.length > 1 || own.isLearner) return rejoinSteps(facts, own, directory);
+  const text = `${nameOf(first)} is no majority without ${nameOf(own)}. Start it once with --force-new-cluster, which removes all other members`;
+  return [{ text }, ...rejoinSteps({ ...facts, members: [first] }, own, directory)];
+}
+
+function walFlag(walDirectory: string | undefined): string[] {
+  return walDirectory === undefined ? [] : [`--wal-dir=${walDirectory}`];
+}
+
+function salvageSteps(directory: DirectoryFacts, own: MemberFacts | undefined, text: string) {
+  const { path, walDirectory } = directory;
+  const to = besideOf(path, 'new');
+  const command = commandLine(['etcdkit', 'salvage', path, ...walFlag(walDirectory), '--to', to]);
+  const salvage: Step = { text, command };
+  // `salvage` prints the start command too.
+  if (own === undefined) return [salvage];
+  const start = startCommand({ ...directory, path: to, walDirectory: undefined }, own);
+  return [salvage, { text: `Start the member there, ${OTHER_FLAGS}`, command: start }];
+}
+
+function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step[] {
+  const to = besideOf(directory.path, 'new');
+  return [
+    ...salvageSteps(directory, own, SALVAGE),
+    {
+      text: 'Only if too little is left, restore a backup instead',
+      command: restoreCommand(to, own, own === undefined ? [] : [own]),
+    },
+  ];
+}
+
+/** Of the damaged members of a cluster, only the one that knows the most entries is salvaged. */
+function clusterSalvageSteps(
+  { directories }: Facts,
+  directory: DirectoryFacts,
+  own: MemberFacts,
+): readonly Step[] {
+  const [best = directory] = directories
+    .filter(({ clusterId }) => clusterId === directory.clusterId)
+    .toSorted((a, b) => (b.lastIndex ?? 0) - (a.lastIndex ?? 0));
+  const otherwise = { text: 'Only if too little is left, take the next step instead' };
+  if (best !== directory) {
+    const text = `Salvage ${best.path}, which has the most, and let ${nameOf(own)} join it on an empty directory with --join`;
+    return [{ text }, otherwise];
+  }
+  const text = 'Stop all members, and build a cluster of one from all that is left of this one';
+  return [...salvageSteps(directory, own, text), otherwise];
+}
+
+/** Reports damage that a start does not read. The disk has still lost data. */
+export function oldDamage(directory: DirectoryFacts): readonly Verdict[] {
+  const { path, self, oldDamage: evidence = [] } = directory;
+  if (evidence.length === 0) return [];
+  const text = `The member starts with all its data, and removes the file in time. Check the disk, and start the member ${OTHER_FLAGS}`;
+  return [
+    {
+      id: 'history-damaged',
+      title: `An old part of the log in ${path} is damaged`,
+      evidence,
+      next: [{ text, command: self && startCommand(directory, self) }],
+    },
+  ];
+}
