@@ -20,7 +20,7 @@ const FLAGS = {
     'how long no other client may have written the keys at the source',
   ),
   'source-is-lost': boolFlag(
-    'take over without the source, and raise the revision so that clients list again',
+    'take over from a source that no longer answers, and raise the revision so that clients list again',
   ),
 };
 
@@ -28,7 +28,7 @@ const FLAGS = {
 export default class Promote extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a cluster that runs with --follow independent of its source';
   static override description =
-    'Compares every key with the source, checks that no other client still writes the keys there, holds writes for a moment, and goes on from the revision of the source. Open watches continue. The source gets one key under etcdkit/promoted/, so that no second cluster takes over the same keys. For a learner, see "member promote".';
+    'Compares every key with the source, checks that no other client still writes the keys or renews their leases there, holds writes for a moment, and goes on from the revision of the source. Open watches continue. The source gets one key under etcdkit/promoted/, so that no second cluster takes over the same keys. For a learner, see "member promote".';
   static override usage = 'promote';
   static override examples = [
     '<%= config.bin %> promote --endpoints new:2379',

@@ -117,7 +117,11 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const { readOnlyReason } = options;
   const allowed = readOnlyReason === undefined ? services : refuseWrites(services, readOnlyReason);
   const tracked = options.leaderStreams.track(guardLearner(allowed, member));
-  const methods = [...(limits?.wrap(tracked) ?? tracked), clientListMethod(parts, limits)];
+  const list = [clientListMethod(parts, limits)];
+  const methods = [
+    ...(limits?.wrap(tracked) ?? tracked),
+    ...(options.following?.guard(list) ?? list),
+  ];
   const checks = [clientVersionCheck, requireLeaderCheck(member), memoryShareCheck];
   // Calls refused by a check must be logged, too, so with an audit log the checks run inside its
   // wrapper.

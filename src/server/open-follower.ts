@@ -68,16 +68,18 @@ function followMetrics(registry: MetricRegistry, follower: Follower): () => void
   const revisions = gauge('lag_revisions', 'Revisions of the source that this member lacks.');
   const seconds = gauge('lag_seconds', 'How far this member is behind the source.');
   const late = gauge('late_writes', 'Changes of moved keys at the source since the promotion.');
+  const saved = gauge('saved_copies', 'Snapshots of replaced copies that this member holds.');
   const phases = registry.labelledGauge(
     'etcdkit_follow_phase',
     '1 for the current phase.',
     'phase',
   );
   return () => {
-    const { phase, lagRevisions, lagMillis, lateWrites } = follower.status;
+    const { phase, lagRevisions, lagMillis, lateWrites, savedCopies } = follower.status;
     revisions.set(lagRevisions);
     seconds.set(lagMillis / 1000);
     late.set(lateWrites);
+    saved.set(savedCopies.length);
     for (const each of ['copying', 'following', 'promoted']) {
       phases.with(each).set(each === phase ? 1 : 0);
     }

@@ -10,10 +10,11 @@ export function followedText({ prefixes, endpoints }: FollowStatus): string {
 
 /** Says how far a member that runs with `--follow` has come. */
 export function followText(status: FollowStatus): string {
-  const { phase, lagRevisions, lagMillis } = status;
+  const { phase, lagRevisions, lagMillis, savedCopies } = status;
   const text = `${shownKey(Buffer.from(phase))}: ${followedText(status)}`;
-  if (phase === 'promoted') return text;
-  return `${text}; lag ${lagRevisions} revisions / ${(lagMillis / 1000).toFixed(3)} s`;
+  const lag = `; lag ${lagRevisions} revisions / ${(lagMillis / 1000).toFixed(3)} s`;
+  const saved = savedCopies.map((path) => `; saved copy ${shownKey(Buffer.from(path))}`).join('');
+  return `${text}${phase === 'promoted' ? '' : lag}${saved}`;
 }
 
 export function followRecord(status: FollowStatus) {
@@ -24,5 +25,6 @@ export function followRecord(status: FollowStatus) {
     lag_revisions: status.lagRevisions,
     lag_millis: status.lagMillis,
     late_writes: status.lateWrites,
+    saved_copies: status.savedCopies,
   };
 }

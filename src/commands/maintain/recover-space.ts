@@ -16,8 +16,16 @@ import { withSource } from '../../tools/open/open-source.js';
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
 const SHOWN_PREFIXES = 5;
-const STILL_FULL =
-  'the database is still full: delete keys or raise --quota-backend-bytes, then run the command again';
+/** What to do if the keys alone fill the database, as said before and after the steps. */
+const REMEDY = {
+  before: 'Delete keys first, or raise --quota-backend-bytes.',
+  after: 'delete keys or raise --quota-backend-bytes, then run the command again',
+};
+/** A full cluster copies nothing from its source, not even deletions. */
+const FOLLOWING_REMEDY = {
+  before: 'This cluster follows another, and must hold its keys. Raise --quota-backend-bytes.',
+  after: 'raise --quota-backend-bytes of this following cluster, then run the command again',
+};
 
 /** `maintain recover-space`, which only etcdkit has: makes room in a full database. */
 export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAIN_FLAGS> {
@@ -39,8 +47,10 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
       const usage = await this.#usage(session, members, state);
       const { steps, needsDeletion } = recoverySteps(state, usage);
       const largest = usage.prefixes.slice(0, SHOWN_PREFIXES);
+      const follows = await this.#follows(session);
+      const remedy = follows ? FOLLOWING_REMEDY : REMEDY;
       const advice = needsDeletion
-        ? '\nThe current values alone fill the database. Delete keys first, or raise --quota-backend-bytes.\n'
+        ? `\nThe current values alone fill the database. ${remedy.before}\n`
         : steps.length === 0
           ? '\nThere is nothing to free.\n'
           : '';
@@ -48,12 +58,18 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
         state,
         members,
         steps,
-        text: `\n${prefixesText(largest)}${advice}`,
+        text: `\n${prefixesText(largest)}${advice}${follows && steps.length > 0 ? followingText(state) : ''}`,
         json: { needs_deletion: needsDeletion, prefixes: largest.map(prefixJson) },
-        shortfall: needsDeletion ? STILL_FULL : undefined,
+        shortfall: needsDeletion ? `the database is still full: ${remedy.after}` : undefined,
       };
       await this.follow(plan, session);
     });
+  }
+
+  async #follows(session: Session): Promise<boolean> {
+    const { maintenance } = await session.client();
+    const { follow } = await maintenance.status(session.deadline());
+    return follow !== undefined && follow.phase !== 'promoted';
   }
 
   /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
@@ -90,6 +106,12 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
       );
     });
   }
+}
+
+function followingText({ full }: ClusterState): string {
+  return full.length === 0
+    ? '\nThis cluster follows another. A compaction also removes the history of that source.\n'
+    : '\nThis cluster follows another, and is compacted alone while it is full. It then copies what it has missed.\nIf that fills it again, compact the source too, or raise --quota-backend-bytes.\n';
 }
 
 function prefixesText(prefixes: readonly PrefixUsage[]): string {

@@ -12,6 +12,7 @@ import { Snapshotter } from '../../storage/snap/snapshotter.js';
 import { hasV2UserData } from '../../storage/snap/v2-store-json.js';
 import { readWal, WAL_BEGINNING } from '../../storage/wal/reader.js';
 import { isWalFault } from '../../storage/wal/wal-error.js';
+import { withoutFollowing } from '../follow/imported-rows.js';
 import { formatId } from '../membership/member.js';
 import { DataDirectoryError, type MemberDirectories } from './directories.js';
 import { ForeignDatabase } from './foreign-database.js';
@@ -311,7 +312,10 @@ async function importDatabase(
       if (bucket === 'cluster' || !replaced.has(bucket)) checkRow(file.path, bucket, element);
     },
   });
-  await createLmdbDatabase(fs, path, withReplaced(rows, replaced));
+  // The database in a leader's snapshot is the state of this cluster, even if that follows another.
+  const isOfEtcd = file.path === join(directories.snap, FOREIGN_DATABASE);
+  const kept = isOfEtcd ? withoutFollowing(rows, consistentIndex) : rows;
+  await createLmdbDatabase(fs, path, withReplaced(kept, replaced));
   logger.info('imported the database of another etcd', {
     rows: progress.rows,
     took: `${Math.round(clock.monotonicMillis() - started)}ms`,

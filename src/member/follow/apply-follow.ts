@@ -99,7 +99,7 @@ function* begin(parts: FollowParts, request: BeginCopy): Steps<boolean> {
   if (isFirst && store.currentRevision > 1) return false;
   store.reset();
   const state = { phase: Phase.COPYING, id, prefixes, copy, sourceClusterId, revision: 1 };
-  following.update(FollowState.create(state));
+  following.update(FollowState.create({ ...state, hasUsers: following.state.hasUsers }));
   for (const { id: lease } of yield* lessor.listInSteps()) yield* removeLease(lessor, lease);
   return true;
 }
@@ -124,7 +124,7 @@ function* clear(parts: FollowParts, { copy, belowRevision }: ClearRows): Steps<b
 /** A copied lease exists as long as it has keys here. The promotion adds the other leases. */
 function* writeRows(parts: FollowParts, request: CopiedRows): Steps<boolean> {
   const { following, store, lessor } = parts;
-  const { copy, afterRevision, revision, lastChange, completes, compactRevision } = request;
+  const { copy, afterRevision, revision, completes, compactRevision } = request;
   if (following.state.copy !== copy || following.state.revision !== afterRevision) return false;
   const touched = new Set(request.leases.map(({ ID }) => ID));
   for (const [position, { value }] of lessor.size === 0 ? [] : request.rows.entries()) {
@@ -138,13 +138,18 @@ function* writeRows(parts: FollowParts, request: CopiedRows): Steps<boolean> {
     store.advanceTo(revision);
     void store.compact(compactRevision);
   }
-  following.update({ revision, lastChange, ...(completes ? { phase: Phase.FOLLOWING } : {}) });
+  const { lastChange, latestPuts } = request;
+  const phase = completes ? Phase.FOLLOWING : following.state.phase;
+  following.update({ revision, lastChange, latestPuts, phase });
   return true;
 }
 
 function replaceUsers({ auth, following }: FollowParts, request: CopiedUsers): boolean {
+  const { copy, isOutdated, hasUsers } = following.state;
+  const namesCopy = request.copy !== 0n;
+  if (namesCopy && (request.copy !== copy || isOutdated)) return false;
   auth.replace(request);
-  following.update({ sourceAuthRevision: request.sourceRevision });
+  following.update({ sourceAuthRevision: request.sourceRevision, hasUsers: hasUsers || namesCopy });
   return true;
 }
 

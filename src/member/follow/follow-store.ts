@@ -46,6 +46,12 @@ export class FollowStore {
     return this.#state.phase === Phase.FOLLOWING || this.isPromoted;
   }
 
+  /** Whether the users are those of the source. Before, everybody would count as an administrator. */
+  get hasUsers(): boolean {
+    // Earlier releases did not record it, but they too copied the users before the first row.
+    return this.#state.hasUsers || this.hasCopy || this.#state.revision > 1;
+  }
+
   /** Once true, it stays true. */
   get isPromoted(): boolean {
     return this.#state.phase === Phase.PROMOTED;

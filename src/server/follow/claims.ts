@@ -1,6 +1,7 @@
 import { keyBytes } from '../../base/bytes.js';
 import { prefixRange } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
   Compare,
   Compare_CompareResult,
@@ -70,9 +71,15 @@ export async function requireUnclaimed(parts: FollowParts): Promise<number> {
  * @returns the revision of the claim
  */
 export async function claim(parts: FollowParts, checkedRevision: number): Promise<number> {
-  const { succeeded, header } = await parts.source.call(SERVICES.kv.txn, {
+  const writing = parts.source.call(SERVICES.kv.txn, {
     compare: [unchangedSince(prefixRange(keyBytes(claimsPrefix(parts))), checkedRevision)],
     success: [putClaim(parts)],
+  });
+  const { succeeded, header } = await writing.catch((error: unknown) => {
+    if (!isEtcdError(error, 'NoSpace')) throw error;
+    throw refusal(
+      'the source is full, and cannot record the promotion; run `etcdkit maintain recover-space` on the source, or raise its quota and disarm its alarm',
+    );
   });
   if (!succeeded) throw unavailable('another promotion has just changed the source; try again');
   return header?.revision ?? 0;

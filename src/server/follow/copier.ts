@@ -7,11 +7,15 @@ import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, encodeTombstone } from '../../protocol/proto/hot/key-value.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
-import { refusal } from './follow-errors.js';
+import { copyIsFull, refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { copyAll } from './full-copy.js';
-import { hasSameHistory, sourceChange } from './source-change.js';
+import type { SavedCopies } from './saved-copies.js';
 import { SourceChanges } from './source-changes.js';
+import { checkHistory, checkLastChange } from './source-history.js';
+import { sourceChange, Witnesses } from './witnesses.js';
+
+const COMPACTED = 'the source has compacted changes that were not copied yet';
 
 /**
  * Brings the copy up to date and keeps it so. Only the leader does this. Returns after a full copy,
@@ -20,6 +24,7 @@ import { SourceChanges } from './source-changes.js';
  */
 export async function keepCopy(
   parts: FollowParts,
+  saved: SavedCopies,
   signal: AbortSignal,
   onCopying: () => void,
 ): Promise<void> {
@@ -27,20 +32,15 @@ export async function keepCopy(
   const { following } = member;
   await member.linearizableRead();
   if (following.isPromoted) return;
-  if (member.alarms.has(AlarmType.NOSPACE)) {
-    throw refusal('the database is full; raise the quota or defragment, then disarm the alarm');
-  }
+  if (member.alarms.has(AlarmType.NOSPACE)) throw copyIsFull();
   await requireIndependentSource(parts);
-  if (!following.hasCopy || following.state.isOutdated) return copyAll(parts, signal);
+  if (!following.hasCopy || following.state.isOutdated) return copyAll(parts, saved, signal);
   const { copy } = following.state;
-  if (!(await hasSameHistory(parts))) {
-    return outdate(parts, copy, 'the source was restored or replaced');
-  }
   try {
     await copyChanges(parts, signal, onCopying);
   } catch (error) {
     if (!isEtcdError(error, 'Compacted')) throw error;
-    await outdate(parts, copy, 'the source has compacted changes that were not copied yet');
+    await outdate(parts, copy, COMPACTED);
   }
 }
 
@@ -55,12 +55,14 @@ export async function outdate(
 }
 
 /** Compacts the copy as far as the source is compacted, so that it does not outgrow the source. */
-export async function copyCompaction({ member, source }: FollowParts): Promise<void> {
+export async function copyCompaction(parts: FollowParts): Promise<void> {
+  const { member, source } = parts;
   const { store, following } = member;
   const compacted = Math.max(1, store.compactRevision);
   const { copy } = following.state;
   const revision = await source.firstReadable(compacted, following.state.revision);
-  if (revision <= Math.max(1, store.compactRevision) || following.state.copy !== copy) return;
+  if (revision <= compacted || !(await checkLastChange(parts))) return;
+  if (following.state.copy !== copy || following.state.isOutdated) return;
   const request = CompactionRequest.create({ revision });
   try {
     await member.propose('compaction', request, CompactionRequest.encode(request).finish());
@@ -87,12 +89,19 @@ async function copyChanges(
   const { following } = member;
   const { copy } = following.state;
   let after = following.state.revision;
-  const feed = await SourceChanges.open(source, { after, signal });
+  const clusterId = following.state.sourceClusterId;
+  const feed = await SourceChanges.open(source, { after, clusterId, signal });
   const isOver = (): boolean => following.state.isOutdated || following.state.copy !== copy;
   const stopListening = following.onChange(() => {
     if (isOver()) feed.end();
   });
   try {
+    // The feed is open already, so it cannot have reached another source than this check.
+    const { kind } = await checkHistory(parts, signal);
+    if (kind !== 'same') {
+      const reason = kind === 'other' ? 'the source was restored or replaced' : COMPACTED;
+      return await outdate(parts, copy, reason);
+    }
     onCopying();
     while (!isOver()) {
       // Changes collect while an entry is committed, so entries grow with the load.
@@ -116,10 +125,13 @@ async function requestOf(
 ): Promise<CopiedRows> {
   const rows: CopiedRow[] = [];
   const leaseIds = new Set<bigint>();
+  const witnesses = new Witnesses(keys, member.following.state);
   for (const { revision, events } of revisions) {
     for (const [sub, { type, kv }] of events.entries()) {
-      if (kv === undefined || !keys.isCopied(keyText(kv.key))) continue;
-      const isDelete = type === Event_EventType.DELETE;
+      if (kv === undefined) continue;
+      const [key, isDelete] = [keyText(kv.key), type === Event_EventType.DELETE];
+      witnesses.note(key, isDelete, () => sourceChange(kv, isDelete));
+      if (!keys.isCopied(key)) continue;
       const value = isDelete ? encodeTombstone(kv.key) : encodeKeyValue(kv);
       if (kv.lease !== 0n) leaseIds.add(kv.lease);
       rows.push({ key: encodeRevisionKey(revision, sub, isDelete), value });
@@ -129,8 +141,6 @@ async function requestOf(
   const ttls = new Map((await source.leases(unknown)).map(({ ID, TTL }) => [ID, TTL]));
   // If a lease has ended at the source, the deletion of its keys follows.
   const leases = unknown.map((ID) => ({ ID, TTL: ttls.get(ID) ?? 0, RemainingTTL: 0 }));
-  const last = revisions.at(-1)?.events.at(-1);
-  const lastChange = last?.kv && sourceChange(last.kv, last.type === Event_EventType.DELETE);
-  const revision = lastChange?.revision ?? afterRevision;
-  return CopiedRows.create({ copy, afterRevision, revision, rows, leases, lastChange });
+  const revision = revisions.at(-1)?.revision ?? afterRevision;
+  return CopiedRows.create({ copy, afterRevision, revision, rows, leases, ...witnesses.stored });
 }

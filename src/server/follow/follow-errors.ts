@@ -13,3 +13,13 @@ export function unavailable(text: string): RpcError {
 export function notCopied(): RpcError {
   return unavailable('this cluster is copying the keys of its source');
 }
+
+export function copyIsFull(): RpcError {
+  return refusal(
+    'the database is full, and copies nothing from its source; run `etcdkit maintain recover-space` on this cluster, or raise its quota and disarm the alarm',
+  );
+}
+
+export function staleSnapshot(): RpcError {
+  return unavailable('the snapshot is from a member of the source that lags behind');
+}

@@ -18,11 +18,14 @@ import { FollowedKeys } from './followed-keys.js';
 import { FollowingMethods } from './following-methods.js';
 import { Forwarder } from './forwarder.js';
 import { Lag } from './lag.js';
+import { LateRenewals } from './late-renewals.js';
 import { LateWrites } from './late-writes.js';
 import { promote } from './promotion.js';
+import { SavedCopies } from './saved-copies.js';
 import { Source } from './source.js';
 import { removeSourceSnapshots } from './source-snapshot.js';
 import { copyUsers } from './source-users.js';
+import { guardUntilUsers } from './users-guard.js';
 import { WriteGate } from './write-gate.js';
 
 /** Interval at which a member checks whether it has become the leader, in ms. */
@@ -33,6 +36,8 @@ const LAG_MILLIS = 250;
 const USERS_MILLIS = 2000;
 const COMPACTION_MILLIS = 5000;
 const LATE_WRITES_MILLIS = 1000;
+const LATE_RENEWALS_MILLIS = 250;
+const SAVED_COPIES_MILLIS = 2000;
 /** Longest pause after failures in a row. A full copy that keeps failing loads the source. */
 const MAX_RETRY_MILLIS = 5000;
 
@@ -55,6 +60,8 @@ export class Follower implements BackgroundJob, Following {
   readonly #methods: FollowingMethods;
   readonly #lag: Lag;
   readonly #late: LateWrites;
+  readonly #saved: SavedCopies;
+  #renewals: LateRenewals | undefined;
   /** Why each task failed last, unless it has worked since. */
   readonly #problems = new Map<string, string>();
   readonly #tasks = new Set<Promise<void>>();
@@ -78,6 +85,7 @@ export class Follower implements BackgroundJob, Following {
     this.#methods = new FollowingMethods(parts, this.#forwarder, callers);
     this.#lag = new Lag(parts);
     this.#late = new LateWrites(parts);
+    this.#saved = new SavedCopies(parts);
   }
 
   start(): void {
@@ -99,12 +107,11 @@ export class Follower implements BackgroundJob, Following {
 
   wrap(methods: readonly RpcMethod[]): RpcMethod[] {
     const asAdmin = async (context: CallContext): Promise<AbortSignal> => {
-      // Until the users are copied, everybody would count as an administrator.
       this.#forwarder.requireCopy();
       await this.#callers.admin(context);
       return context.signal;
     };
-    return [
+    return this.guard([
       ...this.#methods.wrap(methods),
       unaryMethod(FOLLOW_METHODS.promote, async (request, context) =>
         promote(this.#parts, this.#forwarder, request, await asAdmin(context)),
@@ -112,7 +119,11 @@ export class Follower implements BackgroundJob, Following {
       unaryMethod(FOLLOW_METHODS.deleteAtSource, async (request, context) =>
         deleteAtSource(this.#parts, request, await asAdmin(context)),
       ),
-    ];
+    ]);
+  }
+
+  guard(methods: readonly RpcMethod[]): RpcMethod[] {
+    return guardUntilUsers(methods, this.#parts.member.following);
   }
 
   renew(id: bigint, context: CallContext): Promise<number | undefined> {
@@ -128,14 +139,16 @@ export class Follower implements BackgroundJob, Following {
       prefixes: [...keys.prefixes],
       lagRevisions: this.#lag.revisions,
       lagMillis: this.#lag.millis,
-      lateWrites: this.#late.found.count,
+      lateWrites: this.#late.count + (this.#renewals?.count ?? 0),
+      savedCopies: [...this.#saved.paths],
     };
   }
 
   get errors(): string[] {
-    if (this.#late.found.count > 0) return [`etcdkit: ${this.#late.text}`];
+    if (!this.#parts.member.following.isPromoted) return [...new Set(this.#problems.values())];
     // A promoted cluster does not need its source, which may have been shut down.
-    return this.#parts.member.following.isPromoted ? [] : [...new Set(this.#problems.values())];
+    const renewals = this.#renewals?.count ? [this.#renewals.text] : [];
+    return [...this.#late.problems, ...renewals].map((text) => `etcdkit: ${text}`);
   }
 
   #takeRole(): void {
@@ -146,15 +159,22 @@ export class Follower implements BackgroundJob, Following {
     this.#endRole.abort();
     this.#endRole = new AbortController();
     this.#problems.clear();
+    this.#renewals = undefined;
+    this.#late.forgetSource();
     const { signal } = this.#endRole;
     const parts = this.#parts;
     const withCopy = (work: () => Promise<void>) => async (): Promise<void> => {
       if (following.hasCopy && !following.state.isOutdated) await work();
     };
-    if (role !== 'promoted member')
+    this.#repeat('list the saved copies', SAVED_COPIES_MILLIS, async () => {
+      await this.#saved.look();
+    });
+    if (!following.isPromoted)
       this.#repeat('reach the source', LAG_MILLIS, () => this.#lag.sample());
     if (role === 'leader') {
-      this.#repeat('copy the keys', COPY_MILLIS, (works) => keepCopy(parts, signal, works));
+      this.#repeat('copy the keys', COPY_MILLIS, (works) =>
+        keepCopy(parts, this.#saved, signal, works),
+      );
       this.#repeat(
         'copy the users',
         USERS_MILLIS,
@@ -167,6 +187,10 @@ export class Follower implements BackgroundJob, Following {
       );
     }
     if (role === 'promoted leader') {
+      const renewals = new LateRenewals(parts);
+      this.#renewals = renewals;
+      this.#repeat('reach the source', LAG_MILLIS, () => this.#late.reach());
+      this.#repeat('watch the leases', LATE_RENEWALS_MILLIS, () => renewals.round(signal));
       this.#repeat('watch the source', LATE_WRITES_MILLIS, (works) =>
         this.#late.watch(signal, works),
       );

@@ -12,6 +12,7 @@ import {
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import {
   LeaseKeepAliveResponse,
+  type LeaseStatus,
   RangeRequest,
   type ResponseHeader,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -19,9 +20,10 @@ import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from '../services/callers.js';
 import { decodeRequest } from '../services/methods.js';
 import { OpenStreams } from '../services/open-streams.js';
+import { txnWrites } from './copied-write.js';
 import { notCopied, refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
-import { partsOf, requireFollowed, txnChangedKeys } from './forwarded-keys.js';
+import { partsOf, requireFollowed } from './forwarded-keys.js';
 import type { ForwardedCall, Forwarder } from './forwarder.js';
 
 const { auth, kv, lease, maintenance, watch } = SERVICES;
@@ -59,7 +61,7 @@ interface Forwarding<Response>
   extends Omit<ForwardedCall<Response>, 'authorize' | 'send' | 'signal'> {
   readonly authorize: (caller: Caller) => void | Promise<void>;
   /** Checks whether the caller may see the response. */
-  readonly inspect?: (caller: Caller, response: Response) => void;
+  readonly inspect?: (caller: Caller, response: Response) => void | Promise<void>;
 }
 
 /** What the methods of a member do until its cluster is promoted. */
@@ -119,6 +121,7 @@ export class FollowingMethods {
           return LeaseKeepAliveResponse.create({ header, ID });
         }),
       isTakenOver: () => false,
+      renews: ID,
       signal: context.signal,
     });
     return response?.TTL;
@@ -135,7 +138,7 @@ export class FollowingMethods {
           requireFollowed(keys, named);
           for (const { lease: id = 0n } of named) await this.#requireLeaseWrite(caller, id);
         },
-        changedKeys: txnChangedKeys,
+        writesOf: (response) => txnWrites(request, response),
         needsSpace: named.some((part) => 'lease' in part),
       };
     });
@@ -150,9 +153,15 @@ export class FollowingMethods {
     const compact: Handler = async (bytes, context, local) => {
       await member.linearizableRead();
       await this.#callers.admin(context);
+      // A full copy cannot catch up. It needs the space for itself, also without a source.
+      if (this.#forwarder.isFull) {
+        this.#forwarder.requireCopy();
+        return local();
+      }
       // The source must not remove changes that the copy still needs.
       await this.#forwarder.catchUp(context.signal);
       if (member.following.isPromoted) return local();
+      await this.#forwarder.requireHistory();
       await source.call(kv.compact, decodeRequest(kv.compact.request.decode, bytes));
       await this.#forwarder.catchUp(context.signal);
       return local().catch((error: unknown) => {
@@ -167,7 +176,7 @@ export class FollowingMethods {
         requireFollowed(keys, [request]);
         return this.#requireLeaseWrite(caller, request.lease);
       },
-      changedKeys: () => true,
+      writesOf: () => [request],
       needsSpace: true,
     }));
     const deleteRange = this.#forwarding(kv.deleteRange, (request) => ({
@@ -175,7 +184,7 @@ export class FollowingMethods {
         authorizer.requireDelete(caller, request);
         requireFollowed(keys, [request]);
       },
-      changedKeys: ({ deleted }) => deleted > 0,
+      writesOf: ({ deleted }) => (deleted > 0 ? [request] : []),
     }));
     return [
       [kv.range.path, range],
@@ -206,9 +215,9 @@ export class FollowingMethods {
       },
       isTakenOver: () => false,
     }));
-    // The caller must be allowed to read the keys of all leases, and only the source knows them.
     const list = this.#forwarding(lease.leaseLeases, () => ({
-      authorize: (caller) => authorizer.requireAdmin(caller),
+      authorize: (caller) => authorizer.requireIdentity(caller),
+      inspect: (caller, { leases }) => this.#requireLeasesRead(caller, leases),
       isTakenOver: () => false,
     }));
     return [
@@ -234,7 +243,7 @@ export class FollowingMethods {
         signal: context.signal,
       });
       if (response === undefined) return local();
-      inspect?.(await this.#callers.of(context), response);
+      await inspect?.(await this.#callers.of(context), response);
       return method.response.encode(response).finish();
     };
   }
@@ -246,6 +255,17 @@ export class FollowingMethods {
     if (!member.auth.enabled || ID === 0n || member.auth.user(caller.username)?.isAdmin) return;
     const { keys } = await source.call(lease.leaseTimeToLive, { ID, keys: true });
     for (const key of keys) member.authorizer.requireWrite(caller, key);
+  }
+
+  /** The caller must be allowed to read the keys of all leases, and only the source knows them. */
+  async #requireLeasesRead(caller: Caller, leases: readonly LeaseStatus[]): Promise<void> {
+    const { member, source } = this.#parts;
+    if (!member.auth.enabled || member.auth.user(caller.username)?.isAdmin) return;
+    if (leases.length === 0 || (await source.listsLeasesForAnybody())) return;
+    const ids = leases.map(({ ID }) => ID);
+    for await (const { keys } of source.leaseTimes(ids, true)) {
+      for (const key of keys) member.authorizer.requireRead(caller, key);
+    }
   }
 
   async #read(

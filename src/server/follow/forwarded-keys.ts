@@ -1,10 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
-import type {
-  RequestOp,
-  TxnRequest,
-  TxnResponse,
-} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RequestOp, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { refusal } from './follow-errors.js';
 import { type FollowedKeys, prefixesText } from './followed-keys.js';
 
@@ -31,12 +27,4 @@ export function requireFollowed(keys: FollowedKeys, named: readonly NamedKeys[])
     const followed = prefixesText(keys.prefixes);
     throw refusal(`this cluster follows ${followed}, and cannot write ${shownKey(key)} yet`);
   }
-}
-
-export function txnChangedKeys({ responses }: TxnResponse): boolean {
-  return responses.some(({ response }) => {
-    if (response?.$case === 'responseTxn') return txnChangedKeys(response.value);
-    if (response?.$case === 'responseDeleteRange') return response.value.deleted > 0;
-    return response?.$case === 'responsePut';
-  });
 }

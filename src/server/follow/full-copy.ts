@@ -1,22 +1,23 @@
-import { join } from 'node:path';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { decodeLease } from '../../member/lease/lease-row.js';
-import { openDatabaseImage } from '../../member/snapshots/database-image.js';
-import { type CopiedRow, CopiedRows } from '../../protocol/proto/gen/etcdkitpb/follow.js';
+import {
+  type CopiedRow,
+  CopiedRows,
+  type SourceChange,
+} from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { summaryOf } from '../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
-import { withHash } from '../../storage/snap/snapshot-checksum.js';
-import { refusal } from './follow-errors.js';
+import { refusal, staleSnapshot, unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { prefixesText, rangeFields } from './followed-keys.js';
-import { sourceChange } from './source-change.js';
-import { type SourceSnapshot, withSourceSnapshot, writeFile } from './source-snapshot.js';
+import type { SavedCopies } from './saved-copies.js';
+import { checkHistory } from './source-history.js';
+import { type SourceSnapshot, withSourceSnapshot } from './source-snapshot.js';
 import { usersOf } from './source-users.js';
+import { sourceChange, Witnesses } from './witnesses.js';
 
-/** Name of the snapshot that keeps the earlier copy, in the directory of the leader. */
-const EARLIER_COPY = 'earlier-copy.db';
 /** Number of rows of the earlier copy that one entry deletes. */
 const CLEARED_ROWS = 10_000;
 /** Size of a row in a request, without its key and value. */
@@ -27,17 +28,36 @@ const ROWS_PER_TURN = 2000;
 /**
  * Replaces the copy with the keys, history, leases and users in a snapshot of the source. The rows
  * of a snapshot are in the order of their revisions, so members append them as they do later
- * changes. The earlier copy stays until the snapshot has arrived.
+ * changes. The earlier copy is saved first, because the source may lack some of its writes, and it
+ * stays until the snapshot has arrived.
  */
-export async function copyAll(parts: FollowParts, signal: AbortSignal): Promise<void> {
+export async function copyAll(
+  parts: FollowParts,
+  saved: SavedCopies,
+  signal: AbortSignal,
+): Promise<void> {
   const { member, source, log, keys, logger } = parts;
   const { following } = member;
-  const { clusterId } = await source.position();
-  await refuseEmptySource(parts);
+  const { id, copy: replacedCopy } = following.state;
+  const keepEarlierCopy = async (): Promise<void> => {
+    if (!following.hasCopy) return;
+    await refuseEmptySource(parts, signal);
+    await saved.save(signal);
+  };
+  await keepEarlierCopy();
+  const { clusterId, revision } = await source.position();
+  const { enabled } = await source.authStatus();
   logger.info('copying the keys of the source', { prefixes: prefixesText(keys.prefixes) });
   await withSourceSnapshot(parts, signal, async (snapshot) => {
-    const { id, copy: replacedCopy } = following.state;
-    if (following.hasCopy) await saveEarlierCopy(parts);
+    const users = await usersOf(snapshot, enabled);
+    const reached = Math.max(1, await snapshot.lastRevision(), await compactedRevision(snapshot));
+    if (reached < Math.min(revision, following.state.revision)) throw staleSnapshot();
+    // A download takes long enough for the source to be replaced.
+    const now = await source.position();
+    if (now.clusterId !== clusterId || now.revision < reached) {
+      throw unavailable('the source has changed while it was copied');
+    }
+    await keepEarlierCopy();
     signal.throwIfAborted();
     const copy = log.newId();
     const prefixes = [...keys.prefixes];
@@ -46,38 +66,25 @@ export async function copyAll(parts: FollowParts, signal: AbortSignal): Promise<
       if (following.state.id !== 0n) return;
       throw refusal('this cluster has keys of its own, and cannot follow another');
     }
-    await log.require({ $case: 'users', value: await usersOf(snapshot) });
+    // The earlier users guard the earlier rows as long as these exist.
     await clearRows(parts, copy, signal);
+    await log.require({ $case: 'users', value: { ...users, copy } });
     await copyRows(parts, snapshot, copy, signal);
     logger.info('copied the keys of the source', { revision: following.state.revision });
   });
 }
 
-/** A source that was set up anew after a disaster must not empty the standby. */
-async function refuseEmptySource({ member, source, keys }: FollowParts): Promise<void> {
-  if (!member.following.hasCopy || member.store.keys === 0) return;
-  const { clusterId, revision } = await source.position();
-  const { state } = member.following;
-  if (clusterId === state.sourceClusterId && revision >= state.revision) return;
+/** A source that was set up anew after a disaster must not take the standby's keys or users. */
+async function refuseEmptySource(parts: FollowParts, signal: AbortSignal): Promise<void> {
+  const { member, source, keys } = parts;
   for (const range of keys.moved) {
     if ((await source.range({ ...rangeFields(range), countOnly: true })).count > 0) return;
   }
+  const losesLogins = member.auth.enabled && !(await source.authStatus()).enabled;
+  if (member.store.keys === 0 && !losesLogins) return;
+  const { kind } = await checkHistory(parts, signal);
+  if (kind === 'same' || (kind === 'unknown' && !losesLogins)) return;
   throw refusal('the source was replaced by a cluster without these keys, so the copy is kept');
-}
-
-/** The source may have been restored from a backup that is older than the copy. */
-async function saveEarlierCopy({ member, fs, directory, logger }: FollowParts): Promise<void> {
-  const image = await openDatabaseImage(member, () => true);
-  if (image === undefined) return;
-  const path = join(directory, EARLIER_COPY);
-  try {
-    await writeFile(fs, `${path}.tmp`, withHash(image.blocks()), true);
-  } finally {
-    image.close();
-  }
-  await fs.rename(`${path}.tmp`, path);
-  await fs.syncDirectory(directory);
-  logger.warn('saved the earlier copy as a snapshot', { path });
 }
 
 async function clearRows(
@@ -108,7 +115,7 @@ async function copyRows(
   let bytes = 0;
   let afterRevision = 1;
   let revision = 1;
-  let last: Row | undefined;
+  const witnesses = new Witnesses(keys);
   /** Resolves to the failure of the entry that is being committed while the next one is read. */
   let committing: Promise<{ error: unknown } | undefined> = Promise.resolve(undefined);
   const committed = async (): Promise<void> => {
@@ -141,8 +148,8 @@ async function copyRows(
       if (++read % ROWS_PER_TURN === 0) await new Promise<void>((resolve) => clock.defer(resolve));
       // The row that `snapshot restore --bump-revision` adds belongs to no key.
       if (value.length === 0) continue;
-      last = row;
       const { key: name, lease } = summaryOf(value);
+      witnesses.note(name, isTombstoneKey(key), () => changeIn(row));
       if (!keys.isCopied(name)) continue;
       if (lease !== 0n) leaseIds.add(lease);
       // A row keeps its whole page in memory, which may consist mostly of other keys.
@@ -152,11 +159,11 @@ async function copyRows(
   }
   const compactRevision = await compactedRevision(snapshot);
   revision = Math.max(revision, compactRevision);
-  await send({ completes: true, compactRevision, lastChange: last && changeIn(last) });
+  await send({ completes: true, compactRevision, ...witnesses.stored });
   await committed();
 }
 
-function changeIn([key, value]: Row): CopiedRows['lastChange'] {
+function changeIn([key, value]: Row): SourceChange {
   const kv = { ...KeyValue.decode(value), modRevision: mainRevisionOf(key) };
   return sourceChange(kv, isTombstoneKey(key));
 }

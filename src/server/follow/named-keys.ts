@@ -1,8 +1,12 @@
-import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
+import type { Lessor } from '../../member/lease/lessor.js';
+import type { RangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { FollowParts } from './follow-parts.js';
+import { rangeFields } from './followed-keys.js';
 
 /** Number of keys that a message names. */
-export const NAMED_KEYS = 10;
+const NAMED_KEYS = 10;
 
 /** Counts changes, and keeps the first few of their keys for a message. */
 export class NamedKeys {
@@ -20,4 +24,40 @@ export class NamedKeys {
     const shown = [...this.#keys].map((key) => shownKey(keyBytes(key))).join(', ');
     return this.#hasMore ? `${shown} and more` : shown;
   }
+}
+
+/** Returns the first keys of some leases. */
+export function keysOfLeases(lessor: Pick<Lessor, 'get'>, ids: Iterable<bigint>): NamedKeys {
+  const named = new NamedKeys();
+  for (const id of ids) {
+    for (const key of lessor.get(id)?.keys ?? []) {
+      named.add(key);
+      if (named.count > NAMED_KEYS) return named;
+    }
+  }
+  return named;
+}
+
+export type KeyFilter = Partial<
+  Pick<RangeRequest, 'revision' | 'minModRevision' | 'maxModRevision'>
+>;
+
+/**
+ * Counts the moved keys that the source has, and names the first of those that pass a filter.
+ * @param named gets the names
+ */
+export async function movedKeysAtSource(
+  { source, keys }: FollowParts,
+  filter: KeyFilter,
+  signal?: AbortSignal,
+  named = new NamedKeys(),
+): Promise<{ readonly total: number; readonly named: NamedKeys }> {
+  let total = 0;
+  for (const range of keys.moved) {
+    const request = { ...rangeFields(range), ...filter, keysOnly: true, limit: NAMED_KEYS + 1 };
+    const { kvs, count } = await source.range(request, signal);
+    for (const { key } of kvs) named.add(keyText(key));
+    total += count;
+  }
+  return { total, named };
 }

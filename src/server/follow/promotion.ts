@@ -17,8 +17,9 @@ import { outdate } from './copier.js';
 import { refusal, unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import type { Forwarder } from './forwarder.js';
-import { NamedKeys } from './named-keys.js';
-import { hasSameHistory } from './source-change.js';
+import { LeaseEnds } from './lease-ends.js';
+import { keysOfLeases, NamedKeys } from './named-keys.js';
+import { checkHistory, requireSameHistory } from './source-history.js';
 import { copyUsers } from './source-users.js';
 
 /**
@@ -31,6 +32,12 @@ const DRAIN_MILLIS = 2000;
 /** With more leases than this, each begins its full TTL again, as after an election. */
 const MAX_TIMED_LEASES = 256;
 const SCANNED = { events: 2000, bytes: 4 * 1024 * 1024 };
+
+/** The writes and renewals that went through the members of this cluster. */
+interface Forwarded {
+  readonly revisions: Set<number>;
+  readonly leases: Set<bigint>;
+}
 
 /** Makes a following cluster independent. Any member can do this. */
 export async function promote(
@@ -55,7 +62,7 @@ export async function promote(
   forwarder.requireCopy();
   try {
     const done = await (sourceIsLost
-      ? takeOver(parts)
+      ? takeOver(parts, signal)
       : handOver(parts, forwarder, quietMillis, signal));
     logger.info('promoted this cluster', { 'source-revision': following.state.revision });
     return responseOf(done);
@@ -65,15 +72,29 @@ export async function promote(
   }
 }
 
-async function takeOver(parts: FollowParts): Promise<Partial<PromoteResponse>> {
-  const { member, log, logger } = parts;
-  const isThere = await hasSameHistory(parts).catch((error: unknown) => {
-    logger.warn('the source is taken as lost', { error: errorMessage(error) });
-    return false;
-  });
-  if (isThere && !member.following.isPromoted) {
+async function takeOver(
+  parts: FollowParts,
+  signal: AbortSignal,
+): Promise<Partial<PromoteResponse>> {
+  const { source, log, logger } = parts;
+  const [history, signOfLife] = await Promise.all([
+    checkHistory(parts, signal).then(
+      ({ kind }) => ({ kind, problem: 'it was restored or replaced' }),
+      (error: unknown) => ({ kind: undefined, problem: errorMessage(error) }),
+    ),
+    source.signOfLife(),
+  ]);
+  signal.throwIfAborted();
+  if (history.kind === 'same' || history.kind === 'unknown') {
     throw refusal('the source answers; stop it, or promote without --source-is-lost');
   }
+  // A source that refuses this cluster may well serve others.
+  if (history.kind === undefined && signOfLife !== undefined) {
+    throw refusal(
+      `the source still runs, although this cluster cannot follow it (${history.problem.replace(/^etcdkit: /, '')}); stop its members, or repair the access and promote without --source-is-lost`,
+    );
+  }
+  logger.warn('the source is taken as lost', { error: history.problem });
   await log.require({
     $case: 'promote',
     value: { hold: 0n, leases: [], revisionBump: REVISION_BUMP },
@@ -92,6 +113,7 @@ async function handOver(
   const { following } = member;
   await forwarder.catchUp(signal);
   const { copy } = following.state;
+  await requireSameHistory(parts, signal);
   const checkedRevision = await requireUnclaimed(parts);
   const { keys: comparedKeys, differing } = await compareCopy(parts, signal);
   if (differing !== undefined) {
@@ -101,19 +123,27 @@ async function handOver(
   }
   await copyUsers(parts, signal, true);
   const known = await source.leases(await source.leaseIds());
+  const ends = new LeaseEnds(source);
+  const withKeys = quietMillis === 0 ? [] : member.lessor.list().map(({ id }) => id);
+  await ends.look(withKeys);
   await forwarder.catchUp(signal);
   const hold = { id: log.newId(), afterRevision: following.state.revision };
   await pause(quietMillis, { clock, signal });
+  const renewed = (await ends.look(withKeys)).flatMap(({ id, wasRenewed }) =>
+    wasRenewed ? id : [],
+  );
   signal.throwIfAborted();
   const started = clock.monotonicMillis();
   let claimed: number | undefined;
   try {
     const forwarded = await holdWrites(parts, hold);
     const [leases] = await Promise.all([currentLeases(parts, known), forwarder.catchUp()]);
-    const others = new OtherWriters(parts, hold.afterRevision, forwarded, leases);
+    const others = new OtherWriters(parts, hold.afterRevision, forwarded.revisions, leases);
     await others.refuseAny();
+    refuseOtherRenewals(parts, renewed, forwarded);
     claimed = await claim(parts, checkedRevision);
     await log.untilCopied(claimed);
+    await forwarder.requireHistory();
     await others.refuseAny();
     const isCompared = following.state.copy === copy && following.state.revision >= claimed;
     const value = { hold: hold.id, leases, revisionBump: 0 };
@@ -142,9 +172,8 @@ async function giveUp(parts: FollowParts, hold: Hold, claimed: number | undefine
 /**
  * Stops the members from forwarding writes. A member that does not report cannot cause a lost
  * write, because it acknowledges only what the copy contains.
- * @returns the revisions of the writes that they forwarded
  */
-async function holdWrites({ member, log, clock }: FollowParts, hold: Hold): Promise<Set<number>> {
+async function holdWrites({ member, log, clock }: FollowParts, hold: Hold): Promise<Forwarded> {
   const { following, cluster, transport } = member;
   const isConnected = (id: bigint): boolean =>
     id === cluster.localMemberId || transport.activeSince(id) !== undefined;
@@ -155,11 +184,12 @@ async function holdWrites({ member, log, clock }: FollowParts, hold: Hold): Prom
       .map(({ id }) => id)
       .filter(isConnected),
   );
-  const forwarded = new Set<number>();
+  const forwarded: Forwarded = { revisions: new Set(), leases: new Set() };
   const reported = new AbortController();
-  const stopListening = following.onDrained(({ hold: id, memberId, revisions }) => {
+  const stopListening = following.onDrained(({ hold: id, memberId, revisions, leases }) => {
     if (id !== hold.id) return;
-    for (const revision of revisions) forwarded.add(revision);
+    for (const revision of revisions) forwarded.revisions.add(revision);
+    for (const lease of leases) forwarded.leases.add(lease);
     if (awaited.delete(memberId) && awaited.size === 0) reported.abort();
   });
   try {
@@ -186,6 +216,18 @@ async function currentLeases({ source }: FollowParts, known: readonly Lease[]): 
     return TTL === undefined ? [] : [{ ID, TTL, RemainingTTL: 0 }];
   });
   return [...old, ...(await source.leases(ids.filter((id) => !ttls.has(id))))];
+}
+
+/** A client that renews its lease at the source would go on believing that it holds its lock. */
+function refuseOtherRenewals(
+  { member }: FollowParts,
+  renewed: readonly bigint[],
+  forwarded: Forwarded,
+): void {
+  const others = renewed.filter((id) => !forwarded.leases.has(id));
+  const { count, text } = keysOfLeases(member.lessor, others);
+  if (count === 0) return;
+  throw refusal(`other clients still renew the leases of these keys at the source: ${text}`);
 }
 
 /** Finds the changes of moved keys that did not go through this cluster. */

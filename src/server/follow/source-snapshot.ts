@@ -4,6 +4,7 @@ import { SERVICES } from '../../protocol/proto/services.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import { HASH_BYTES, SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
+import { latestRevision } from '../../tools/offline/restore/restored-rows.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 
@@ -18,6 +19,8 @@ export interface SourceSnapshot {
   /** Returns the rows of a bucket in order, some at a time. */
   rows(bucket: Bucket): AsyncGenerator<Row[]>;
   get(bucket: Bucket, key: string): Promise<Buffer | undefined>;
+  /** Returns the revision of the last row of the bucket `key`, or 0. */
+  lastRevision(): Promise<number>;
 }
 
 /** Downloads a snapshot, checks its hash, passes it to `use`, and removes it. */
@@ -26,8 +29,8 @@ export async function withSourceSnapshot<Result>(
   signal: AbortSignal,
   use: (snapshot: SourceSnapshot) => Promise<Result>,
 ): Promise<Result> {
-  const { fs, directory, log } = parts;
-  const path = join(directory, `${FILE_PREFIX}${log.newId().toString(16)}.tmp`);
+  const { fs } = parts;
+  const path = temporaryPath(parts);
   try {
     await writeFile(fs, path, download(parts, signal));
     const file = await BboltFile.open(fs, path);
@@ -39,6 +42,11 @@ export async function withSourceSnapshot<Result>(
   } finally {
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
   }
+}
+
+/** Returns a new name for a snapshot that is being written or read. */
+export function temporaryPath({ directory, log }: FollowParts): string {
+  return join(directory, `${FILE_PREFIX}${log.newId().toString(16)}.tmp`);
 }
 
 /** Removes the snapshots that a killed process has left. */
@@ -125,6 +133,7 @@ function snapshotOf(file: BboltFile): SourceSnapshot {
         yield elements.map(({ key, value }): Row => [key, value]);
       }
     },
+    lastRevision: () => latestRevision(file),
     async get(name, key) {
       const bucket = await file.bucket(name);
       return bucket && file.get(bucket, Buffer.from(key));

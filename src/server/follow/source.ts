@@ -5,13 +5,19 @@ import { CallError } from '../../client/errors.js';
 import {
   EtcdError,
   type EtcdErrorName,
+  GrpcCode,
   isEtcdError,
   RpcError,
 } from '../../protocol/proto/errors.js';
-import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type {
+  LeaseTimeToLiveResponse,
+  RangeRequest,
+  RangeResponse,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
 import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
 import { unavailable } from './follow-errors.js';
+import { sharedCall } from './shared-call.js';
 
 /** Number of leases that are asked for at the same time. */
 const LEASES_AT_ONCE = 128;
@@ -34,6 +40,12 @@ export interface SourcePosition {
   readonly revision: number;
 }
 
+/** The answer about a lease, and the monotonic times in ms between which it was given. */
+export interface LeaseTime extends LeaseTimeToLiveResponse {
+  readonly askedMillis: number;
+  readonly answeredMillis: number;
+}
+
 /** The cluster that is followed. */
 export class Source {
   readonly caller: RpcCaller;
@@ -41,8 +53,8 @@ export class Source {
   /** The latest result of {@link position}. */
   lastPosition: SourcePosition | undefined;
   readonly #timeoutMillis: number;
-  #asking: Promise<unknown> = Promise.resolve();
-  #next: Promise<SourcePosition> | undefined;
+  /** Returns a position that the source had at some time after this call. */
+  readonly position = sharedCall(() => this.#askPosition());
 
   constructor(caller: RpcCaller, endpoints: readonly string[], timeoutMillis: number) {
     this.caller = caller;
@@ -79,7 +91,7 @@ export class Source {
   }
 
   explain(error: unknown): RpcError {
-    if (error instanceof EtcdError && LOGIN_ERRORS.has(error.reason)) {
+    if (isLoginError(error)) {
       return unavailable(`the source refuses the user of --follow: ${error.message}`);
     }
     if (error instanceof RpcError && !(error instanceof CallError)) return error;
@@ -89,18 +101,53 @@ export class Source {
   }
 
   /**
-   * Returns a position that the source had at some time after this call. Calls that are made
-   * while a question is on its way share the next one.
+   * Returns how the source shows that it still runs, also if it refuses this member or has no leader.
+   * Returns undefined if nothing answers, or only a proxy in front of it.
    */
-  position(): Promise<SourcePosition> {
-    const ask = (): Promise<SourcePosition> => {
-      this.#next = undefined;
-      const answer = this.#askPosition();
-      this.#asking = answer;
-      return answer;
-    };
-    this.#next ??= this.#asking.then(ask, ask);
-    return this.#next;
+  async signOfLife(): Promise<string | undefined> {
+    const { transport } = this.caller;
+    const anonymous = this.caller.withToken('');
+    const ask = (): Promise<string | undefined> =>
+      anonymous.call(SERVICES.maintenance.status, {}, this.options).then(
+        () => 'it tells its status',
+        (error: unknown) => (isAnswer(error) ? errorMessage(error) : undefined),
+      );
+    const signs = await Promise.all(Array.from({ length: transport.endpointCount }, ask));
+    const handshake = transport.diagnoses().find(({ layer }) => layer === 'tls');
+    return signs.find((sign) => sign !== undefined) ?? handshake?.problem;
+  }
+
+  /** etcd 3.4 does not tell its auth revision. */
+  async authStatus(): Promise<{ enabled: boolean; revision?: number }> {
+    try {
+      const { enabled, authRevision } = await this.call(SERVICES.auth.authStatus, {});
+      return { enabled, revision: authRevision };
+    } catch (error) {
+      if (!(error instanceof RpcError) || error.code !== GrpcCode.Unimplemented) throw error;
+    }
+    try {
+      await this.caller.withToken('').call(SERVICES.auth.authenticate, {}, this.options);
+    } catch (error) {
+      if (isEtcdError(error, 'AuthNotEnabled')) return { enabled: false };
+      if (!isEtcdError(error, 'AuthFailed')) throw this.explain(error);
+    }
+    return { enabled: true };
+  }
+
+  /** Whether the source lists its leases without checking any permission, as older releases do. */
+  async listsLeasesForAnybody(): Promise<boolean> {
+    const isServed = (method: RpcDefinition<object, unknown, 'unary'>): Promise<boolean> =>
+      this.caller
+        .withToken('')
+        .call(method, {}, this.options)
+        .then(
+          () => true,
+          (error: unknown) => (isLoginError(error) ? false : Promise.reject(this.explain(error))),
+        );
+    // A call without a token is not anonymous if this member's certificate names a user.
+    return (
+      (await isServed(SERVICES.lease.leaseLeases)) && !(await isServed(SERVICES.auth.userList))
+    );
   }
 
   /** Returns the lowest revision from `low` to `high` that can be read, or else `high`. */
@@ -119,16 +166,25 @@ export class Source {
   /** Returns those of the leases that exist, with their remaining time rounded up. */
   async leases(ids: readonly bigint[]): Promise<Lease[]> {
     const leases: Lease[] = [];
-    for (let from = 0; from < ids.length; from += LEASES_AT_ONCE) {
-      const some = ids.slice(from, from + LEASES_AT_ONCE);
-      const asked = some.map((ID) => this.call(SERVICES.lease.leaseTimeToLive, { ID }));
-      for (const { ID, TTL, grantedTTL } of await Promise.all(asked)) {
-        if (grantedTTL <= 0) continue;
-        const RemainingTTL = Math.min(Math.max(TTL, 0) + 1, grantedTTL);
-        leases.push({ ID, TTL: grantedTTL, RemainingTTL });
-      }
+    for await (const { ID, TTL, grantedTTL } of this.leaseTimes(ids)) {
+      if (grantedTTL <= 0) continue;
+      const RemainingTTL = Math.min(Math.max(TTL, 0) + 1, grantedTTL);
+      leases.push({ ID, TTL: grantedTTL, RemainingTTL });
     }
     return leases;
+  }
+
+  /** Asks for each lease. One that does not exist has no granted TTL. */
+  async *leaseTimes(ids: readonly bigint[], keys = false): AsyncGenerator<LeaseTime> {
+    const { clock } = this.caller;
+    const ask = async (ID: bigint): Promise<LeaseTime> => {
+      const askedMillis = clock.monotonicMillis();
+      const response = await this.call(SERVICES.lease.leaseTimeToLive, { ID, keys });
+      return { ...response, ID, askedMillis, answeredMillis: clock.monotonicMillis() };
+    };
+    for (let from = 0; from < ids.length; from += LEASES_AT_ONCE) {
+      yield* await Promise.all(ids.slice(from, from + LEASES_AT_ONCE).map(ask));
+    }
   }
 
   /** etcd lists the leases of the member that is asked, which may lag, so each is asked in turn. */
@@ -155,4 +211,15 @@ export class Source {
       throw error;
     }
   }
+}
+
+function isLoginError(error: unknown): error is EtcdError {
+  return error instanceof EtcdError && LOGIN_ERRORS.has(error.reason);
+}
+
+/** Whether an error comes from a running member. A proxy without one says Unavailable. */
+function isAnswer(error: unknown): boolean {
+  if (!(error instanceof RpcError) || error instanceof CallError) return false;
+  if (error.code === GrpcCode.DeadlineExceeded || error.code === GrpcCode.Canceled) return false;
+  return error instanceof EtcdError || error.code !== GrpcCode.Unavailable;
 }

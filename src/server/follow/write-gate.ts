@@ -1,5 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Timer } from '../../base/platform/time/clock.js';
+import { MAX_QUIET_MILLIS } from '../../protocol/proto/follow-methods.js';
 import type { Hold } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import type { FollowParts } from './follow-parts.js';
 
@@ -7,16 +8,20 @@ import type { FollowParts } from './follow-parts.js';
 const MAX_HOLD_MILLIS = 5000;
 /** A member remembers the revisions of at least this many forwarded writes. */
 const REMEMBERED_WRITES = 200_000;
+/** A member remembers a forwarded renewal for this long, in ms. */
+const RENEWAL_MILLIS = 2 * MAX_QUIET_MILLIS;
 
 /**
  * Lets this member's writes pass to the source unless a promotion holds them. When a hold begins,
- * the member waits for the writes that are on their way, and reports their revisions. The promotion
- * can then tell them from the writes of other clients.
+ * the member waits for the writes that are on their way, and reports their revisions and the
+ * leases that it has renewed. The promotion can then tell them from those of other clients.
  */
 export class WriteGate {
   readonly #parts: FollowParts;
   readonly #onTheirWay = new Set<Promise<unknown>>();
   #revisions: number[] = [];
+  /** When each lease was last renewed through this member, the oldest first. */
+  readonly #renewals = new Map<bigint, number>();
   #holdId: bigint | undefined;
   #expiry: Timer | undefined;
   #stopListening: (() => void) | undefined;
@@ -66,6 +71,21 @@ export class WriteGate {
     }
   }
 
+  /** Must be called when a renewal is sent to the source. */
+  noteRenewal(lease: bigint): void {
+    this.#renewals.delete(lease);
+    this.#renewals.set(lease, this.#parts.clock.monotonicMillis());
+    this.#forgetRenewals();
+  }
+
+  #forgetRenewals(): void {
+    const oldest = this.#parts.clock.monotonicMillis() - RENEWAL_MILLIS;
+    for (const [lease, millis] of this.#renewals) {
+      if (millis >= oldest && this.#renewals.size <= REMEMBERED_WRITES) return;
+      this.#renewals.delete(lease);
+    }
+  }
+
   #remember(revision: number | undefined): void {
     if (revision === undefined) return;
     if (this.#revisions.push(revision) < 2 * REMEMBERED_WRITES) return;
@@ -89,7 +109,9 @@ export class WriteGate {
     const { member, log } = this.#parts;
     await Promise.allSettled(this.#onTheirWay);
     const revisions = this.#revisions.filter((revision) => revision > afterRevision);
-    const value = { hold: id, memberId: member.cluster.localMemberId, revisions };
+    this.#forgetRenewals();
+    const leases = [...this.#renewals.keys()].filter((lease) => member.lessor.has(lease));
+    const value = { hold: id, memberId: member.cluster.localMemberId, revisions, leases };
     // A restarted member applies old holds again, and a promoted cluster may have members of etcd.
     if (this.#holdId === id) await log.propose({ $case: 'drained', value });
   }

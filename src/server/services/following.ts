@@ -5,6 +5,8 @@ import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js'
 export interface Following {
   /** Makes the methods work on the source until the promotion, and adds those for the promotion. */
   wrap(methods: readonly RpcMethod[]): RpcMethod[];
+  /** Makes methods refuse their calls until the source's users are known. {@link wrap} does it too. */
+  guard(methods: readonly RpcMethod[]): RpcMethod[];
   /** Renews a lease at the source. Returns its TTL, or undefined if this cluster must renew it. */
   renew(id: bigint, context: CallContext): Promise<number | undefined>;
   readonly status: FollowStatus;

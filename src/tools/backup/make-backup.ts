@@ -89,6 +89,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
     );
     if (made !== undefined) return { manifest: made, isNew: false };
   }
+  if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
   const temporaryPath = await snapshotPath(store, keys !== undefined);
   // On abort, remove the temporary file at once, because a server may terminate this thread before
   // it has finished checking a large snapshot. The file may be open, or already be gone.

@@ -1,5 +1,6 @@
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
+import { errorText } from '../../client/errors.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 
 /** A part of a snapshot. */
@@ -14,6 +15,8 @@ export interface SnapshotSource {
   readonly memberId: bigint;
   readonly serverVersion: string;
   readonly raftTerm: number;
+  /** What the user must know about a backup from this member. */
+  readonly warning?: string | undefined;
   /** Yields the member's database as a bbolt file, followed by its SHA-256 (32 bytes). */
   snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;
 }
@@ -31,17 +34,27 @@ export async function memberSource(
   client: Client,
   options: () => CallOptions,
 ): Promise<SnapshotSource> {
-  const { header, version, raftTerm } = await client.maintenance.status(options());
+  const { header, version, raftTerm, follow, errors } = await client.maintenance.status(options());
+  let warning: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
   // Without this read, an isolated member would return an outdated snapshot.
-  await client.kv.range({ key: PROBE_KEY, keysOnly: true }, options()).catch((error: unknown) => {
-    if (!isEtcdError(error, 'PermissionDenied')) throw error;
-  });
+  await client.kv
+    .range({ key: PROBE_KEY, keysOnly: true }, options())
+    .catch(async (error: unknown) => {
+      if (isEtcdError(error, 'PermissionDenied')) return;
+      if (follow === undefined || follow.phase === 'promoted') throw error;
+      // In a following cluster that read needs the source, and without it the copy matters most. This
+      // one needs only the member's own cluster.
+      await client.cluster.memberList(true, options());
+      const why = errors.length === 0 ? errorText(error) : errors.join('; ');
+      warning = `this cluster cannot catch up with its source ${follow.endpoints.join(',')}, so the backup may lack the source's latest writes: ${why}`;
+    });
   return {
     clusterId: header?.clusterId ?? 0n,
     memberId: header?.memberId ?? 0n,
     serverVersion: version,
     raftTerm,
+    warning,
     snapshot: (signal) => client.maintenance.snapshot({ signal }),
   };
 }

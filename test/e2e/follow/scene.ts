@@ -39,6 +39,13 @@ export async function startFollower(
   return follower;
 }
 
+/** Adds the user `root` with the password `pw`, and enables authentication. */
+export async function enableLogins({ auth }: Client): Promise<void> {
+  await auth.userAdd({ name: 'root', password: 'pw' });
+  await auth.userGrantRole('root', 'root');
+  await auth.enable();
+}
+
 export function untilHealthy(url: string): Promise<void> {
   return until('the member has a copy', async () => (await fetch(`${url}/health`)).ok);
 }

@@ -89,8 +89,8 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
       const success = Array.from({ length: 100 }, (_, at) => put(`/pods/n${from + at}`, ''));
       await source.kv.txn({ success });
     }
-    const { ID: unused } = await client.lease.grant({ TTL: 600 });
-    const { ID: lease } = await client.lease.grant({ TTL: 600 });
+    const { ID: unused } = await client.lease.grant({ TTL: 120 });
+    const { ID: lease } = await client.lease.grant({ TTL: 120 });
     await client.put('/pods/leased', '1', { lease });
     await source.put('/nodes/a', '1');
     expect((await command(follower.endpoint, 'delete-moved', '-y')).stderr).toContain(
@@ -115,7 +115,7 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
 
     await follower.restart();
     expect(await client.list('/pods/')).toHaveLength(1202);
-    await follower.clock.advance('11m');
+    await follower.clock.advance('130s');
     await until('the leases expire', async () => (await client.list('/pods/')).length === 1200);
     expect((await client.maintenance.status()).errors).toEqual([]);
   });

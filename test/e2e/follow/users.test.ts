@@ -52,9 +52,15 @@ describe.each(SOURCES)('a cluster that follows %s with users', (kind) => {
     expect((await promote(endpoint, '--user=alice:pw')).stderr).toContain('permission denied');
     await expect(login(endpoint, 'root').auth.roleAdd('b')).rejects.toThrow('change them there');
 
+    const { ID: own } = await alice.lease.grant({ TTL: 600 });
+    await alice.put('/pods/a', '1', { lease: own });
+    expect((await alice.lease.list()).leases).toEqual([{ ID: own }]);
+
     // This lease has a key that is not copied.
     const { ID: lease } = await admin.lease.grant({ TTL: 600 });
     await admin.put('/secrets/a', '1', { lease });
+    const listed = (client: typeof alice) => client.lease.list().then(() => 'listed', String);
+    expect(await listed(alice)).toBe(await listed(login(source.endpoint, 'alice')));
     await expect(alice.lease.revoke(lease)).rejects.toThrow('permission denied');
     await expect(alice.lease.keepAliveOnce(lease)).rejects.toThrow('permission denied');
     await expect(alice.put('/pods/a', '2', { lease })).rejects.toThrow('permission denied');

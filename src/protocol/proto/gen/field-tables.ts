@@ -347,6 +347,7 @@ export const MESSAGE_FIELDS = {
     [4, 'lag_revisions', 'int64'],
     [5, 'lag_millis', 'int64'],
     [6, 'late_writes', 'int64'],
+    [7, 'saved_copies', 'string', 'repeated'],
   ],
   'etcdserverpb.DowngradeInfo': [
     [1, 'enabled', 'bool'],
@@ -506,6 +507,8 @@ export const MESSAGE_FIELDS = {
     [9, 'hold', 'etcdkitpb.Hold'],
     [10, 'source_auth_revision', 'uint64'],
     [11, 'last_index', 'uint64'],
+    [12, 'latest_puts', 'etcdkitpb.SourceChange', 'repeated'],
+    [13, 'has_users', 'bool'],
   ],
   'etcdkitpb.SourceChange': [
     [1, 'key', 'bytes'],
@@ -553,17 +556,20 @@ export const MESSAGE_FIELDS = {
     [6, 'last_change', 'etcdkitpb.SourceChange'],
     [7, 'completes', 'bool'],
     [8, 'compact_revision', 'int64'],
+    [9, 'latest_puts', 'etcdkitpb.SourceChange', 'repeated'],
   ],
   'etcdkitpb.CopiedUsers': [
     [1, 'enabled', 'bool'],
     [2, 'users', 'authpb.User', 'repeated'],
     [3, 'roles', 'authpb.Role', 'repeated'],
     [4, 'source_revision', 'uint64'],
+    [5, 'copy', 'uint64'],
   ],
   'etcdkitpb.Drained': [
     [1, 'hold', 'uint64'],
     [2, 'member_id', 'uint64'],
     [3, 'revisions', 'int64', 'repeated'],
+    [4, 'leases', 'int64', 'repeated'],
   ],
   'etcdkitpb.Promotion': [
     [1, 'hold', 'uint64'],

@@ -31,6 +31,10 @@ export interface FollowState {
   sourceAuthRevision: number;
   /** After the promotion: the index of the last FollowRequest in the log. */
   lastIndex: number;
+  /** The latest puts of a few keys that have not changed since. */
+  latestPuts: SourceChange[];
+  /** The users of the source have been copied at least once. */
+  hasUsers: boolean;
 }
 
 export const FollowState_Phase = {
@@ -112,6 +116,7 @@ export interface CopiedRows {
   completes: boolean;
   /** With `completes`: the revision at which the source was compacted. */
   compactRevision: number;
+  latestPuts: SourceChange[];
 }
 
 export interface CopiedUsers {
@@ -120,6 +125,8 @@ export interface CopiedUsers {
   roles: Role[];
   /** The source's auth revision if the passwords are current, otherwise 0. */
   sourceRevision: number;
+  /** The copy whose source has these users. 0 in the entries of earlier releases. */
+  copy: bigint;
 }
 
 /** A member has no more writes on their way to the source. */
@@ -127,6 +134,8 @@ export interface Drained {
   hold: bigint;
   memberId: bigint;
   revisions: number[];
+  /** The leases whose renewals it has recently forwarded. */
+  leases: bigint[];
 }
 
 export interface Promotion {
@@ -185,6 +194,8 @@ function createBaseFollowState(): FollowState {
     hold: undefined,
     sourceAuthRevision: 0,
     lastIndex: 0,
+    latestPuts: [],
+    hasUsers: false,
   };
 }
 
@@ -226,6 +237,12 @@ export const FollowState: MessageCodec<FollowState> = {
     }
     if (message.lastIndex !== 0) {
       writer.uint32(88).uint64(message.lastIndex);
+    }
+    for (const v of message.latestPuts) {
+      SourceChange.encode(v, writer.uint32(98).fork()).join();
+    }
+    if (message.hasUsers !== false) {
+      writer.uint32(104).bool(message.hasUsers);
     }
     return writer;
   },
@@ -324,6 +341,22 @@ export const FollowState: MessageCodec<FollowState> = {
           }
 
           message.lastIndex = reader.uint64Saturated();
+          continue;
+        }
+        case 12: {
+          if (tag !== 98) {
+            break;
+          }
+
+          message.latestPuts = appended(message.latestPuts, SourceChange.decode(reader, reader.lengthPrefix()));
+          continue;
+        }
+        case 13: {
+          if (tag !== 104) {
+            break;
+          }
+
+          message.hasUsers = reader.bool();
           continue;
         }
       }
@@ -795,6 +828,7 @@ function createBaseCopiedRows(): CopiedRows {
     lastChange: undefined,
     completes: false,
     compactRevision: 0,
+    latestPuts: [],
   };
 }
 
@@ -827,6 +861,9 @@ export const CopiedRows: MessageCodec<CopiedRows> = {
     }
     if (message.compactRevision !== 0) {
       writer.uint32(64).int64(message.compactRevision);
+    }
+    for (const v of message.latestPuts) {
+      SourceChange.encode(v, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -903,6 +940,14 @@ export const CopiedRows: MessageCodec<CopiedRows> = {
           message.compactRevision = reader.int64Saturated();
           continue;
         }
+        case 9: {
+          if (tag !== 74) {
+            break;
+          }
+
+          message.latestPuts = appended(message.latestPuts, SourceChange.decode(reader, reader.lengthPrefix()));
+          continue;
+        }
       }
       reader.skip(tag);
     }
@@ -912,7 +957,7 @@ export const CopiedRows: MessageCodec<CopiedRows> = {
 };
 
 function createBaseCopiedUsers(): CopiedUsers {
-  return { enabled: false, users: [], roles: [], sourceRevision: 0 };
+  return { enabled: false, users: [], roles: [], sourceRevision: 0, copy: 0n };
 }
 
 export const CopiedUsers: MessageCodec<CopiedUsers> = {
@@ -932,6 +977,9 @@ export const CopiedUsers: MessageCodec<CopiedUsers> = {
     }
     if (message.sourceRevision !== 0) {
       writer.uint32(32).uint64(message.sourceRevision);
+    }
+    if (message.copy !== 0n) {
+      writer.uint32(40).uint64(message.copy);
     }
     return writer;
   },
@@ -976,6 +1024,14 @@ export const CopiedUsers: MessageCodec<CopiedUsers> = {
           message.sourceRevision = reader.uint64Saturated();
           continue;
         }
+        case 5: {
+          if (tag !== 40) {
+            break;
+          }
+
+          message.copy = reader.uint64();
+          continue;
+        }
       }
       reader.skip(tag);
     }
@@ -985,7 +1041,7 @@ export const CopiedUsers: MessageCodec<CopiedUsers> = {
 };
 
 function createBaseDrained(): Drained {
-  return { hold: 0n, memberId: 0n, revisions: [] };
+  return { hold: 0n, memberId: 0n, revisions: [], leases: [] };
 }
 
 export const Drained: MessageCodec<Drained> = {
@@ -1002,6 +1058,13 @@ export const Drained: MessageCodec<Drained> = {
     }
     for (const v of message.revisions) {
       writer.uint32(24).int64(v);
+    }
+    if (message.leases.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.leases) {
+        writer.int64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1041,6 +1104,25 @@ export const Drained: MessageCodec<Drained> = {
             const end2 = reader.enter(reader.lengthPrefix());
             while (reader.pos < end2) {
               message.revisions.push(reader.int64Saturated());
+            }
+            reader.leave(end);
+
+            continue;
+          }
+
+          break;
+        }
+        case 4: {
+          if (tag === 32) {
+            message.leases.push(reader.int64());
+
+            continue;
+          }
+
+          if (tag === 34) {
+            const end2 = reader.enter(reader.lengthPrefix());
+            while (reader.pos < end2) {
+              message.leases.push(reader.int64());
             }
             reader.leave(end);
 

@@ -459,6 +459,8 @@ export interface FollowStatus {
   lagMillis: number;
   /** Changes of moved keys at the source since the promotion. Only the leader counts them. */
   lateWrites: number;
+  /** The snapshots that this member has made of copies before they were replaced. */
+  savedCopies: string[];
 }
 
 export interface DowngradeInfo {
@@ -4092,7 +4094,7 @@ export const StatusResponse: MessageCodec<StatusResponse> = {
 };
 
 function createBaseFollowStatus(): FollowStatus {
-  return { phase: "", endpoints: [], prefixes: [], lagRevisions: 0, lagMillis: 0, lateWrites: 0 };
+  return { phase: "", endpoints: [], prefixes: [], lagRevisions: 0, lagMillis: 0, lateWrites: 0, savedCopies: [] };
 }
 
 export const FollowStatus: MessageCodec<FollowStatus> = {
@@ -4118,6 +4120,9 @@ export const FollowStatus: MessageCodec<FollowStatus> = {
     }
     if (message.lateWrites !== 0) {
       writer.uint32(48).int64(message.lateWrites);
+    }
+    for (const v of message.savedCopies) {
+      writer.uint32(58).string(v);
     }
     return writer;
   },
@@ -4176,6 +4181,14 @@ export const FollowStatus: MessageCodec<FollowStatus> = {
           }
 
           message.lateWrites = reader.int64Saturated();
+          continue;
+        }
+        case 7: {
+          if (tag !== 58) {
+            break;
+          }
+
+          message.savedCopies.push(reader.string());
           continue;
         }
       }

@@ -1,0 +1,94 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+} from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
+import { REAL_ENVIRONMENT } from '../../support/real-programs.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { until } from '../../support/until.js';
+import { output, run } from '../bad-day/scene.js';
+import {
+  ALL,
+  command,
+  promote,
+  SOURCES,
+  startFollower,
+  startOurs,
+  startSource,
+  untilError,
+} from './scene.js';
+
+it('backs up a standby whose source is gone, and says what the backup may lack', async () => {
+  const source = await startOurs(['--initial-cluster-token=source']);
+  await source.client.put('/k', '1');
+  const standby = await startFollower(source.endpoint);
+  await source.stop();
+  const to = await tempDir();
+  const backup = await run('backup run', [`--endpoints=${standby.endpoint}`, `--to=${to}`]);
+  expect(backup).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringContaining("the backup may lack the source's latest writes"),
+  });
+  expect(await output('history', '/k', `--from=${to}`)).toContain('revision 2: created');
+});
+
+it('recovers the space of a full standby, and leaves the history of the source', async () => {
+  const source = await startSource();
+  const flags = ['--quota-backend-bytes=2000000'];
+  const { client, endpoint } = await startFollower(source.endpoint, flags, { storage: 'disk' });
+  await until('the standby is full', async () => {
+    await source.client.put('/k', 'x'.repeat(60_000));
+    await client.get('/k').catch(() => {});
+    return (await client.maintenance.alarmList()).alarms.length > 0;
+  });
+  await source.client.put('/last', '1');
+  await untilError(client, /the database is full.*maintain recover-space/);
+  await expect(client.get('/last')).rejects.toThrow('the database is full');
+  await expect(client.delete('/k')).rejects.toThrow('the database is full');
+  expect(await command(endpoint, 'maintain recover-space', '--yes')).toMatchObject({
+    exitCode: 0,
+    stdout: expect.stringContaining('is compacted alone'),
+  });
+  await until('it follows again', async () => !!(await client.get('/last')));
+  expect((await source.client.kv.range({ key: '/k', revision: 2 })).count).toBe(1);
+});
+
+describe.each(SOURCES)('a cluster that follows %s', (kind) => {
+  it('deletes the moved keys at a full source, and does not report that as late writes', async () => {
+    const { client: source, endpoint } = await startSource(kind);
+    for (const key of ['/a/1', '/a/2', '/b/1', '/kept']) await source.put(key, '1');
+    const follower = await startFollower(endpoint, ['--follow-prefix=/a/,/b/']);
+    const { ACTIVATE: action } = AlarmRequest_AlarmAction;
+    const fill = () => source.maintenance.alarm({ action, memberID: 1n, alarm: AlarmType.NOSPACE });
+    await fill();
+    expect((await promote(follower.endpoint)).stderr).toContain('the source is full');
+    await command(endpoint, 'alarm disarm');
+    expect(await promote(follower.endpoint)).toMatchObject({ exitCode: 0 });
+    await fill();
+    const deleted = await command(follower.endpoint, 'delete-moved', '--yes');
+    expect(deleted.stdout).toContain('Deleted 3 keys');
+    expect((await source.kv.range(ALL)).kvs.map(({ key }) => `${key}`)).toEqual(['/kept']);
+    await command(endpoint, 'alarm disarm');
+    await source.put('/b/late', '1');
+    await untilError(follower.client, /source has accepted writes .*have: \/b\/late$/);
+  });
+});
+
+describeReleases('a snapshot of a standby that etcd has restored', ALL_RELEASES, (release) => {
+  it('serves as an independent cluster', async () => {
+    const source = await startSource();
+    await source.client.put('/k', '1');
+    const standby = await startFollower(source.endpoint);
+    const parent = await tempDir();
+    const [snapshot, directory] = [join(parent, 'standby.db'), join(parent, 'restored')];
+    await command(standby.endpoint, 'snapshot save', snapshot);
+    const argv = ['snapshot', 'restore', snapshot, `--data-dir=${directory}`];
+    await promisify(execFile)(release.filesProgram, argv, { env: REAL_ENVIRONMENT });
+    const { client } = await startOurs([], { storage: { directory } });
+    expect((await client.put('/k', '2')).header?.revision).toBe(3);
+  });
+});
