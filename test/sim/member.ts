@@ -263,7 +263,7 @@ export class SimulatedMember {
       clock: member.clock,
       appliedIndex: () => member.appliedIndex,
       timeoutMillis: member.requestTimeoutMillis,
-      trustsCertificates: false,
+      trustsCertificates: true,
     });
     const { methods = [], follower } = this.#context.extensionOf?.(this, opened, callers) ?? {};
     const local = [

@@ -1,7 +1,6 @@
 import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { RpcCaller } from '../../../src/client/caller.js';
 import { keepAliveOnce } from '../../../src/client/lease-keep-alive.js';
-import { RpcError } from '../../../src/protocol/proto/errors.js';
 import { FOLLOW_METHODS } from '../../../src/protocol/proto/follow-methods.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
@@ -14,18 +13,18 @@ import {
 import { Chronicle, type ChronicleEntry, showEvents } from '../chronicle.js';
 import type { SimulatedMember } from '../member.js';
 import { SimulatedProcess } from '../process.js';
-import { type Profile, profileOf, showProfile } from '../profile.js';
+import { type Profile, profileOf } from '../profile.js';
 import { NO_PROCESS, Scheduler } from '../scheduler.js';
 import { Trace } from '../trace.js';
 import { Violation } from '../violation.js';
 import { checkWatch } from '../watch-checker.js';
 import { WatchingClient } from '../watching-client.js';
+import { attempt, runTraced, until } from './steps.js';
 import { simulatedCaller } from './transport.js';
 import { TwoClusters } from './two-clusters.js';
 
 const { kv, lease } = SERVICES;
 const CALL_MILLIS = 3000;
-const HEALING_MILLIS = 60_000;
 const QUIET_MILLIS = 300;
 /** Keys that begin with `k` are followed; `x` is followed only without a prefix. */
 const LEASED_KEY = Buffer.from('kl');
@@ -92,24 +91,8 @@ class FollowSimulation {
     this.#scheduler.afterStep = () => this.#observe();
   }
 
-  async run(): Promise<FollowReport> {
-    const onStray = (error: unknown) => this.#scheduler.fail(error);
-    process.on('unhandledRejection', onStray);
-    try {
-      return await this.#scheduler.run(this.#simulate());
-    } catch (error) {
-      const what = error instanceof Error ? error.stack : String(error);
-      const { seed } = this.#profile;
-      const lines = [
-        ...this.#trace.lastLines(),
-        showProfile(this.#profile),
-        `seed ${seed}: ${what}`,
-      ];
-      const again = `reproduce: ETCDKIT_SIM_SEED=${seed} npx vitest run test/sim/follow`;
-      throw new Error([...lines, again].join('\n'), { cause: error });
-    } finally {
-      process.off('unhandledRejection', onStray);
-    }
+  run(): Promise<FollowReport> {
+    return runTraced(this.#scheduler, this.#trace, this.#profile, () => this.#simulate());
   }
 
   async #simulate(): Promise<FollowReport> {
@@ -134,7 +117,7 @@ class FollowSimulation {
     const operator = this.#operator();
     await Promise.all([faults.work(durationMillis), this.#scheduler.sleep(durationMillis)]);
     faults.heal();
-    await this.#until('the cluster is promoted', () => this.#promotion !== undefined);
+    await until(this.#scheduler, 'the cluster is promoted', () => this.#promotion !== undefined);
     await this.#scheduler.sleep(1000);
     this.#isOver = true;
     await Promise.all([load, operator]);
@@ -144,17 +127,6 @@ class FollowSimulation {
   #caller(servers: readonly SimulatedMember[]): RpcCaller {
     const { network } = this.#clusters;
     return simulatedCaller({ network, process: this.#clock, id: 0n, servers: () => servers });
-  }
-
-  /** Returns undefined if the call has failed with an error of the API. */
-  async #attempt<Result>(call: Promise<Result>): Promise<Result | undefined> {
-    try {
-      return await call;
-    } catch (error) {
-      if (!(error instanceof RpcError) || /is not a function|undefined/.test(error.message))
-        throw error;
-      return undefined;
-    }
   }
 
   async #client(number: number): Promise<void> {
@@ -176,7 +148,7 @@ class FollowSimulation {
       };
       const start = scheduler.now;
       const caller = callers[Number(isAtSource)] as RpcCaller;
-      const answer = await this.#attempt(sendRegisterOperation(caller, operation, CALL_MILLIS));
+      const answer = await attempt(sendRegisterOperation(caller, operation, CALL_MILLIS));
       const end = answer === undefined ? Number.POSITIVE_INFINITY : scheduler.now;
       if (answer !== undefined) seen.set(key, answer.read ?? written ?? '');
       this.#calls.push({ start, end, isAtSource, content: { ...operation, answer } });
@@ -192,7 +164,7 @@ class FollowSimulation {
     while (!this.#isOver && isWanted()) {
       const value = this.#random.bytes(this.#random.integer(600));
       const put = caller.call(kv.put, { key: Buffer.from('x'), value }, options);
-      const revision = (await this.#attempt(put))?.header?.revision;
+      const revision = (await attempt(put))?.header?.revision;
       const isFaulty = this.#scheduler.now < this.#profile.durationMillis;
       if (
         revision !== undefined &&
@@ -201,7 +173,7 @@ class FollowSimulation {
         this.#random.integer(8) === 0
       ) {
         this.#compactedTo = Math.max(this.#compactedTo, revision);
-        await this.#attempt(caller.call(kv.compact, { revision }, options));
+        await attempt(caller.call(kv.compact, { revision }, options));
       }
       await this.#scheduler.sleep(this.#random.float() * 200);
     }
@@ -214,14 +186,14 @@ class FollowSimulation {
     while (!this.#isOver && this.#profile.usesLeases) {
       await scheduler.sleep(100);
       let asked = scheduler.now;
-      const granted = await this.#attempt(caller.call(lease.leaseGrant, { TTL: 3 }, options));
+      const granted = await attempt(caller.call(lease.leaseGrant, { TTL: 3 }, options));
       if (granted === undefined) continue;
       const value = this.#random.bytes(this.#random.integer(600));
       const put = { key: LEASED_KEY, value, lease: granted.ID };
-      if (!(await this.#attempt(caller.call(kv.put, put, options)))) continue;
+      if (!(await attempt(caller.call(kv.put, put, options)))) continue;
       for (let round = this.#random.integer(8); round > 0 && !this.#isOver; round--) {
         await scheduler.sleep(this.#random.float() * 1000);
-        const read = await this.#attempt(caller.call(kv.range, { key: LEASED_KEY }, options));
+        const read = await attempt(caller.call(kv.range, { key: LEASED_KEY }, options));
         if (read?.count === 0 && scheduler.now < asked + 900 * granted.TTL) {
           throw new Violation(
             'leases',
@@ -231,7 +203,7 @@ class FollowSimulation {
         // An earlier put that had no answer may have taken the key from the lease.
         if (read?.kvs[0]?.lease !== granted.ID) break;
         const now = scheduler.now;
-        if (await this.#attempt(keepAliveOnce(caller, granted.ID, options))) asked = now;
+        if (await attempt(keepAliveOnce(caller, granted.ID, options))) asked = now;
       }
     }
   }
@@ -270,7 +242,7 @@ class FollowSimulation {
 
   #noteChange(member: SimulatedMember, change: MvccChange): void {
     const { now: time } = this.#scheduler;
-    if (this.#clusters.source.includes(member)) {
+    if (!this.#clusters.followers.includes(member)) {
       this.#atSource.note(member.name, change, time);
       return;
     }
@@ -290,14 +262,6 @@ class FollowSimulation {
     }
   }
 
-  async #until(what: string, isTrue: () => boolean): Promise<void> {
-    const deadline = this.#scheduler.now + HEALING_MILLIS;
-    while (!isTrue()) {
-      if (this.#scheduler.now > deadline) throw new Violation('progress', `never: ${what}`);
-      await this.#scheduler.sleep(50);
-    }
-  }
-
   /** The one history of both clusters: the source's up to the promotion, then the follower's. */
   #history(promoted: number): ChronicleEntry[] {
     const own = [...this.#atFollower.values()].filter(({ revision }) => revision > promoted);
@@ -309,7 +273,7 @@ class FollowSimulation {
     const { time, revision: promoted } = this.#promotion ?? { time: 0, revision: 0 };
     const locals = () =>
       followers.flatMap(({ local, isServing }) => (local && isServing ? [local] : []));
-    await this.#until('all members agree, and the leases have expired', () => {
+    await until(this.#scheduler, 'all members agree, and the leases have expired', () => {
       const indexes = new Set(locals().map(({ appliedIndex }) => appliedIndex));
       const hasLeases = locals().some(({ lessor }) => lessor.size > 0);
       return locals().length === followers.length && indexes.size === 1 && !hasLeases;
@@ -318,7 +282,7 @@ class FollowSimulation {
     if (new Set(hashes.map(({ hash }) => hash)).size > 1)
       throw new Violation('equal state', 'hashes differ');
     const chronicle = this.#history(promoted);
-    await this.#until('the watcher has all events', () =>
+    await until(this.#scheduler, 'the watcher has all events', () =>
       this.#watchers.every((watch) =>
         checkWatch({ chronicle, compactedTo: this.#compactedTo, watch }),
       ),
@@ -333,7 +297,11 @@ class FollowSimulation {
     const late = calls.filter((call) => isLate(call) && call.content.answer?.read === undefined);
     const counted = () =>
       Math.max(...followers.map(({ life }) => life?.follower?.status.lateWrites ?? 0));
-    await this.#until('late writes are reported', () => late.length === 0 || counted() > 0);
+    await until(
+      this.#scheduler,
+      'late writes are reported',
+      () => late.length === 0 || counted() > 0,
+    );
     const stored = new Set(
       chronicle.flatMap(({ events }) => events.map(({ keyValue }) => `${keyValue?.value}`)),
     );
@@ -358,7 +326,7 @@ class FollowSimulation {
     const reads: RegisterCall[] = [];
     while (reads.length < this.#profile.keys) {
       const [key, start] = [`k${reads.length}`, this.#scheduler.now];
-      const answer = await this.#attempt(sendRegisterOperation(caller, { key }, CALL_MILLIS));
+      const answer = await attempt(sendRegisterOperation(caller, { key }, CALL_MILLIS));
       if (answer !== undefined)
         reads.push({ start, end: this.#scheduler.now, content: { key, answer } });
     }

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { type DisasterReport, runDisasterSeed } from './disaster-simulation.js';
 import { type FollowReport, runFollowSeed } from './follow-simulation.js';
 
 /** A run with two clusters takes as long as several ordinary ones, so fewer seeds are run. */
@@ -26,6 +27,23 @@ it(
     if (COUNT < 40) return;
     expect(sum(({ refusals }) => refusals)).toBeGreaterThan(0);
     expect(sum(({ copies }) => copies)).toBeGreaterThan(COUNT);
+  },
+  60_000 + COUNT * 20_000,
+);
+
+it(
+  `no write, lock or login is lost when the source comes back changed, in ${COUNT} seeds`,
+  async () => {
+    const reports: DisasterReport[] = [];
+    for (let seed = FIRST; seed < FIRST + COUNT; seed++) {
+      reports.push(await runDisasterSeed(seed));
+      await nextTurn();
+    }
+    if (COUNT < 20) return;
+    expect(reports.some(({ saved }) => saved > 0)).toBe(true);
+    expect(reports.flatMap(({ seen }) => seen)).toEqual(
+      expect.arrayContaining(['empty', 'restored', 'refusing', 'full source', 'lock', 'take over']),
+    );
   },
   60_000 + COUNT * 20_000,
 );

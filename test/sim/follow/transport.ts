@@ -29,6 +29,8 @@ export interface SimulatedTransportOptions {
   /** The caller's place in the network; links from and to it may be cut. */
   readonly id: bigint;
   readonly servers: () => readonly SimulatedMember[];
+  /** The name in the caller's certificate. Default: it has none. */
+  readonly user?: string | undefined;
 }
 
 /** Returns the program's own client, with its retries, on the simulated network. */
@@ -126,7 +128,11 @@ class SimulatedCall implements TransportCall {
   start(path: string, context: CallContext): void {
     const method = this.#life.methods.get(path);
     if (method === undefined) throw new Error(`no method ${path}`);
-    const stream = new LocalStream(callContext(path), undefined);
+    const { user } = this.#options;
+    const stream = new LocalStream(
+      { ...callContext(path), ...(user === undefined ? {} : { commonName: user }) },
+      undefined,
+    );
     this.#stream = stream;
     context.onEnd((error) => this.fail(error));
     this.#life.process.onDeath(() => this.#break(0));

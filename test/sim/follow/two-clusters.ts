@@ -41,11 +41,34 @@ const NO_PASSWORDS = (): never => {
   throw new Error('the simulation uses no passwords');
 };
 
+/** The user as whom the members that follow call the source. */
+export const FOLLOW_USER = 'follow';
+
+/** A member whose machine can be lost. */
+export class LosableMember extends SimulatedMember {
+  #isLost = false;
+
+  override start(): void {
+    if (!this.#isLost) super.start();
+  }
+
+  lose(): void {
+    this.#isLost = true;
+    this.crash('keep');
+  }
+
+  comeBack(): void {
+    this.#isLost = false;
+    this.start();
+  }
+}
+
 /** A source and a cluster that follows it, on one network with faults. */
 export class TwoClusters {
   readonly network: SimulatedNetwork;
   readonly faults: Faults;
-  readonly source: readonly SimulatedMember[];
+  /** The members at the addresses of the source. */
+  source: readonly LosableMember[];
   readonly followers: readonly SimulatedMember[];
   readonly #options: TwoClustersOptions;
 
@@ -53,8 +76,8 @@ export class TwoClusters {
     const { scheduler, random, profile, trace } = options;
     this.#options = options;
     this.network = new SimulatedNetwork(scheduler, random);
-    this.source = this.#cluster('s', options.sourceMembers, MEMBER_SETTINGS.maxRequestBytes);
-    this.followers = this.#cluster('f', profile.members, options.maxRequestBytes);
+    this.source = this.newSource();
+    this.followers = this.#cluster('f', 'f', profile.members, options.maxRequestBytes);
     this.faults = new Faults({
       profile,
       random,
@@ -72,11 +95,16 @@ export class TwoClusters {
     return [...this.source, ...this.followers];
   }
 
-  #cluster(letter: string, size: number, maxRequestBytes: number): SimulatedMember[] {
+  /** Returns members with empty disks. The same token gives the same cluster id. */
+  newSource(token = 's'): LosableMember[] {
+    return this.#cluster('s', token, this.#options.sourceMembers, MEMBER_SETTINGS.maxRequestBytes);
+  }
+
+  #cluster(letter: string, token: string, size: number, maxRequestBytes: number): LosableMember[] {
     const { scheduler, random, profile, trace } = this.#options;
     const { heartbeatMillis, electionTicks, preVote, snapshotCount, snapshotCatchUpEntries } =
       profile;
-    const members: SimulatedMember[] = [];
+    const members: LosableMember[] = [];
     const context: SimulationContext = {
       scheduler,
       network: this.network,
@@ -106,10 +134,8 @@ export class TwoClusters {
     const peerUrls = new Map(names.map((name) => [name, [peerUrlOf(name)]]));
     for (const name of names) {
       const advertisedPeerUrls = [peerUrlOf(name)];
-      const initial = { name, peerUrls, advertisedPeerUrls, token: letter, state: 'new' as const };
-      members.push(
-        new SimulatedMember(context, name, () => initial, planCluster(initial).memberId),
-      );
+      const initial = { name, peerUrls, advertisedPeerUrls, token, state: 'new' as const };
+      members.push(new LosableMember(context, name, () => initial, planCluster(initial).memberId));
     }
     return members;
   }
@@ -132,6 +158,7 @@ export class TwoClusters {
             process,
             id,
             servers: () => this.source,
+            user: FOLLOW_USER,
           }),
           endpoints: ['source'],
           prefixes: prefixes.map((prefix) => Buffer.from(prefix)),
