@@ -11,7 +11,7 @@
  *   dist/server/..., dist/storage/...        programs for worker threads
  *   dist/commonjs/, dist/types/              the exports of the package and their types
  *   dist/node/                               the same exports for Node.js, with the compile cache
- *   dist/index.js, testing.js                the same exports as ES modules, for bundlers
+ *   dist/index.js, testing.js, tools.js      the same exports as ES modules, for bundlers
  *   dist/chunks/...                          code that is shared or loaded on demand
  *
  * With --no-types no type declarations are written; tests don't need them.
@@ -52,7 +52,7 @@ const WORKERS = [
 /** The modules that every server needs. */
 const SERVER = ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'];
 /** The modules in src/ that make up the library. */
-const LIBRARY = ['index', 'testing'];
+const LIBRARY = ['index', 'testing', 'tools'];
 
 const OUTPUT = {
   platform: 'node',

@@ -32,6 +32,7 @@ import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
 import type { ContentDifference } from '../tools/sources/source-diff.js';
+import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
@@ -109,8 +110,8 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const counts = { added: 0, removed: 0, changed: 0 };
     await this.withKeys(names, range, async ([first, second = first]) => {
       if (first === undefined || second === undefined) return;
-      const before = await this.stateOf(first, left.state.revision);
-      const after = await this.stateOf(second, right.state.revision);
+      const before = await stateOf(first, left.state.revision);
+      const after = await stateOf(second, right.state.revision);
       const compared = { prefix, selection, decoding, comparesRevisions: flags.revisions };
       for await (const batch of diffStates(before, after, compared)) {
         for (const difference of batch) counts[difference.kind]++;

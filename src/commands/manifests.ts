@@ -16,6 +16,7 @@ import {
 } from '../cli/kubernetes/selection-flags.js';
 import { requireNoBackups } from '../tools/open/source-kind.js';
 import { keyAt } from '../tools/sources/source.js';
+import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'directory for the files, which must be new or empty'),
@@ -67,7 +68,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const named = name === undefined ? undefined : namedSource(name, options);
     await this.withKeys([named], selectionScope(selection), async ([source]) => {
       if (source === undefined) return;
-      const past = await this.stateOf(source, state.revision);
+      const past = await stateOf(source, state.revision);
       const { revision } = past;
       const summary = await withManifestDirectory(directory, async (write) => {
         const keys = await selectKeys([past], selection, decoding);

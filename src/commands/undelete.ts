@@ -25,6 +25,7 @@ import type { Selection } from '../tools/kubernetes/object-selector.js';
 import type { SourceOptions } from '../tools/open/open-source.js';
 import { requireNoBackups } from '../tools/open/source-kind.js';
 import type { KeySource } from '../tools/sources/source.js';
+import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -98,7 +99,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const scope = selectionScope(selection);
     await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
       if (cluster === undefined || source === undefined) return;
-      await this.stateOf(source, revision);
+      await stateOf(source, revision);
       const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
       const requireSound = (read: KeySource) => this.tellDamage(read);
       const request = { selection, source, revision, olderSources, requireSound };
@@ -133,7 +134,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     await this.withKeys(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
-      const from = await this.stateOf(other, state.revision);
+      const from = await stateOf(other, state.revision);
       if (flags.from !== '' && (await other.count(range, from.revision)) === 0) {
         this.terminal.error(
           `${other.name} has none of these keys at revision ${from.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,

@@ -1,7 +1,9 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, expect, inject, it } from 'vitest';
+import { afterAll, beforeAll, expect, inject, it, onTestFinished } from 'vitest';
+import { Client } from '../../src/client/client.js';
+import { startEtcd } from '../../src/testing.js';
 import { ROOT, readDocument } from '../docs/markdown.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
@@ -71,3 +73,44 @@ it('a test that fails before it closes its client does not keep node:test runnin
   const run = execa(process.execPath, ['--test', file], { reject: false, timeout: 100_000 });
   expect(await run).toMatchObject({ exitCode: 1, stdout: expect.stringMatching(/fail 1\b/) });
 }, 120_000);
+
+it('the examples of etcdkit/tools have no type errors, and print what their comments say', async () => {
+  const { path: cwd } = project;
+  const etcd = await startEtcd({ storage: { directory: join(cwd, 'default.etcd') } });
+  onTestFinished(() => etcd.stop());
+  const client = new Client({ endpoints: [etcd.endpoint] });
+  onTestFinished(() => client.close());
+  for (const color of ['red', 'blue']) await client.put('/app/color', color);
+
+  const examples = [...readDocument('docs/tools.md').matchAll(/```js\n([\s\S]*?)```/g)];
+  expect(examples).toHaveLength(4);
+  const files = ['required.cts'];
+  writeFileSync(
+    join(cwd, 'required.cts'),
+    "import tools = require('etcdkit/tools');\nvoid tools.openSource;",
+  );
+  for (const [at, [, example = '']] of examples.entries()) {
+    const code = example.replaceAll('127.0.0.1:2379', etcd.endpoint);
+    for (const type of ['mjs', 'mts']) writeFileSync(join(cwd, `tools${at}.${type}`), code);
+    files.push(`tools${at}.mts`);
+    const { stdout } = await execa(process.execPath, [`tools${at}.mjs`], {
+      cwd,
+      env: { FORCE_COLOR: '0' },
+    });
+    expect(stdout.split('\n')).toEqual(
+      [...example.matchAll(/ \/\/ (.*)/g)].map(([, line]) => line),
+    );
+  }
+  const options = ['--strict', '--noEmit', '--module', 'nodenext', '--types', 'node'];
+  const tsc = [join(MODULES, 'typescript/bin/tsc'), ...options, '--skipLibCheck', ...files];
+  await execa(process.execPath, tsc, { cwd });
+
+  const names = await execa(
+    process.execPath,
+    ['-p', "Object.keys(require('etcdkit/tools')).sort().join(' ')"],
+    { cwd },
+  );
+  expect(names.stdout).toBe(
+    'ToolError applyRestore diff history makeBackup openSource planRestore readLog verifyBackup',
+  );
+});

@@ -88,6 +88,17 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/kubernetes',
     'tools/sources',
   ],
+  'tools/library': [
+    'base/platform',
+    'protocol/proto',
+    'client',
+    'tools/backup',
+    'tools/backup/restore',
+    'tools/keys',
+    'tools/offline',
+    'tools/open',
+    'tools/sources',
+  ],
   'tools/maintain': ['base/platform', 'protocol/proto', 'client'],
   'tools/mirror': ['base/platform', 'protocol/proto', 'client', 'tools/sources'],
   'tools/monitor': [

@@ -13,7 +13,6 @@ import {
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { damageLines } from '../../tools/sources/source-damage.js';
-import type { SourceState } from '../../tools/sources/source-diff.js';
 import type { Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { type Progress, withProgress } from '../reading.js';
@@ -81,24 +80,6 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     const isServer = typeof location === 'string' && (await isEndpoint(nodeFs, location));
     if (!isServer) return withSource(request, work);
     return this.withSession((session) => withSource({ ...request, ...accessOf(session) }, work));
-  }
-
-  /**
-   * Returns the state of a source at revision `wanted`, which defaults to the current revision.
-   * @throws CommandFailure if the revision cannot be read
-   */
-  protected async stateOf(source: KeySource, wanted: number | undefined): Promise<SourceState> {
-    const { current, compacted } = await source.revisions();
-    const revision = wanted ?? current;
-    if (revision >= compacted && revision <= current) return { source, revision };
-    const reason =
-      revision > current
-        ? `revision ${revision} does not exist yet; the current one is ${current}`
-        : `revision ${revision} is compacted; the oldest one left is ${compacted}`;
-    const isGone = revision < compacted && source.kind === 'cluster';
-    throw new CommandFailure(ExitCode.Error, `${source.name}: ${reason}`, {
-      ...(isGone ? { hint: 'a snapshot may have it: name its file' } : {}),
-    });
   }
 
   /**

@@ -1,5 +1,6 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../../base/key-join.js';
+import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
@@ -105,4 +106,22 @@ async function contentsOf(
 ): Promise<Map<KeyText, KeyValue>> {
   const keyValues = await source.fetch(entries, revision);
   return new Map(keyValues.map((keyValue) => [keyText(keyValue.key), keyValue]));
+}
+
+/**
+ * Returns the state of a source at revision `wanted`, which defaults to the current revision.
+ * @throws ToolError if the revision cannot be read
+ */
+export async function stateOf(source: KeySource, wanted: number | undefined): Promise<SourceState> {
+  const { current, compacted } = await source.revisions();
+  const revision = wanted ?? current;
+  if (revision >= compacted && revision <= current) return { source, revision };
+  const reason =
+    revision > current
+      ? `revision ${revision} does not exist yet; the current one is ${current}`
+      : `revision ${revision} is compacted; the oldest one left is ${compacted}`;
+  const isGone = revision < compacted && source.kind === 'cluster';
+  throw new ToolError('failed', `${source.name}: ${reason}`, {
+    hint: isGone ? 'a snapshot may have it: name its file' : undefined,
+  });
 }

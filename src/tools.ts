@@ -1,0 +1,13 @@
+/** `etcdkit/tools`: the operations that other programs may import. See docs/tools.md. */
+export type { OperationOptions, StepProgress } from './base/operation.js';
+export { ToolError, type ToolErrorKind } from './base/tool-error.js';
+export { makeBackup, verifyBackup } from './tools/library/backups.js';
+export {
+  applyRestore,
+  diff,
+  history,
+  planRestore,
+  type RestorePlan,
+} from './tools/library/keys.js';
+export { readLog } from './tools/library/logs.js';
+export { openSource, type Source } from './tools/library/source.js';

@@ -1,0 +1,117 @@
+import { type OperationOptions, runStep } from '../../base/operation.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { ToolError } from '../../base/tool-error.js';
+import { Client, type ClientOptions } from '../../client/client.js';
+import { encryptionKeys } from '../backup/encryption-keys.js';
+import * as backups from '../backup/make-backup.js';
+import { openStore } from '../backup/open-store.js';
+import { checkBackups } from '../backup/restore/check-backups.js';
+import { memberSource, type SnapshotSource } from '../backup/snapshot-source.js';
+import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
+
+export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
+  /** Encrypts the backup for these age recipients or public SSH keys. */
+  readonly recipients?: readonly string[] | undefined;
+  /** Or with this passphrase. */
+  readonly passphrase?: string | undefined;
+}
+
+export interface Backup {
+  readonly name: string;
+  /** The path or URL of the backup's file. */
+  readonly location: string;
+  readonly revision: number;
+  readonly keys: number;
+}
+
+/**
+ * Backs up the first endpoint that is up to date. A failure leaves nothing behind.
+ * @param to a directory, or `s3://BUCKET/PREFIX`
+ * @throws ToolError, RpcError
+ */
+export async function makeBackup(
+  cluster: ClientOptions,
+  to: string,
+  options: BackupOptions = {},
+): Promise<Backup> {
+  const { recipients, passphrase, onNotice, signal = new AbortController().signal } = options;
+  // An empty value usually comes from a variable that is not set.
+  if (to === '' || passphrase === '' || recipients?.length === 0 || (recipients && passphrase)) {
+    const message = 'a backup needs a place, and to be encrypted either recipients or a passphrase';
+    throw new ToolError('invalid-argument', message);
+  }
+  const clients: Client[] = [];
+  const source = async (): Promise<SnapshotSource> => {
+    const { endpoints } = cluster;
+    const failures: unknown[] = [];
+    for (const endpoint of typeof endpoints === 'string' ? endpoints.split(',') : endpoints) {
+      const client = new Client({ ...cluster, endpoints: [endpoint] });
+      clients.push(client);
+      try {
+        return await memberSource(client, deadlines(cluster, signal));
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+    throw failures[0] ?? new ToolError('invalid-argument', 'there are no endpoints');
+  };
+  try {
+    const files = { recipientsFile: '', passphraseFile: '' };
+    const keys = await encryptionKeys(nodeFs, {
+      ...files,
+      recipients: recipients ?? [],
+      passphrase,
+    });
+    const store = await openStore(to);
+    const { manifest } = await runStep('fetching snapshot', options, (onProgress) =>
+      backups.makeBackup({
+        store,
+        keys,
+        source,
+        signal,
+        onProgress,
+        rules: undefined,
+        environment: nodeEnvironment,
+        onEvent: (event) => event.kind === 'warning' && onNotice?.(`Warning: ${event.warning}`),
+        record() {},
+      }),
+    );
+    const { name, file, revision } = manifest;
+    return { name, location: store.locate(file.name), revision, keys: manifest.keys };
+  } catch (error) {
+    throw exportedError(error, signal);
+  } finally {
+    for (const client of clients) client.close();
+  }
+}
+
+/**
+ * Checks a file, or the latest backup of a directory or bucket, with the changes stored after it.
+ * The result is written into the backup's manifest.
+ * @returns the backup's name, and the last revision that it can restore
+ * @throws ToolError unless the backup is sound; its kind is `invalid-input` if a key is missing
+ */
+export async function verifyBackup(
+  location: string,
+  options: BackupAccess = {},
+): Promise<Pick<Backup, 'name' | 'revision'>> {
+  const { signal, onProgress, onNotice } = options;
+  let sound = { name: location, revision: 0 };
+  let failure: ToolError | undefined;
+  try {
+    if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
+    const settings = { keys: keysOf(options), signal, onProgress, onNotice };
+    for await (const check of checkBackups(location, settings)) {
+      const subject = `the backup ${check.name}`;
+      if (check.state === 'sound') sound = { name: check.name, revision: check.revision };
+      else if (check.state === 'damaged')
+        failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
+      else failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
+    }
+  } catch (error) {
+    throw exportedError(error, signal);
+  }
+  if (failure !== undefined) throw failure;
+  return sound;
+}

@@ -1,0 +1,220 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import type { OperationOptions } from '../../base/operation.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { applyPlan } from '../keys/apply-plan.js';
+import { diffStates } from '../keys/diff.js';
+import { HistoryReader } from '../keys/history.js';
+import { type KeyPlan, planKeyRestore } from '../keys/restore-plan.js';
+import { openSource } from '../open/open-source.js';
+import { storedHistory } from '../open/stored-history.js';
+import type { KeySource } from '../sources/source.js';
+import { requireSound } from '../sources/source-damage.js';
+import { exportedError } from './access.js';
+import { partsOf, type Source, type SourceParts } from './source.js';
+
+export interface HistoryOptions extends OperationOptions {
+  /** Default: all keys of the source. */
+  readonly key?: string | Uint8Array | undefined;
+  /** The first revision. Default: the oldest one. */
+  readonly from?: number | undefined;
+  /** Called at the end for each range of revisions whose changes a compaction has removed. */
+  readonly onGap?: ((from: number, to: number) => void) | undefined;
+}
+
+/** A key before and after a change, or in two states. Undefined where it does not exist. */
+export interface KeyDifference {
+  readonly key: Buffer;
+  readonly before: KeyValue | undefined;
+  readonly after: KeyValue | undefined;
+}
+
+/** `before` is also undefined if a compaction has removed it. */
+export interface KeyChange extends KeyDifference {
+  readonly revision: number;
+}
+
+/**
+ * Yields the changes up to the source's revision, oldest first. Of a directory or bucket, it reads
+ * as many backups as it needs.
+ * @throws ToolError, at the end if damage may have falsified the changes; RpcError
+ */
+export async function* history(
+  source: Source,
+  options: HistoryOptions = {},
+): AsyncGenerator<KeyChange> {
+  const { from = 0, signal, onProgress, onGap } = options;
+  const { source: keys, revision, prefix, opened, request, range: all } = partsOf(source);
+  const range =
+    options.key === undefined ? all : { key: Buffer.from(options.key), rangeEnd: EMPTY_BYTES };
+  if (
+    range !== all &&
+    (range.key.length === 0 || !prefix.equals(range.key.subarray(0, prefix.length)))
+  ) {
+    throw new ToolError('invalid-argument', 'the key is empty, or lacks the prefix of the source');
+  }
+  try {
+    const reading = { ...request, signal, onProgress };
+    const stored = opened.backup?.isChosen
+      ? await storedHistory(opened.name, from, reading)
+      : undefined;
+    const reader = new HistoryReader({ range, compacted: stored?.compacted, signal, onProgress });
+    async function* read(part: KeySource, first: number, to: number): AsyncGenerator<KeyChange> {
+      for await (const changes of reader.changes(part, { from: first, to })) {
+        for (const { isDelete, keyValue, previous: before } of changes) {
+          const { key, modRevision } = keyValue;
+          yield { key, revision: modRevision, before, after: isDelete ? undefined : keyValue };
+        }
+      }
+      await requireSound(part);
+    }
+    if (stored === undefined) yield* read(keys, from, revision);
+    for (const { source: location, from: first, to = revision } of stored?.parts ?? []) {
+      // The source was opened before the backups had later changes.
+      if (location === undefined || first > revision) continue;
+      const backup = await openSource(location);
+      try {
+        yield* read(await backup.keys({ scope: range }), first, Math.min(to, revision));
+      } finally {
+        await backup.close();
+      }
+    }
+    const { compacted = 0, gaps } = reader;
+    if (compacted >= Math.max(1, from)) onGap?.(Math.max(1, from), compacted);
+    for (const gap of gaps) onGap?.(gap.from, gap.to);
+    if (stored?.problems.length) throw new ToolError('failed', stored.problems.join('\n'));
+  } catch (error) {
+    throw exportedError(opened.named(error), signal);
+  }
+}
+
+/**
+ * Yields the keys whose value or lease differs between two sources with the same prefix, in order.
+ * @throws ToolError, at the end if damage may have falsified the result; RpcError
+ */
+export async function* diff(
+  before: Source,
+  after: Source,
+  { signal, onProgress }: OperationOptions = {},
+): AsyncGenerator<KeyDifference> {
+  const [left, right] = pairOf(before, after);
+  try {
+    for await (const batch of diffStates(left, right, {
+      prefix: left.prefix,
+      signal,
+      onProgress,
+    })) {
+      yield* batch.map(({ key, before, after }) => ({ key, before, after }));
+    }
+    for (const { source } of [left, right]) await requireSound(source);
+  } catch (error) {
+    throw exportedError(left.opened.named(right.opened.named(error)), signal);
+  }
+}
+
+export interface RestoreOptions {
+  /** Whether keys that exist with another content are replaced. Default: false. */
+  readonly overwrite?: boolean | undefined;
+  /** Whether keys that only the cluster has are deleted. Default: false. */
+  readonly deleteCreated?: boolean | undefined;
+  /** For a key whose lease is gone: leave it out (the default), drop the lease, or grant it again. */
+  readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** It can be used as long as both of its sources are open. */
+export interface RestorePlan {
+  /** The revision of the cluster that was compared. Keys that change later are left alone. */
+  readonly revision: number;
+}
+
+export interface ApplyOptions extends OperationOptions {
+  /** Whether to report the outcomes without changing anything. Default: false. */
+  readonly dryRun?: boolean | undefined;
+  /**
+   * Gets each key that differs. The outcome is `written` (or deleted), or says why the key is not
+   * restored; see docs/tools.md.
+   */
+  readonly onKey?: ((key: Buffer, outcome: string) => void) | undefined;
+}
+
+export interface RestoreResult {
+  readonly written: number;
+  /** The number of the source's keys that still differ. */
+  readonly notRestored: number;
+}
+
+const plans = new WeakMap<RestorePlan, { plan: KeyPlan; from: Source; into: Source }>();
+
+/**
+ * Plans to bring the keys of a source back into a cluster, which is opened with the same prefix.
+ * @throws ToolError, RpcError
+ */
+export async function planRestore(
+  from: Source,
+  into: Source,
+  options: RestoreOptions = {},
+): Promise<RestorePlan> {
+  const { overwrite, deleteCreated, lostLeases, signal } = options;
+  const [stored, cluster] = pairOf(from, into);
+  if (cluster.client === undefined)
+    throw new ToolError('invalid-argument', `${into.name} is not a cluster`);
+  const plan = await planKeyRestore({
+    from: stored,
+    into: cluster.source,
+    range: stored.range,
+    replaces: overwrite ? 'all' : 'nothing',
+    deletesCreated: deleteCreated,
+    lostLeases,
+    signal,
+  }).catch((error: unknown) => {
+    throw exportedError(error, signal);
+  });
+  const exported = { revision: plan.revision };
+  plans.set(exported, { plan, from, into });
+  return exported;
+}
+
+/**
+ * Writes the keys of a plan, and checks them. After an interruption, plan and apply again.
+ * @throws ToolError, before the first write if the source is damaged; RpcError
+ */
+export async function applyRestore(
+  plan: RestorePlan,
+  options: ApplyOptions = {},
+): Promise<RestoreResult> {
+  const { dryRun, onKey, signal, onProgress } = options;
+  const known = plans.get(plan);
+  const [stored, cluster] = known ? pairOf(known.from, known.into) : [];
+  if (known === undefined || stored === undefined || cluster?.client === undefined) {
+    throw new ToolError('invalid-argument', 'the plan is not from planRestore');
+  }
+  const result = { written: 0, notRestored: 0 };
+  try {
+    await applyPlan(known.plan, {
+      client: cluster.client,
+      callOptions: cluster.request.callOptions,
+      isDryRun: dryRun,
+      signal,
+      onProgress,
+      onOutcomes(outcomes) {
+        for (const { key, result: outcome } of outcomes) {
+          if (outcome === 'unchanged') continue;
+          result[outcome === 'written' ? 'written' : 'notRestored']++;
+          onKey?.(key, outcome);
+        }
+      },
+    });
+    await requireSound(stored.source);
+    return result;
+  } catch (error) {
+    throw exportedError(stored.opened.named(error), signal);
+  }
+}
+
+/** A source would seem to lack the keys outside its prefix. */
+function pairOf(one: Source, other: Source): [SourceParts, SourceParts] {
+  const pair: [SourceParts, SourceParts] = [partsOf(one), partsOf(other)];
+  if (pair[0].prefix.equals(pair[1].prefix)) return pair;
+  throw new ToolError('invalid-argument', 'both sources must be opened with the same prefix');
+}

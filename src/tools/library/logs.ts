@@ -1,0 +1,88 @@
+import { type OperationOptions, runStep } from '../../base/operation.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { ToolError } from '../../base/tool-error.js';
+import { decodeEntryContent } from '../offline/logs/decode-entry.js';
+import { isComplete } from '../offline/logs/log-outline.js';
+import { LogReader } from '../offline/logs/log-reader.js';
+import { writtenKeys } from '../offline/logs/written-keys.js';
+import { exportedError } from './access.js';
+
+export interface LogOptions extends OperationOptions {
+  /** The first and the last index. Default: all entries. */
+  readonly from?: number | undefined;
+  readonly to?: number | undefined;
+}
+
+export interface LogEntry {
+  readonly index: number;
+  readonly term: number;
+  /** False if the log does not show that the entry was committed, or its checksum is not proved. */
+  readonly isCertain: boolean;
+  /** The encoded request or change of members. */
+  readonly data: Buffer;
+  /** The requested puts and deletions. Of a transaction, those of both branches. */
+  readonly writes: readonly LoggedWrite[];
+}
+
+export interface LoggedWrite {
+  readonly isDelete: boolean;
+  readonly key: Buffer;
+  /** The exclusive end of the keys; undefined if there is none. */
+  readonly end: Buffer | undefined;
+  readonly value: Buffer;
+}
+
+/**
+ * Passes the entries of a write-ahead log to `onEntry`, in order, and waits for its promise.
+ * @param location a data directory, a WAL directory, or a file of a log
+ * @throws ToolError, after the last readable entry if the log is damaged; errors from `onEntry`
+ */
+export async function readLog(
+  location: string,
+  onEntry: (entry: LogEntry) => void | Promise<void>,
+  options: LogOptions = {},
+): Promise<void> {
+  const { from, to, signal } = options;
+  let isInCallback = false;
+  await runStep('reading the log', options, async (onProgress) => {
+    const log = await LogReader.open(nodeFs, location, { onProgress });
+    try {
+      await log.entries(
+        async (entry) => {
+          signal?.throwIfAborted();
+          const { index, term, status, isVerified } = entry;
+          // The reader reuses its memory.
+          const data = Buffer.from(entry.data);
+          const content = decodeEntryContent({ ...entry, data });
+          const written = content.kind === 'request' ? [...writtenKeys(content.request)] : [];
+          const writes = written.map(({ isDelete, key, end, value }) => ({
+            isDelete,
+            key,
+            end,
+            value,
+          }));
+          isInCallback = true;
+          await onEntry({
+            index,
+            term,
+            isCertain: isVerified && status === 'committed',
+            data,
+            writes,
+          });
+          isInCallback = false;
+        },
+        { from, to },
+      );
+    } finally {
+      await log.close();
+    }
+    if (isComplete(log.outline)) return;
+    const [damage] = log.outline.damage;
+    const reason = damage
+      ? `${damage.file}, offset ${damage.offset}: ${damage.reason}`
+      : 'entries are missing';
+    throw new ToolError('failed', `the log in ${location} is damaged: ${reason}`);
+  }).catch((error: unknown) => {
+    throw isInCallback ? error : exportedError(error, signal);
+  });
+}

@@ -1,0 +1,130 @@
+import { ToolError } from '../../base/tool-error.js';
+import { Client, type ClientOptions } from '../../client/client.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { RecoveryTarget } from '../backup/recovery-target.js';
+import * as open from '../open/open-source.js';
+import { eachKey, prefixRange, type SourceRange } from '../sources/source.js';
+import { requireSound } from '../sources/source-damage.js';
+import { type SourceState, stateOf } from '../sources/source-diff.js';
+import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
+
+export interface OpenOptions extends BackupAccess {
+  /** Limits the source to the keys with this prefix. Default: all keys. */
+  readonly prefix?: string | Uint8Array | undefined;
+  /** Default: the latest one. */
+  readonly revision?: number | undefined;
+  /** Chooses the state by its time, in backups with stored changes. */
+  readonly time?: Date | undefined;
+}
+
+/** The keys of a cluster, a file or a backup at one revision. */
+export interface Source {
+  readonly name: string;
+  readonly revision: number;
+  /** Yields the keys in order. Throws at the end if a damaged file may have falsified them. */
+  keys(): AsyncIterable<KeyValue>;
+  /** Closes connections and files, and removes what was unpacked. */
+  close(): Promise<void>;
+}
+
+/** What the other operations need of a source. */
+export interface SourceParts extends SourceState {
+  readonly prefix: Buffer;
+  readonly range: SourceRange;
+  readonly opened: open.Source;
+  readonly request: open.SourceRequest;
+  /** Set for a cluster. */
+  readonly client: Client | undefined;
+}
+
+const openSources = new WeakMap<Source, SourceParts>();
+
+/** @throws ToolError */
+export function partsOf(source: Source): SourceParts {
+  const parts = openSources.get(source);
+  if (parts === undefined) throw new ToolError('invalid-argument', 'the source is not open');
+  return parts;
+}
+
+/**
+ * Opens keys and their history. The caller closes the result.
+ * @param location the options of a client, an endpoint, a snapshot, a data or WAL directory, or a
+ *   directory or bucket of backups
+ * @throws ToolError, RpcError
+ */
+export async function openSource(
+  location: string | ClientOptions,
+  options: OpenOptions = {},
+): Promise<Source> {
+  const { signal, onProgress, onNotice } = options;
+  const prefix = Buffer.from(options.prefix ?? '');
+  const range = prefixRange(prefix);
+  let client: Client | undefined;
+  let opened: open.Source | undefined;
+  const connect = (settings: ClientOptions): Client => (client = new Client(settings));
+  const close = async (): Promise<void> => {
+    client?.close();
+    await opened?.close();
+  };
+  try {
+    if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
+    const state = chosenState(options);
+    const request: open.SourceRequest = {
+      location:
+        typeof location === 'string'
+          ? location
+          : { name: String(location.endpoints), client: connect(location) },
+      state,
+      readsRevisions: true,
+      decryptionKeys: async () => keysOf(options),
+      connect: async (endpoints) => connect({ endpoints }),
+      callOptions: deadlines(typeof location === 'string' ? {} : location, signal),
+      signal,
+      onProgress,
+      onNotice,
+    };
+    opened = await open.openSource(request);
+    const onRead = () => signal?.throwIfAborted();
+    const keys = await opened.keys({ scope: range, onProgress: onRead });
+    const parts = {
+      ...(await stateOf(keys, state.revision)),
+      prefix,
+      range,
+      opened,
+      request,
+      client,
+    };
+    const source: Source = {
+      name: opened.name,
+      revision: parts.revision,
+      async *keys() {
+        try {
+          yield* eachKey(partsOf(source).source, { range, revision: parts.revision });
+          await requireSound(keys);
+        } catch (error) {
+          throw exportedError(parts.opened.named(error), signal);
+        }
+      },
+      close() {
+        openSources.delete(source);
+        return close();
+      },
+    };
+    openSources.set(source, parts);
+    return source;
+  } catch (error) {
+    await close();
+    throw exportedError(opened?.named(error) ?? error, signal);
+  }
+}
+
+function chosenState({ revision, time }: OpenOptions): RecoveryTarget {
+  const timeMillis = time?.getTime();
+  if (revision !== undefined && time !== undefined) {
+    throw new ToolError('invalid-argument', 'revision and time exclude each other');
+  }
+  if (Number.isNaN(timeMillis)) throw new ToolError('invalid-argument', 'the time is invalid');
+  if (revision === undefined || (Number.isSafeInteger(revision) && revision > 0))
+    return { revision, timeMillis };
+  throw new ToolError('invalid-argument', `${revision} is not a revision`);
+}
