@@ -17,6 +17,7 @@ export const COMMON_EXIT_CODES: ExitCodes = {
 const LIKE_DIFF = { 0: 'nothing differs', 1: 'something differs', 2: 'an error' };
 const DELETED_AGAIN = 'a key was written, but has been deleted again';
 const INCOMPLETE = `the restore of Kubernetes objects is incomplete, or ${DELETED_AGAIN}`;
+const PARTIAL_LOG = 'a part of the write-ahead log is damaged or missing';
 const SOUND = { 0: 'the data is sound', 1: 'the data is damaged, or cannot be read' };
 
 /** The codes that have a special meaning for a command, by the command's words. */
@@ -54,13 +55,14 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'db verify': SOUND,
   diff: LIKE_DIFF,
   doctor: { 0: 'no problem was found', 1: 'there is a verdict, or an answer did not arrive' },
+  'dump-logs': { 7: PARTIAL_LOG },
   'endpoint health': { 0: 'all endpoints are healthy', 1: 'an endpoint is not healthy' },
   'endpoint status': { 1: 'an endpoint did not answer' },
   exec: {
     127: 'the program was not found',
     other: 'the code of the program; 128 + N if the signal N killed it',
   },
-  history: { 1: 'the output may be incomplete, or an error' },
+  history: { 1: 'the output may be incomplete, or an error', 7: PARTIAL_LOG },
   import: { 3: 'the file is refused, and nothing was written', 7: DELETED_AGAIN },
   link: { 1: 'another program has one of the names' },
   lock: { other: 'the code of the program that ran under the lock' },
@@ -80,10 +82,12 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     0: 'the transaction ran, whether or not its conditions held',
     3: 'the input is invalid or ends early, and nothing was sent',
   },
-  undelete: { 7: INCOMPLETE },
+  undelete: { 7: `${INCOMPLETE}; or the log that was read may lack keys` },
   verify: SOUND,
-  'wal grep': { 0: 'an entry was found', 1: 'no entry was found', 2: 'an error' },
-  'wal replay': { 1: 'the user may not make all writes of the log, or an error' },
+  'wal follow': { 7: PARTIAL_LOG },
+  'wal grep': { 0: 'an entry was found', 1: 'no entry was found', 2: 'an error', 7: PARTIAL_LOG },
+  'wal replay': { 1: 'the user may not make all writes of the log, or an error', 7: PARTIAL_LOG },
+  'wal stat': { 7: PARTIAL_LOG },
   'wal verify': SOUND,
   watch: {
     5: 'the server ended the watch: the revision is compacted, or the cluster was restored',

@@ -11,7 +11,7 @@ export const ExitCode = {
   BadFeature: 4,
   Interrupted: 5,
   Io: 6,
-  /** Only etcdkit: some keys or Kubernetes objects were not restored. */
+  /** Only etcdkit: a part of the work was done, and the command has said what is missing. */
   Incomplete: 7,
   BadArguments: 128,
 } as const;
@@ -59,6 +59,11 @@ export function toolFailure(error: unknown): unknown {
   if (!(error instanceof ToolError)) return error;
   const { kind, message, hint, cause = error } = error;
   return new CommandFailure(TOOL_EXIT_CODES[kind], message, { cause, hint });
+}
+
+/** Returns the failure that ends a command after it has said what a log lacks. */
+export function incompleteLog(): CommandFailure {
+  return new CommandFailure(ExitCode.Incomplete, 'the result is incomplete');
 }
 
 /** Thrown to print the help page instead of running the command. */

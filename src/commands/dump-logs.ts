@@ -6,27 +6,30 @@ import { DatabaseCommand } from '../cli/bases/database-command.js';
 import { logLine } from '../cli/catalog/go-log.js';
 import { PROGRAMS, type ProgramName, type Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { CommandFailure, ExitCode, incompleteLog } from '../cli/exit.js';
 import { EntryDump, type EntryText } from '../cli/logs/entry-dump.js';
-import { entryJson, entryRow } from '../cli/logs/entry-rows.js';
+import { entryJson, entryRow, marksText } from '../cli/logs/entry-rows.js';
 import { logFailure } from '../cli/logs/log-failure.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js';
+import { LogDisplay } from '../cli/logs/log-reading.js';
 import { dumpRaw } from '../cli/logs/raw-dump.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
 import { ENTRY_TYPES, entryFilter } from '../tools/offline/logs/decode-entry.js';
-import { readEntries } from '../tools/offline/logs/dump-outline.js';
-import { KeptSegments, walDirectoryOf } from '../tools/offline/logs/log-directory.js';
-import { type LogChoice, openLog } from '../tools/offline/logs/open-log.js';
+import { limitsOf } from '../tools/offline/logs/log-limits.js';
+import {
+  type LogChoice,
+  logPathOf,
+  type OpenedLog,
+  openLog,
+} from '../tools/offline/logs/open-log.js';
+import type { LogOutcomes } from '../tools/outcomes/log-outcomes.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';
 const MAX_INDEX = 2n ** 64n - 1n;
 
 const FLAGS = {
-  'wal-dir': valueFlag(
-    'string',
-    '',
-    'directory of the log, if it is not member/wal in the data directory',
-  ),
+  ...LOG_FLAGS,
   'start-snap': valueFlag('string', '', 'begin at the snapshot with this file name in member/snap'),
   'start-index': valueFlag('uint', '0', 'begin with the entry at this index'),
   'end-index': valueFlag('uint', String(MAX_INDEX), 'stop before the entry at this index'),
@@ -40,6 +43,9 @@ const FLAGS = {
     '',
     'program that explains entries: it reads each as a line of hexadecimal digits, and answers with one line',
   ),
+  outcomes: boolFlag(
+    'add what became of each request, such as its revision or that it was refused',
+  ),
   raw: boolFlag('print the records as they are stored, not the entries'),
   ...DECODE_FLAGS,
 };
@@ -50,7 +56,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log';
   static override description =
-    'Prints the entries of the write-ahead log of a running or stopped member, like etcd-dump-logs 3.6. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
+    'Prints the entries of the write-ahead log of a running or stopped member, like etcd-dump-logs 3.6. It also takes a WAL directory or one file of a log, and goes on behind damage; the exit code is then 7. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
   static override usage = 'dump-logs [data dir]';
   static override examples = [
     '<%= config.bin %> dump-logs --start-index 5 default.etcd',
@@ -78,46 +84,48 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       : this.requireFormat('simple', 'json', 'yaml', 'k8s');
     const parts = await entryParts(format, flags);
     const { terminal } = this;
-    const log = (text: string) => this.#log(text);
-    const write = (content: string | Uint8Array) => this.write(content);
-    if (flags.raw) {
-      const startIndex = flags['start-index'];
-      const asJson = format === 'json';
-      await dumpRaw(nodeFs, choice.walDirectory, { log, terminal, write, asJson, startIndex });
-      return;
-    }
-    const files = new KeptSegments(nodeFs);
+    const display = new LogDisplay(terminal, (content) => this.write(content));
+    const { write, onProgress } = display;
+    let path = choice.path;
+    let opened: OpenedLog | undefined;
     try {
-      await this.#dump(files, choice, input, parts);
+      path = await logPathOf(nodeFs, choice);
+      if (flags.raw) {
+        const log = (text: string) => display.tell(logLine(this.invocation.program, text));
+        const options = { log, terminal, write, onProgress, startIndex: flags['start-index'] };
+        await dumpRaw(nodeFs, path, { ...options, asJson: format === 'json' });
+        return;
+      }
+      const outcomes = flags.outcomes ? await outcomesOf(choice, display) : undefined;
+      opened = await openLog(nodeFs, choice, { onProgress });
+      await this.#dump(opened, choice, input, { ...parts, display, outcomes });
     } catch (error) {
-      throw logFailure(error, choice.walDirectory);
+      throw logFailure(error, path);
     } finally {
-      await files.close();
+      display.end();
+      await opened?.reader.close();
     }
     requireDecrypted(await decodeOptions(flags));
   }
 
-  /** @throws CommandFailure, WalError, SnapshotLoadError, ErrnoException */
+  /** @throws CommandFailure, WalError, ErrnoException */
   async #dump(
-    files: KeptSegments,
-    choice: LogChoice,
+    { snapshot, from, reader }: OpenedLog,
+    { startIndex }: LogChoice,
     { flags }: Input,
-    { asJson, entryText, jsonText }: EntryParts,
+    { asJson, entryText, jsonText, display, outcomes }: DumpParts,
   ): Promise<void> {
     const { terminal } = this;
-    const { snapshot, outline } = await openLog(nodeFs, files, choice);
-    if (outline.gap !== undefined) {
-      this.#log(`Failed reading all WAL: ${outline.gap.message}`);
-    }
+    const { outline } = reader;
+    const { write } = display;
     const { 'entry-type': typeList, 'stream-decoder': decoder } = flags;
-    const { startIndex } = choice;
     const endIndex = Number(flags['end-index']);
-    const heading = { snapshot, startIndex, outline, endIndex, hasDecoder: decoder !== '' };
-    await this.write(jsonText === undefined ? logHeading(heading) : jsonText(logJson(heading)));
+    const heading = { snapshot, startIndex, outline, from, endIndex, hasDecoder: decoder !== '' };
+    await write(jsonText === undefined ? logHeading(heading) : jsonText(logJson(heading)));
     const types = typeList === '' ? [] : typeList.split(',');
     for (const type of types) if (!ENTRY_TYPES.includes(type)) this.#log(unknownType(type));
     const passes = entryFilter(types);
-    const write = (content: string | Uint8Array) => this.write(content);
+    const range = { from, to: endIndex - 1 };
     const dump = new EntryDump({
       terminal,
       write,
@@ -128,15 +136,28 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       decoder,
     });
     try {
-      await readEntries(files, choice.walDirectory, outline, (entry) => dump.take(entry));
+      await reader.entries(
+        (entry) => dump.take(outcomes ? { ...entry, outcome: outcomes.of(entry) } : entry),
+        range,
+      );
       await dump.end();
     } finally {
       await dump.close();
     }
     const { count } = dump;
-    await this.write(
-      jsonText === undefined ? footer(typeList, count) : jsonText(endJson(typeList, count)),
-    );
+    const { faults, notes } = limitsOf(reader, range);
+    const first = outline.firstIndex;
+    const purged = first > Math.max(1, from) ? [`the log begins with entry ${first}`] : [];
+    // An index of 0 or 1 is how users ask for all that is left.
+    const limits =
+      from > 1
+        ? { faults: [...purged, ...faults], notes }
+        : { faults, notes: [...purged, ...notes] };
+    const isIncomplete = limits.faults.length > 0;
+    const end = jsonText?.(endJson(typeList, count, isIncomplete)) ?? footer(typeList, count);
+    await write(end);
+    display.tellLimits(limits);
+    if (isIncomplete) throw incompleteLog();
   }
 
   #log(text: string): void {
@@ -155,9 +176,28 @@ interface EntryParts {
   readonly jsonText: ((json: string) => string) | undefined;
 }
 
+interface DumpParts extends EntryParts {
+  readonly display: LogDisplay;
+  readonly outcomes: LogOutcomes | undefined;
+}
+
+/** Outcomes depend on the entries before the first one that is shown, so all files are read. */
+async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOutcomes> {
+  const { path, walDirectory } = choice;
+  const log = await display.open([path], walDirectory ?? '');
+  try {
+    return await display.outcomesOf(log);
+  } finally {
+    await log.close();
+  }
+}
+
 /** @throws CommandFailure if the format cannot include the output of a decoder */
 async function entryParts(format: OutputFormat, flags: Input['flags']): Promise<EntryParts> {
-  if (format === 'simple') return { asJson: false, entryText: entryRow, jsonText: undefined };
+  if (format === 'simple') {
+    const entryText: EntryText = (entry, content) => entryRow(entry, content) + marksText(entry);
+    return { asJson: false, entryText, jsonText: undefined };
+  }
   if (format === 'json') {
     const entryText: EntryText = (entry, content) => entryJson(entry, content).toString();
     return { asJson: true, entryText, jsonText: (json) => `${json}\n` };
@@ -204,12 +244,14 @@ function logChoice({ flags, given, positionals }: Input): LogChoice {
     const text = 'Flags --entry-type, --stream-decoder, --entrytype not supported in the RAW mode.';
     throw new CommandFailure(ExitCode.Error, text);
   }
+  if (flags.raw && flags.outcomes) {
+    throw new CommandFailure(ExitCode.Error, '--outcomes cannot be used with --raw');
+  }
   return {
-    dataDirectory,
-    walDirectory: wal === '' ? walDirectoryOf(dataDirectory) : wal,
+    path: dataDirectory,
+    walDirectory: wal === '' ? undefined : wal,
     startIndex: hasStart ? Number(flags['start-index']) : undefined,
     snapshotName,
-    stopAtGap: flags['end-index'] !== MAX_INDEX,
   };
 }
 

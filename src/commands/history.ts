@@ -14,6 +14,7 @@ import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
 import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
 import type { HistoryReader } from '../tools/keys/history.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
@@ -34,6 +35,7 @@ const FLAGS = {
   ...SELECTION_FLAGS,
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -88,15 +90,14 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const { parts, compacted, problems } = await partsOf(name, first, options);
     const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
     const { HistoryReader } = await import('../tools/keys/history.js');
-    const onWarning = (message: string): void => this.terminal.error(`${message}\n`);
-    const reader = new HistoryReader({ range, selection, decoding, compacted, onWarning });
+    const reader = new HistoryReader({ range, selection, decoding, compacted });
     const scope = selection === undefined ? range : selectionScope(selection);
     const limit = Number(flags.limit);
     let latest: readonly OriginalChange[] = [];
     for (const part of parts) {
       await this.withKeys([part.source], scope, async ([source]) => {
         if (source === undefined) return;
-        for await (const changes of reader.changes(source, { ...part, path: name })) {
+        for await (const changes of reader.changes(source, part)) {
           if (limit === 0) await this.write(changes.map(lineOf).join(''));
           else latest = [...latest, ...changes].slice(-limit);
         }

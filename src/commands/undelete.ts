@@ -19,6 +19,7 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/resto
 import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
 import { selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { Selection } from '../tools/kubernetes/object-selector.js';
@@ -39,6 +40,7 @@ const FLAGS = {
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
   ...OBJECT_RESTORE_FLAGS,
   ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
   rev: {
     ...SOURCE_FLAGS.rev,
     description:

@@ -118,6 +118,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/offline',
     'tools/sources',
   ],
+  'tools/outcomes': ['base/platform', 'protocol/proto', 'storage', 'member', 'tools/offline'],
   'tools/salvage': [
     'base/platform',
     'protocol/proto',
@@ -139,6 +140,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'client',
     'tools/kubernetes',
     'tools/offline',
+    'tools/outcomes',
   ],
   server: [
     'base/metrics',
@@ -208,6 +210,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/maintain',
     'tools/mirror',
     'tools/offline',
+    'tools/outcomes',
     'tools/open',
     'tools/salvage',
     'tools/sources',
@@ -247,6 +250,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/maintain',
     'tools/mirror',
     'tools/offline',
+    'tools/outcomes',
     'tools/open',
     'tools/salvage',
     'tools/sources',

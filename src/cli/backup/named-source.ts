@@ -9,7 +9,7 @@ import type { UnpackFlags } from './source-flags.js';
 /** How a command reads its sources. */
 export interface SourceInput extends Pick<SourceOptions, 'state' | 'readsRevisions'> {
   readonly terminal: Terminal;
-  readonly flags: UnpackFlags;
+  readonly flags: UnpackFlags & { readonly 'wal-dir'?: string };
   readonly format: OutputFormat;
 }
 
@@ -19,6 +19,7 @@ export function sourceOptions({ terminal, flags, format, ...chosen }: SourceInpu
   let keys: Promise<DecryptionKeys> | undefined;
   return {
     ...chosen,
+    walDirectory: flags['wal-dir'] || undefined,
     maxBytes: flags['max-unpacked-bytes'],
     decryptionKeys: () => (keys ??= decryptionKeysOf(flags, terminal)),
     onNotice: (line) => terminal.error(`${line}\n`),

@@ -14,7 +14,7 @@ import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { damageLines } from '../../tools/sources/source-damage.js';
 import type { Session } from '../connection/session.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { CommandFailure, ExitCode, incompleteLog } from '../exit.js';
 import { type Progress, withProgress } from '../reading.js';
 import { ClientCommand } from './client-command.js';
 
@@ -59,6 +59,9 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
             keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
           }
           await work(keys, session);
+          const missing = keys.flatMap((source) => source.missing ?? []);
+          for (const line of missing) this.terminal.error(`${line}\n`);
+          if (missing.length > 0) throw incompleteLog();
         });
       } catch (error) {
         throw sources.reduce((told, source) => source.named(told), error);

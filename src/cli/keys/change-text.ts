@@ -2,7 +2,7 @@ import { plainObject } from '../../base/plain-value.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
-import type { RequestOrigin } from '../../tools/sources/logged-writes.js';
+import type { RequestOrigin } from '../../tools/sources/source.js';
 import { leaseId } from '../printers/go-text.js';
 import type { Members } from '../printers/record-fields.js';
 import { shownKey, shownValue } from '../printers/shown-value.js';
@@ -27,7 +27,8 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   if (isDelete) {
     facts.push('deleted');
   } else {
-    facts.push(version === 1 ? 'created' : `version ${version}`);
+    // A log does not tell the version of a key that is older than itself.
+    facts.push(version === 1 ? 'created' : version === 0 ? 'written' : `version ${version}`);
     const more = previous === undefined ? 0 : value.length - previous.value.length;
     const growth = more === 0 ? '' : ` (${more > 0 ? '+' : ''}${more})`;
     facts.push(`${value.length} ${value.length === 1 ? 'byte' : 'bytes'}${growth}`);

@@ -10,7 +10,7 @@ import { readableResult } from '../printers/record-fields.js';
 import { shownKey } from '../printers/shown-value.js';
 import { kubernetesDocument } from '../printers/value-printers.js';
 import type { EntryText } from './entry-dump.js';
-import { entryJson, entryRow } from './entry-rows.js';
+import { entryJson, entryRow, marksText } from './entry-rows.js';
 
 /**
  * Fields with ids that are printed in hexadecimal, the form that commands accept. Request ids stay
@@ -34,11 +34,14 @@ export function yamlEntryText(decoding: DecodeOptions): EntryText {
  * print them.
  */
 export function kubernetesEntryText(decoding: DecodeOptions): EntryText {
-  return ({ index }, content) => {
+  return (entry, content) => {
     if (content.kind !== 'request') return undefined;
+    // An object that was stored needs no comment.
+    const outcome = entry.outcome?.kind === 'applied' ? undefined : entry.outcome;
+    const place = `index ${entry.index}${marksText({ ...entry, outcome }).replaceAll('\t', ', ')}`;
     const documents = [...storedValues(content.request)].flatMap(([key, value]) => {
       const object = kubernetesDocument(key, value, decoding);
-      return object === undefined ? [] : [`---\n# PUT ${shownKey(key)}, index ${index}\n${object}`];
+      return object === undefined ? [] : [`---\n# PUT ${shownKey(key)}, ${place}\n${object}`];
     });
     return documents.length === 0 ? undefined : documents.join('').slice(0, -1);
   };

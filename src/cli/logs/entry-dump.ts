@@ -1,5 +1,4 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
-import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
   decodeEntryContent,
   type EntryContent,
@@ -7,11 +6,11 @@ import {
 } from '../../tools/offline/logs/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { entryJson, entryRow } from './entry-rows.js';
+import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
 import { LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';
 
-export type EntryText = (entry: EntryFields, content: EntryContent) => string | undefined;
+export type EntryText = (entry: ShownEntry, content: EntryContent) => string | undefined;
 
 export interface EntryDumpOptions {
   readonly terminal: Terminal;
@@ -50,7 +49,7 @@ export class EntryDump {
    * call.
    * @throws CommandFailure if the decoder ended
    */
-  take(entry: EntryFields): Promise<void> | undefined {
+  take(entry: ShownEntry): Promise<void> | undefined {
     const { entryText, passes, endIndex } = this.#options;
     if (entry.index >= endIndex) return undefined;
     const content = decodeEntryContent(entry);
@@ -76,7 +75,7 @@ export class EntryDump {
     await this.#lines.flush();
   }
 
-  async #takeDecoded(entry: EntryFields, decoder: StreamDecoder): Promise<void> {
+  async #takeDecoded(entry: ShownEntry, decoder: StreamDecoder): Promise<void> {
     const { asJson } = this.#options;
     const content = decodeEntryContent(entry);
     const answer = await decoder.decode(entry.data);
@@ -90,7 +89,7 @@ export class EntryDump {
     }
     const { status, data } = answer;
     if (!asJson) {
-      await this.#lines.add(`${entryRow(entry, content)}\t${status}\t${data}`);
+      await this.#lines.add(`${entryRow(entry, content)}\t${status}\t${data}${marksText(entry)}`);
       return;
     }
     const json = entryJson(entry, content)

@@ -8,6 +8,7 @@ import {
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
 import type { EntryContent } from '../../tools/offline/logs/decode-entry.js';
+import type { Outcome } from '../../tools/outcomes/outcome.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { messageJson } from './message-json.js';
 import { protoText } from './proto-text.js';
@@ -17,6 +18,24 @@ const INDEX_WIDTH = 10;
 const NANOS_PER_SECOND = 1_000_000_000n;
 
 export const ROW_HEADER = `${'term'.padStart(TERM_WIDTH)}\t${'index'.padStart(INDEX_WIDTH)}\ttype\tdata`;
+
+/** An entry, and what is known about it. */
+export interface ShownEntry extends EntryFields {
+  readonly isVerified?: boolean | undefined;
+  readonly outcome?: Outcome | undefined;
+}
+
+/** Returns the columns that follow the row of an entry, each after a tab. */
+export function marksText({ isVerified, outcome }: ShownEntry): string {
+  const mark = isVerified === false ? '\tnot verified' : '';
+  if (outcome === undefined) return mark;
+  const { kind, revision, changesKeys, reason, succeeded } = outcome;
+  let text = kind.replace('-', ' ');
+  if (revision !== undefined) text += ` at revision ${revision}`;
+  if (kind === 'applied' && succeeded === false) text += ' by the failure branch';
+  const detail = reason ?? (kind === 'unknown' && changesKeys === false ? 'changed no key' : '');
+  return `\t${text}${detail === '' ? '' : ` (${detail.replace('etcdserver: ', '')})`}${mark}`;
+}
 
 /** Formats an entry like etcd-dump-logs 3.6. */
 export function entryRow({ term, index }: EntryFields, content: EntryContent): string {
@@ -96,7 +115,20 @@ function changeMethod(change: DecodedMessage): string {
 }
 
 /** Formats an entry as a JSON object, to which the output of a stream decoder can be added. */
-export function entryJson(entry: EntryFields, content: EntryContent): JsonObject {
+export function entryJson(entry: ShownEntry, content: EntryContent): JsonObject {
+  const json = contentJson(entry, content);
+  if (entry.isVerified === false) json.requiredBoolean('verified', false);
+  if (entry.outcome === undefined) return json;
+  const { kind, revision = 0, reason = '', changesKeys, succeeded } = entry.outcome;
+  return json
+    .requiredString('outcome', kind.replace('-', '_'))
+    .number('revision', revision)
+    .string('reason', reason)
+    .message('changed_keys', changesKeys, String)
+    .message('succeeded', succeeded, String);
+}
+
+function contentJson(entry: EntryFields, content: EntryContent): JsonObject {
   const { term, index } = entry;
   const json = new JsonObject()
     .requiredString('record', 'entry')

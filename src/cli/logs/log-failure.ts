@@ -1,6 +1,8 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
-import { logFault, SnapshotLoadError } from '../../tools/offline/logs/open-log.js';
+import { NoLogError } from '../../tools/offline/logs/find-log.js';
+import { logFault } from '../../tools/offline/logs/log-fault.js';
+import { SnapshotLoadError } from '../../tools/offline/logs/open-log.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const NO_LOG =
@@ -8,7 +10,7 @@ const NO_LOG =
 const NO_FILES =
   'the log is read from files: run this on the machine of the member, with its data directory';
 const ENDPOINT = /^(https?:.*|[^/]*:\d+)$/;
-const HINT = '--raw prints what can be read; etcdkit wal verify reports where the damage is';
+const HINT = 'etcdkit wal grep prints what can be read; etcdkit wal verify reports the damage';
 
 /**
  * Turns an error that ended a dump into a failure with etcd-dump-logs' message and, for some
@@ -22,6 +24,10 @@ export function logFailure(error: unknown, walDirectory: string): unknown {
       : error.message;
     return new CommandFailure(ExitCode.Error, `Failed loading snapshot: ${text}`, { cause });
   }
+  if (error instanceof NoLogError) {
+    const options = { cause: error, ...(error.isFile && { hint: NO_LOG }) };
+    return new CommandFailure(ExitCode.Error, `Failed opening WAL: ${error.message}`, options);
+  }
   if (isSystemError(error)) {
     const text = fileErrorText('open', error.path ?? walDirectory, error);
     const message = `Failed opening WAL: ${text}`;
@@ -31,6 +37,6 @@ export function logFailure(error: unknown, walDirectory: string): unknown {
   const fault = logFault(error);
   if (fault === undefined) return error;
   const text = `Failed ${fault.doing} WAL: ${fault.text}`;
-  if (!fault.isPlaced) return new CommandFailure(ExitCode.Error, text, { cause: error });
+  if (fault.doing === 'opening') return new CommandFailure(ExitCode.Error, text, { cause: error });
   return new CommandFailure(ExitCode.Error, text, { cause: error, hint: HINT });
 }

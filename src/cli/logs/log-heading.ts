@@ -1,4 +1,4 @@
-import type { LogOutline } from '../../tools/offline/logs/dump-outline.js';
+import type { LogOutline } from '../../tools/offline/logs/log-outline.js';
 import type { LogSnapshot } from '../../tools/offline/logs/open-log.js';
 import { JsonObject, jsonArray } from '../printers/go-json.js';
 import { hexId } from '../printers/go-text.js';
@@ -11,6 +11,8 @@ export interface Heading {
   /** The index of the first entry, if the user specified it. */
   readonly startIndex: number | undefined;
   readonly outline: LogOutline;
+  /** Index of the first entry to show. */
+  readonly from: number;
   /** Entries from this index on are left out. */
   readonly endIndex: number;
   readonly hasDecoder: boolean;
@@ -21,12 +23,13 @@ export function logHeading({
   snapshot,
   startIndex,
   outline,
+  from,
   endIndex,
   hasDecoder,
 }: Heading): string {
   const { memberId, clusterId } = outline.identity;
   const { term, commit, vote } = outline.hardState;
-  const { entries, lastIndex } = shownEntries(outline, endIndex);
+  const { entries, lastIndex } = shownEntries(outline, from, endIndex);
   const lines =
     startIndex === undefined
       ? ['Snapshot:', snapshotText(snapshot), 'Start dumping log entries from snapshot.']
@@ -46,10 +49,10 @@ export function logHeading({
  * Returns the data of {@link logHeading} as a JSON object. Ids are hexadecimal, except in
  * `conf_state`.
  */
-export function logJson({ snapshot, startIndex, outline, endIndex }: Heading): string {
+export function logJson({ snapshot, startIndex, outline, from, endIndex }: Heading): string {
   const { memberId, clusterId } = outline.identity;
   const { term, commit, vote } = outline.hardState;
-  const { entries, lastIndex } = shownEntries(outline, endIndex);
+  const { entries, lastIndex } = shownEntries(outline, from, endIndex);
   const json = new JsonObject().requiredString('record', 'log');
   if (startIndex !== undefined) json.requiredNumber('start_index', startIndex);
   json.message('snapshot', snapshot, snapshotJson);
@@ -69,20 +72,29 @@ export function footer(types: string, count: number): string {
   return `\nEntry types (${types}) count is : ${count}\n`;
 }
 
-export function endJson(types: string, count: number): string {
+export function endJson(types: string, count: number, isIncomplete: boolean): string {
   return new JsonObject()
     .requiredString('record', 'end')
     .requiredString('entry_types', types)
     .requiredNumber('count', count)
+    .boolean('incomplete', isIncomplete)
     .toString();
 }
 
 function shownEntries(
-  { start, lastIndex }: LogOutline,
+  { runs }: LogOutline,
+  from: number,
   endIndex: number,
 ): { entries: number; lastIndex: number } {
-  const last = Math.min(lastIndex, endIndex - 1);
-  return { entries: Math.max(0, last - start.index), lastIndex: last };
+  const shown = { entries: 0, lastIndex: 0 };
+  for (const { firstIndex, lastIndex } of runs) {
+    const last = Math.min(lastIndex, endIndex - 1);
+    const count = last - Math.max(firstIndex, from) + 1;
+    if (count <= 0) continue;
+    shown.entries += count;
+    shown.lastIndex = last;
+  }
+  return shown;
 }
 
 function snapshotText(snapshot: LogSnapshot | undefined): string {

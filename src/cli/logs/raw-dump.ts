@@ -1,12 +1,16 @@
+import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { fileAt, isLogFile, type LogFile } from '../../tools/offline/logs/find-log.js';
+import { walDirectoryOf } from '../../tools/offline/logs/log-directory.js';
+import { damageText } from '../../tools/offline/logs/log-limits.js';
 import {
-  type RawRecord,
-  rawSegments,
-  readRawRecords,
-} from '../../tools/offline/logs/raw-records.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+  type LogDamage,
+  RECORD_KINDS,
+  scanRecords,
+} from '../../tools/offline/logs/scan-records.js';
+import { CommandFailure, ExitCode, incompleteLog } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { LineBatch } from './line-batch.js';
 import { rawJson, rawLine } from './raw-rows.js';
@@ -19,76 +23,62 @@ export interface RawDumpOptions {
   readonly asJson: boolean;
   /** Entries, snapshots and states below this index are left out. */
   readonly startIndex: bigint;
+  readonly onProgress: ((done: number, total: number) => void) | undefined;
 }
 
 /**
- * Prints the records of a log, like `etcd-dump-logs -raw`.
+ * Prints the records of a log, like `etcd-dump-logs -raw`, and goes on behind damage.
+ * @param path a data directory, a WAL directory or a file of a log
  * @throws CommandFailure
  */
-export async function dumpRaw(fs: Fs, directory: string, options: RawDumpOptions): Promise<void> {
-  const { terminal, log, write, asJson, startIndex } = options;
-  const names = await segmentNames(fs, directory, log);
+export async function dumpRaw(fs: Fs, path: string, options: RawDumpOptions): Promise<void> {
+  const { terminal, log, write, asJson, startIndex, onProgress } = options;
+  const files = await filesAt(fs, path, log);
   const lines = new LineBatch(write);
-  const warnings = new RecordWarnings(log);
-  const end = await readRawRecords(fs, directory, names, (record) => {
-    warnings.take(record);
-    const line = asJson ? rawJson(record, startIndex) : rawLine(record, startIndex);
-    return line === undefined ? undefined : lines.add(line);
+  let isDamaged = false;
+  const { torn } = await scanRecords(fs, files, {
+    record: (record) => {
+      if (!RECORD_KINDS.has(record.type)) log(`Unexpected WAL log type: ${record.type}`);
+      const line = asJson ? rawJson(record, startIndex) : rawLine(record, startIndex);
+      return line === undefined ? undefined : lines.add(line);
+    },
+    damage: (damage) => {
+      isDamaged = true;
+      log(`Error: ${rawDamageText(damage)}`);
+    },
+    onProgress,
   }).finally(() => lines.flush());
-  if (end.kind === 'end') {
-    if (!asJson) await write('EOF: All entries were processed.\n');
-    return;
-  }
-  const { message, file, offset } = end.fault;
-  if (end.kind === 'torn') {
-    const text = `ErrUnexpectedEOF: The last record might be corrupted, error: ${message}.\n`;
+  if (torn !== undefined) {
+    const text = `ErrUnexpectedEOF: The last record might be corrupted, error: unexpected EOF.\n`;
     if (asJson) terminal.error(text);
     else await write(text);
-    return;
-  }
-  const place = `in file '${file}' at position: ${offset}`;
-  throw new CommandFailure(ExitCode.Error, `Reading failed: ${message}: ${place}`);
+  } else if (!asJson) await write('EOF: All entries were processed.\n');
+  if (isDamaged) throw incompleteLog();
 }
 
-async function segmentNames(
-  fs: Fs,
-  directory: string,
-  log: RawDumpOptions['log'],
-): Promise<string[]> {
+function rawDamageText(damage: LogDamage): string {
+  const { kind, reason, file, offset } = damage;
+  if (kind !== 'checksum') return damageText(damage);
+  return `Reading entry failed with CRC error: ${reason}: in file '${file}' at position: ${offset}`;
+}
+
+/** Like etcd's tool, takes every file of a directory whose name ends with `.wal`. */
+async function filesAt(fs: Fs, path: string, log: RawDumpOptions['log']): Promise<LogFile[]> {
+  let directory = path;
   try {
-    const [names, ignored] = await rawSegments(fs, directory);
-    for (const name of ignored) log(`Warning: Ignoring not .wal file: ${name}`);
-    return names;
+    if (await isLogFile(fs, path)) return [fileAt(path)];
+    if ((await fs.stat(join(path, 'member')))?.isDirectory) directory = walDirectoryOf(path);
+    const files: LogFile[] = [];
+    for (const name of await fs.readDirectory(directory)) {
+      if (name.endsWith('.wal')) files.push(fileAt(join(directory, name)));
+      else log(`Warning: Ignoring not .wal file: ${name}`);
+    }
+    if (files.length > 0) return files;
   } catch (error) {
     if (!isSystemError(error)) throw error;
     const cause = fileErrorText('open', directory, error);
     const text = `Failed to read directory '${directory}' error:${cause}`;
     throw new CommandFailure(ExitCode.Error, text, { cause: error });
   }
-}
-
-/**
- * Warns about records of unknown kind and about wrong CRCs. If several records in a row have a
- * wrong CRC, it reports only the first.
- */
-class RecordWarnings {
-  readonly #log: RawDumpOptions['log'];
-  #isOutOfStep = false;
-
-  constructor(log: RawDumpOptions['log']) {
-    this.#log = log;
-  }
-
-  take(record: RawRecord): void {
-    const { kind, type, crc, computedCrc, file, offset } = record;
-    if (computedCrc !== undefined && !this.#isOutOfStep) {
-      this.#log(
-        'Error: Reading entry failed with CRC error: walpb: crc mismatch: ' +
-          `expected: ${crc.toString(16)} computed: ${computedCrc.toString(16)}: ` +
-          `in file '${file}' at position: ${offset}`,
-      );
-    }
-    this.#isOutOfStep = computedCrc !== undefined;
-    if (kind === undefined) this.#log(`Unexpected WAL log type: ${type}`);
-  }
+  throw new CommandFailure(ExitCode.Error, `there is no write-ahead log in "${directory}"`);
 }

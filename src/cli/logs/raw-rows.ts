@@ -13,7 +13,11 @@ import {
   SNAPSHOT,
 } from '../../protocol/proto/text/request-schemas.js';
 import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
-import type { RawKind, RawRecord } from '../../tools/offline/logs/raw-records.js';
+import {
+  type RawKind,
+  RECORD_KINDS,
+  type ScannedRecord,
+} from '../../tools/offline/logs/scan-records.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
 import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';
@@ -37,8 +41,9 @@ const FORMS: Readonly<Record<Exclude<RawKind, 'crc'>, Form>> = {
  * Formats a record like `etcd-dump-logs -raw`. Returns undefined for records below `startIndex` and
  * for records of unknown kind.
  */
-export function rawLine(record: RawRecord, startIndex: bigint): string | undefined {
-  const { kind, crc, data } = record;
+export function rawLine(record: ScannedRecord, startIndex: bigint): string | undefined {
+  const { type, crc, data } = record;
+  const kind = RECORD_KINDS.get(type);
   if (kind === 'crc') return `CRC: ${crc}`;
   if (kind === undefined) return undefined;
   const { label, schema, indexField } = FORMS[kind];
@@ -51,14 +56,16 @@ export function rawLine(record: RawRecord, startIndex: bigint): string | undefin
  * Formats a record as a JSON object, with its file and offset. Returns undefined for records below
  * `startIndex`.
  */
-export function rawJson(record: RawRecord, startIndex: bigint): string | undefined {
-  const { kind, file, offset, crc, computedCrc, type, data } = record;
+export function rawJson(record: ScannedRecord, startIndex: bigint): string | undefined {
+  const { file, offset, crc, computedCrc, type, data } = record;
+  const kind = RECORD_KINDS.get(type);
   const json = new JsonObject()
     .requiredString('record', kind ?? 'unknown')
-    .requiredString('file', file)
+    .requiredString('file', file.name)
     .requiredNumber('offset', offset)
     .requiredNumber('crc', crc);
   if (computedCrc !== undefined) json.requiredNumber('computed_crc', computedCrc);
+  if (!record.isVerified) json.requiredBoolean('verified', false);
   if (kind === 'crc') return json.toString();
   const form = kind === undefined ? undefined : FORMS[kind];
   const message = form === undefined ? undefined : tryDecode(form.schema, data);

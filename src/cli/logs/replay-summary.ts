@@ -6,7 +6,7 @@ const LATE_MILLIS = 1_000;
 
 /** Summarizes a replay: what was sent, and where the target cluster behaved differently. */
 export function summaryText(
-  { sent, refused, otherBranch, unknownLeases, leftOut, lateMillis }: ReplayCounts,
+  { sent, refused, otherBranch, unknownLeases, unknownOutcomes, leftOut, lateMillis }: ReplayCounts,
   seconds: number,
   path: string,
   endpoint: string,
@@ -23,6 +23,9 @@ export function summaryText(
   if (unknownLeases > 0) {
     lines.push(`new leases of 60s in place of ${unknownLeases} from before the log`);
   }
+  if (unknownOutcomes > 0) {
+    lines.push(`unknown: ${unknownOutcomes} were sent that the log's own cluster may have refused`);
+  }
   if (leftOut.size > 0) {
     const kinds = [...leftOut].map(([kind, count]) => `${count} ${kind}`);
     lines.push(`not sent: ${kinds.join(', ')}`);
@@ -33,13 +36,15 @@ export function summaryText(
 }
 
 export function summaryJson(counts: ReplayCounts, seconds: number): string {
-  const { sent, refused, otherBranch, unknownLeases, leftOut, lateMillis } = counts;
+  const { sent, refused, otherBranch, unknownLeases, unknownOutcomes, leftOut, lateMillis } =
+    counts;
   return `${JSON.stringify({
     sent,
     seconds,
     refused: Object.fromEntries(refused),
     other_branch: otherBranch,
     unknown_leases: unknownLeases,
+    unknown_outcomes: unknownOutcomes,
     left_out: Object.fromEntries(leftOut),
     late_ms: Math.round(lateMillis),
   })}\n`;

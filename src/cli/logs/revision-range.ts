@@ -1,11 +1,10 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { KeySource } from '../../tools/sources/source.js';
-import { requireSound } from '../../tools/sources/source-damage.js';
+import type { LogEntry } from '../../tools/offline/logs/log-reader.js';
+import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {
-  /** Undefined means the oldest revision that has not been compacted. */
+  /** Undefined means the oldest revision in the log. */
   readonly from: number | undefined;
   readonly to: number;
 }
@@ -47,48 +46,25 @@ function revisionRange(text: string): RevisionRange {
   throw badArguments(message);
 }
 
-/**
- * Returns a map from the index of a log entry to the revision that the entry created.
- * @param path a data directory or WAL directory
- * @throws CommandFailure if the revisions are compacted, do not exist yet, or are too many
- */
-export async function revisionsInLog(
-  path: string,
-  range: RevisionRange,
-): Promise<ReadonlyMap<number, number>> {
-  const { entryRevisions } = await import('../../tools/sources/entry-revisions.js');
-  return withSourceOfLog(path, async (source) => {
-    const { current, compacted } = await source.revisions();
-    const from = range.from ?? compacted + 1;
-    const problem =
-      from <= compacted
-        ? `revision ${from} is compacted, so its entry can no longer be found; the first revision left is ${compacted + 1}`
-        : from > current
-          ? `revision ${from} does not exist yet; the current one is ${current}`
-          : undefined;
-    if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
-    const found = await entryRevisions(nodeFs, path, source, from, range.to).catch(
-      async (error) => {
-        await requireSound(source);
-        if (!(error instanceof RangeError)) throw error;
-        throw new CommandFailure(ExitCode.Error, error.message, { cause: error });
-      },
-    );
-    await requireSound(source);
-    return found;
-  });
+/** @throws CommandFailure if a log cannot have any revision of a range */
+export function requireInLog({ from = 0, to }: RevisionRange, outcomes: LogOutcomes): void {
+  const { first, last } = outcomes.revisions;
+  const problem =
+    from > last.high
+      ? `revision ${from} does not exist yet; the current one is ${last.high}`
+      : to <= first.low
+        ? `revision ${to} is older than the log, which begins after revision ${first.low}`
+        : undefined;
+  if (problem !== undefined) throw new CommandFailure(ExitCode.Error, problem);
 }
 
-/**
- * Runs `work` with the keys that belong to a log.
- * @param path a data directory or WAL directory
- */
-export async function withSourceOfLog<T>(
-  path: string,
-  work: (source: KeySource) => Promise<T>,
-): Promise<T> {
-  const { withSource } = await import('../../tools/open/open-source.js');
-  return withSource({ location: path }, async (source) =>
-    work(await source.keys({ checksHash: false })),
-  );
+/** Whether an entry made a revision of a range; undefined if that is not known. */
+export function madeRevision(
+  entry: LogEntry,
+  { from = 0, to }: RevisionRange,
+  outcomes: LogOutcomes,
+): boolean | undefined {
+  const revisions = outcomes.revisionsOf(entry);
+  if (revisions === undefined || revisions.high < from || revisions.low > to) return false;
+  return (revisions.low >= from && revisions.high <= to) || undefined;
 }

@@ -10,6 +10,7 @@ export const SEARCH_FLAGS = {
   prefix: valueFlag('string', '', 'entries that write a key with this prefix', {
     mayBeEmpty: true,
   }),
+  value: valueFlag('string', '', 'entries that put a value which contains this text'),
   user: valueFlag('string', '', 'entries of requests of this user'),
   kind: valueFlag(
     'string',
@@ -27,7 +28,8 @@ export function searchOf(flags: Values): EntrySearch {
     throw new CommandFailure(ExitCode.BadArguments, message);
   }
   const kinds = flags.kind === '' ? [] : flags.kind.split(',').flatMap(kindsOf);
-  return { keys: keysOf(flags), user: flags.user === '' ? undefined : flags.user, kinds };
+  const value = flags.value === '' ? undefined : argumentBytes(flags.value);
+  return { keys: keysOf(flags), value, user: flags.user === '' ? undefined : flags.user, kinds };
 }
 
 /**

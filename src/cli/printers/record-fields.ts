@@ -28,8 +28,9 @@ export interface FieldOptions extends ByteOptions {
 /** Returns the fields of a stored key, named as in etcd's JSON. */
 export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix = ''): Members {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
-  // The event of a deletion has only the key and its revision.
-  const isDeleted = version === 0;
+  // The event of a deletion has only the key and its revision. A value from a log may have no
+  // version either.
+  const isDeleted = version === 0 && value.length === 0;
   return [
     ...(prefix === '' ? bytesField('key', key, options.keyEncoding, options) : []),
     ...(isDeleted ? [] : valueField(`${prefix}value`, key, value, options)),

@@ -5,14 +5,16 @@ import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { incompleteLog } from '../../cli/exit.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';
 import { entryJson } from '../../cli/logs/entry-rows.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
 import { abortedBySignals } from '../../cli/terminal/interruption.js';
 import { searchFilter } from '../../tools/offline/logs/entry-search.js';
+import { findLog } from '../../tools/offline/logs/find-log.js';
 import { followLog } from '../../tools/offline/logs/follow-log.js';
-import { findLogDirectory } from '../../tools/offline/logs/log-directory.js';
+import { damageText } from '../../tools/offline/logs/log-limits.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
@@ -41,6 +43,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     this.requireFormat('simple', 'json', 'jsonl');
     /** False as long as the printed entries may have been written before the command started. */
     let isNew = !given.has('start-index');
+    let isDamaged = false;
     const dump = new EntryDump({
       terminal: this.terminal,
       write: (content) => this.write(content),
@@ -55,11 +58,15 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
       decoder: '',
     });
     try {
-      await followLog(nodeFs, await findLogDirectory(nodeFs, path), {
+      await followLog(nodeFs, (await findLog(nodeFs, path)).directory, {
         from: given.has('start-index') ? Number(flags['start-index']) : undefined,
         clock: nodeClock,
         signal: abortedBySignals(),
         take: (entry) => dump.take(entry),
+        onDamage: (damage) => {
+          isDamaged = true;
+          this.terminal.error(`${damageText(damage)}\n`);
+        },
         onPause: async (isAtEnd) => {
           isNew ||= isAtEnd;
           await dump.end();
@@ -70,5 +77,6 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     } finally {
       await dump.close();
     }
+    if (isDamaged) throw incompleteLog();
   }
 }

@@ -1,6 +1,4 @@
-import { valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
@@ -12,20 +10,32 @@ import {
   selectionOf,
 } from '../../cli/kubernetes/selection-flags.js';
 import { EntryDump, type EntryText } from '../../cli/logs/entry-dump.js';
-import { entryJson } from '../../cli/logs/entry-rows.js';
-import { logFailure } from '../../cli/logs/log-failure.js';
-import { chosenRevisions, REVISION_FLAGS, revisionsInLog } from '../../cli/logs/revision-range.js';
+import { entryJson, marksText } from '../../cli/logs/entry-rows.js';
+import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
+import { type LogDisplay, logPaths, withLog } from '../../cli/logs/log-reading.js';
+import {
+  chosenRevisions,
+  madeRevision,
+  REVISION_FLAGS,
+  type RevisionRange,
+  requireInLog,
+} from '../../cli/logs/revision-range.js';
 import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
 import type { OutputFormat } from '../../cli/printers/output-format.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { SeveralRegistriesError } from '../../tools/kubernetes/object-selector.js';
+import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
 import {
-  type ObjectSelector,
-  SeveralRegistriesError,
-} from '../../tools/kubernetes/object-selector.js';
-import { readEntries } from '../../tools/offline/logs/dump-outline.js';
-import { searchFilter } from '../../tools/offline/logs/entry-search.js';
-import { KeptSegments } from '../../tools/offline/logs/log-directory.js';
-import { openWholeLog } from '../../tools/offline/logs/open-log.js';
+  type EntrySearch,
+  searchFilter,
+  writeFilter,
+} from '../../tools/offline/logs/entry-search.js';
+import type { LogEntry } from '../../tools/offline/logs/log-reader.js';
+import { withWrites } from '../../tools/offline/logs/written-keys.js';
+import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
+import { mayMatch } from '../../tools/outcomes/may-match.js';
+import type { MemberLog } from '../../tools/outcomes/member-log.js';
+import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/outcomes/outcome.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
@@ -35,10 +45,13 @@ const FLAGS = {
     '',
     `${SEARCH_FLAGS.kind.description}; or Kubernetes objects of some kinds, spelled as for kubectl`,
   ),
+  outcome: valueFlag('strings', '', `entries with some outcomes: ${OUTCOME_KINDS.join(', ')}`),
+  'only-matching': boolFlag('of a transaction, print only the operations that match'),
   ...DECODE_FLAGS,
   ...REVISION_FLAGS,
   'start-index': valueFlag('uint', '0', 'index of the first entry to read'),
   'end-index': valueFlag('uint', String(2n ** 64n - 1n), 'index before which to stop'),
+  ...LOG_FLAGS,
 };
 
 /** Exit code if nothing was found, as for grep. */
@@ -46,15 +59,26 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
+/** What to find, apart from the range of indexes. */
+interface Wanted {
+  readonly search: EntrySearch;
+  readonly revisions: RevisionRange | undefined;
+  /** Empty for all outcomes. */
+  readonly kinds: readonly OutcomeKind[];
+  readonly entryText: EntryText;
+}
+
 /** `wal grep`, which only etcdkit has: finds entries of a write-ahead log. */
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the entries of a write-ahead log that changed a key';
   static override description =
-    'Prints the entries of a write-ahead log that write some keys, are of some kind, were sent by a user (if authentication was enabled), or made some revisions. The log contains no revisions, so --rev also reads the database beside it and finds only those that are not compacted. Also reads the log of a running member. Entries that were never committed are printed, too, and changes within a transaction even if it took the other branch. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found.';
-  static override usage = 'wal grep <data dir or WAL dir> [options]';
+    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), or made some revisions. Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
+  static override usage = 'wal grep <data dir, WAL dir or files> [options]';
   static override examples = [
     '<%= config.bin %> wal grep default.etcd --key /app/config',
     '<%= config.bin %> wal grep default.etcd --prefix /app/ --kind delete_range,txn --user alice',
+    '<%= config.bin %> wal grep default.etcd --value db.example.com --only-matching',
+    '<%= config.bin %> wal grep default.etcd --outcome refused',
     '<%= config.bin %> wal grep default.etcd --rev 1200..1300',
     '# Kubernetes objects\n<%= config.bin %> wal grep /var/lib/etcd --namespace shop --kind deploy --name web',
   ];
@@ -66,75 +90,137 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const path = singleArgument(positionals, 'wal grep requires exactly one argument');
+    const paths = logPaths(positionals, 'wal grep');
     const format = this.requireFormat('simple', 'json', 'k8s', 'yaml');
     // A word that names kinds of entries, such as `lease`, does not name Kubernetes objects.
     const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
     const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() });
     const kind = flags.kind.filter((word) => !isOfEntries(word));
     const selection = selectionOf({ ...flags, kind });
-    const range = chosenRevisions(flags);
-    const files = new KeptSegments(nodeFs);
-    let dump: EntryDump | undefined;
-    let objects: ObjectSelector | undefined;
+    const revisions = chosenRevisions(flags);
+    const kinds = flags.outcome.map(outcomeKindOf);
+    const write = (content: string | Uint8Array) => this.write(content);
     try {
       const decoding = await decodeOptions(flags);
-      /** Maps the index of each wanted entry to its revision. */
-      const revisions = range && (await revisionsInLog(path, range));
-      const start = Number(flags['start-index']);
-      const { directory, outline } = await openWholeLog(nodeFs, files, path, start);
-      if (selection !== undefined) {
-        const { selectorOfLog } = await import('../../cli/logs/log-selector.js');
-        objects = await selectorOfLog(path, selection, decoding, (take) =>
-          readEntries(files, directory, outline, take),
-        );
-      }
-      dump = new EntryDump({
-        terminal: this.terminal,
-        write: (content) => this.write(content),
-        asJson: format === 'json',
-        entryText: await entryTextOf(format, decoding, revisions),
-        passes: searchFilter({ ...search, objects }),
-        endIndex: Number(flags['end-index']),
-        decoder: '',
+      await withLog(this.terminal, write, paths, flags, async (log, display) => {
+        const selecting = selection && (await import('../../cli/logs/log-selector.js'));
+        const objects = selection && (await selecting?.selectorOfLog(log, selection, decoding));
+        const text = await entryTextOf(format, decoding, revisions !== undefined);
+        const whole = { ...search, objects };
+        const entryText = flags['only-matching'] ? onlyMatching(text, whole) : text;
+        const wanted = { search: whole, revisions, kinds, entryText };
+        const count = await this.#print(log, display, wanted, flags);
+        requireDecrypted(decoding);
+        if (count > 0) return;
+        const where = 'in the entries that were searched';
+        throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
       });
-      await readEntries(files, directory, outline, (entry) =>
-        revisions === undefined || revisions.has(entry.index) ? dump?.take(entry) : undefined,
-      );
-      await dump.end();
-      requireDecrypted(decoding);
     } catch (error) {
       if (error instanceof SeveralRegistriesError) throw badArguments(error.message);
-      const failure = toolFailure(logFailure(error, path));
-      if (!(failure instanceof CommandFailure)) throw failure;
+      const failure = toolFailure(error);
+      if (!(failure instanceof CommandFailure) || failure instanceof NothingFound) throw failure;
       const { message, hint, exitCode } = failure;
-      if (exitCode === ExitCode.BadArguments) throw failure;
+      if (exitCode === ExitCode.BadArguments || exitCode === ExitCode.Incomplete) throw failure;
       throw new CommandFailure(EXIT_TROUBLE, message, { cause: error, ...(hint && { hint }) });
-    } finally {
-      await dump?.close();
-      await files.close();
     }
-    if (dump.count > 0) return;
-    const where = 'in the entries that were searched';
-    throw new CommandFailure(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
+  }
+
+  /**
+   * Returns the number of entries that were printed.
+   * @throws CommandFailure if entries may be missing
+   */
+  async #print(
+    log: MemberLog,
+    display: LogDisplay,
+    { search, revisions, kinds, entryText }: Wanted,
+    flags: FlagValues<typeof FLAGS>,
+  ): Promise<number> {
+    const passes = searchFilter(search);
+    const dump = new EntryDump({
+      terminal: this.terminal,
+      write: display.write,
+      asJson: this.format === 'json',
+      entryText,
+      passes,
+      endIndex: Number.POSITIVE_INFINITY,
+      decoder: '',
+    });
+    let outcomes = revisions && (await display.outcomesOf(log));
+    if (revisions && outcomes) requireInLog(revisions, outcomes);
+    let undecided = 0;
+    const take = (entry: LogEntry, known: LogOutcomes): Promise<void> | undefined => {
+      const outcome = known.of(entry);
+      if (kinds.length > 0 && !kinds.includes(outcome.kind)) return undefined;
+      const isMade = revisions === undefined || madeRevision(entry, revisions, known);
+      if (isMade === undefined && passes(decodeEntryContent(entry))) undecided += 1;
+      return isMade === true ? dump.take({ ...entry, outcome }) : undefined;
+    };
+    const withReplaced = kinds.includes('not-committed');
+    const range = { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 };
+    try {
+      await log.reader.entries(
+        (entry) => {
+          if (!mayMatch(search, entry)) return undefined;
+          if (outcomes !== undefined) return take(entry, outcomes);
+          // Outcomes take further passes over the log, which a search without a match is spared.
+          if (!passes(decodeEntryContent(entry))) return undefined;
+          return display.outcomesOf(log).then((found) => {
+            outcomes = found;
+            return take(entry, found);
+          });
+        },
+        { ...range, withReplaced },
+      );
+    } finally {
+      await dump.close();
+    }
+    const { faults, notes } = log.limits(range);
+    const unsure = `${undecided} more entries may have made these revisions; leave out --rev to see them`;
+    const { firstIndex } = log.reader.outline;
+    const isPurged = dump.count === 0 && firstIndex > Math.max(1, range.from);
+    display.requireComplete({
+      faults: undecided > 0 ? [...faults, unsure] : faults,
+      notes: isPurged ? [`the log begins with entry ${firstIndex}`, ...notes] : notes,
+    });
+    return dump.count;
   }
 }
 
+class NothingFound extends CommandFailure {}
+
+/** @throws CommandFailure */
+function outcomeKindOf(name: string): OutcomeKind {
+  const kind = OUTCOME_KINDS.find((each) => each === name.replace(/[_ ]/, '-'));
+  if (kind !== undefined) return kind;
+  throw badArguments(`unknown --outcome ${name}; known are ${OUTCOME_KINDS.join(', ')}`);
+}
+
+/** @throws CommandFailure if the search does not ask for writes */
+function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
+  const isWanted = writeFilter(search);
+  if (isWanted === undefined) {
+    throw badArguments('--only-matching needs --key, --prefix, --value or Kubernetes objects');
+  }
+  return (entry, content) => {
+    if (content.kind !== 'request') return text(entry, content);
+    return text(entry, { ...content, request: withWrites(content.request, isWanted) });
+  };
+}
+
+/** @param isByRevision whether entries are selected by the revisions that they made */
 async function entryTextOf(
   format: OutputFormat,
   decoding: DecodeOptions,
-  revisions: ReadonlyMap<number, number> | undefined,
+  isByRevision: boolean,
 ): Promise<EntryText> {
   const documents = await import('../../cli/logs/entry-documents.js');
   if (format === 'k8s') return documents.kubernetesEntryText(decoding);
+  if (format === 'yaml') return documents.yamlEntryText(decoding);
+  if (format === 'json') return (entry, content) => entryJson(entry, content).toString();
   return (entry, content) => {
-    const revision = revisions?.get(entry.index);
-    if (format === 'simple') {
-      const { row, objects } = documents.rowWithObjects(entry, content, decoding);
-      return `${row.trimStart()}${revision === undefined ? '' : `\trevision ${revision}`}${objects}`;
-    }
-    const json = entryJson(entry, content);
-    const line = (revision === undefined ? json : json.number('revision', revision)).toString();
-    return format === 'json' ? line : documents.jsonDocument(line, decoding);
+    const { row, objects } = documents.rowWithObjects(entry, content, decoding);
+    const revision = isByRevision ? entry.outcome?.revision : undefined;
+    const marks = revision === undefined ? marksText(entry) : `\trevision ${revision}`;
+    return `${row.trimStart()}${marks}${objects}`;
   };
 }

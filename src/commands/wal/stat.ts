@@ -1,20 +1,20 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { logFailure } from '../../cli/logs/log-failure.js';
+import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
+import { logPaths, withLog } from '../../cli/logs/log-reading.js';
 import { shownKey } from '../../cli/printers/shown-value.js';
-import { findLogDirectory } from '../../tools/offline/logs/log-directory.js';
-import type { LogStatistics, Writes } from '../../tools/offline/logs/log-statistics.js';
+import type { LogStatistics, Writes } from '../../tools/outcomes/log-statistics.js';
 
 const FLAGS = {
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   limit: valueFlag('uint', '20', 'maximum number of prefixes to show (0 to show all)'),
+  ...LOG_FLAGS,
 };
 
 const COLUMNS = ['PREFIX', 'PUTS', 'DELETES', 'BYTES'];
@@ -23,8 +23,8 @@ const COLUMNS = ['PREFIX', 'PUTS', 'DELETES', 'BYTES'];
 export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows which keys were written most, from a write-ahead log';
   static override description =
-    'Adds up the writes in the write-ahead log of a running or stopped member, by prefix of the keys. The log has the most recent writes; older ones were removed after snapshots.';
-  static override usage = 'wal stat <data dir or WAL dir>';
+    'Adds up the writes in the write-ahead log of a running or stopped member, by prefix of the keys. Requests that are known to have changed nothing are only counted. The log has the most recent writes; older ones were removed after snapshots.';
+  static override usage = 'wal stat <data dir, WAL dir or files>';
   static override examples = ['<%= config.bin %> wal stat default.etcd --depth 2'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -34,20 +34,26 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const path = singleArgument(positionals, 'wal stat requires exactly one argument');
+    const paths = logPaths(positionals, 'wal stat');
     const format = this.requireFormat('simple', 'json', 'table');
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
     }
-    const { logStatistics } = await import('../../tools/offline/logs/log-statistics.js');
+    const { logStatistics } = await import('../../tools/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');
     const options = { depth: Number(flags.depth), separator };
-    const statistics = await findLogDirectory(nodeFs, path)
-      .then((directory) => logStatistics(nodeFs, directory, options))
-      .catch((error: unknown) => {
-        throw logFailure(error, path);
-      });
-    const limit = flags.limit === 0n ? statistics.prefixes.length : Number(flags.limit);
+    const write = (content: string | Uint8Array) => this.write(content);
+    await withLog(this.terminal, write, paths, flags, async (log, display) => {
+      await display.outcomesOf(log);
+      const statistics = await logStatistics(nodeFs, log, options);
+      display.end();
+      await this.#print(statistics, Number(flags.limit), format);
+      display.requireComplete(log.limits());
+    });
+  }
+
+  async #print(statistics: LogStatistics, most: number, format: string): Promise<void> {
+    const limit = most === 0 ? statistics.prefixes.length : most;
     const shown = statistics.prefixes.slice(0, limit);
     if (format === 'json') {
       await this.write(statisticsJson(statistics, shown));
@@ -66,13 +72,15 @@ function cells(name: string, { puts, deletes, bytes }: Readonly<Writes>): string
   return [name, String(puts), String(deletes), humanizeBytes(bytes)];
 }
 
-function summary({ entries, perSecond }: LogStatistics): string {
+function summary({ entries, outcomes, perSecond }: LogStatistics): string {
   const rate = perSecond === undefined ? '' : `, about ${perSecond.toFixed(1)} writes per second`;
-  return `${entries} entries${rate}\n`;
+  const others = Object.entries(outcomes).filter(([kind]) => kind !== 'applied');
+  const counts = others.map(([kind, count]) => `${count} ${kind.replace('-', ' ')}`).join(', ');
+  return `${entries} entries${rate}\n${counts === '' ? '' : `requests to write: ${counts}\n`}`;
 }
 
 function statisticsJson(
-  { entries, total, perSecond }: LogStatistics,
+  { entries, outcomes, total, perSecond }: LogStatistics,
   shown: LogStatistics['prefixes'],
 ): string {
   const prefixes = shown.map(([prefix, writes]) => ({
@@ -80,5 +88,7 @@ function statisticsJson(
     prefix_text: Buffer.from(prefix, 'latin1').toString(),
     ...writes,
   }));
-  return `${JSON.stringify({ entries, total, writesPerSecond: perSecond, prefixes })}\n`;
+  const counts = Object.entries(outcomes).map(([kind, count]) => [kind.replace('-', '_'), count]);
+  const fields = { entries, total, writesPerSecond: perSecond, prefixes };
+  return `${JSON.stringify({ ...fields, outcomes: Object.fromEntries(counts) })}\n`;
 }

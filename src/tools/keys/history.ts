@@ -1,10 +1,9 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { OperationOptions } from '../../base/operation.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
 import type { DecodeOptions } from '../kubernetes/decode-value.js';
 import type { Selection } from '../kubernetes/object-selector.js';
-import type { OriginalChange } from '../sources/change-origins.js';
+import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import {
   type KeySource,
@@ -23,7 +22,6 @@ export interface HistoryOptions extends OperationOptions {
   readonly decoding?: DecodeOptions | undefined;
   /** The revision up to which no source has the changes. Default: that of the first source. */
   readonly compacted?: number | undefined;
-  readonly onWarning?: ((message: string) => void) | undefined;
 }
 
 /** What to read of one source. */
@@ -32,8 +30,6 @@ export interface HistoryPart {
   readonly from?: number | undefined;
   /** The last revision. Default: the current one. */
   readonly to?: number | undefined;
-  /** Where the source is. If that has a log, the changes of a single key get users and times. */
-  readonly path?: string | undefined;
 }
 
 /** Revisions that a compaction removed between two sources. */
@@ -80,18 +76,16 @@ export class HistoryReader {
   /** Yields the changes in the next source. Each has the value that it replaced. */
   async *changes(
     source: KeySource,
-    { from = 0, to, path }: HistoryPart = {},
+    { from = 0, to }: HistoryPart = {},
   ): AsyncGenerator<readonly OriginalChange[]> {
     const { signal, onProgress } = this.#options;
     signal?.throwIfAborted();
     const revisions = await source.revisions();
     const total = Math.min(to ?? revisions.current, revisions.current);
     const found = this.#changes(source, revisions, from, to);
-    // Log entries are matched to the changes of a single key, working backwards from the latest.
-    const hasOrigins = this.#isOneKey && to === undefined && path !== undefined;
     const progress = { step: 'reading changes', done: 0, total, isLast: false };
     try {
-      for await (const changes of hasOrigins ? await this.#withLog(found, path) : found) {
+      for await (const changes of withOrigins(found, source, this.#options.range)) {
         signal?.throwIfAborted();
         const last = changes.at(-1);
         if (last === undefined) continue;
@@ -130,24 +124,5 @@ export class HistoryReader {
     const request = { range, from: Math.max(from, compacted + 1), to };
     yield* this.objects?.changes(source, request, revisions) ??
       keyHistory(source, request, revisions);
-  }
-
-  /** Adds who made each change, and when, if the source has a log. */
-  async #withLog(
-    changes: AsyncIterable<readonly KeyChange[]>,
-    path: string,
-  ): Promise<AsyncIterable<readonly OriginalChange[]>> {
-    if ((await nodeFs.stat(path))?.isDirectory !== true) return changes;
-    const { loggedWrites, WalError } = await import('../sources/logged-writes.js');
-    const { withOrigins } = await import('../sources/change-origins.js');
-    try {
-      return withOrigins(changes, await loggedWrites(nodeFs, path, this.#options.range.key));
-    } catch (error) {
-      if (!(error instanceof WalError)) throw error;
-      this.#options.onWarning?.(
-        `no times and users, because the log cannot be read: ${error.message}`,
-      );
-      return changes;
-    }
   }
 }

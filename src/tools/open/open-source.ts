@@ -37,6 +37,8 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
   readonly state?: RecoveryTarget | undefined;
   /** Whether the caller reads `state.revision` by itself, so that any source may have it. */
   readonly readsRevisions?: boolean | undefined;
+  /** The directory of the log, if the location is a data directory without it. */
+  readonly walDirectory?: string | undefined;
   /** Whether anything but a backup, a store of backups or a snapshot is refused. */
   readonly isBackup?: boolean | undefined;
   /** Returns the keys of encrypted backups. It is called only if something must be unpacked. */
@@ -65,7 +67,7 @@ export interface Source {
   readonly backup: RecoveredSnapshot | undefined;
   /**
    * Opens the keys and their history, until the source is closed.
-   * @throws the errors of `openDatabase` and `replayLog`
+   * @throws the errors of `openDatabase`, ToolError
    */
   keys(options?: KeysOptions): Promise<KeySource>;
   /** Returns a local file or directory. Of a cluster, each call fetches a snapshot. */
@@ -170,13 +172,14 @@ class OpenedSource implements Source {
       const { callOptions } = this.#request;
       return this.#keep(new ClusterSource({ client: this.#client, name, callOptions, scope }));
     }
-    const { DatabaseSource } = await import('../sources/database-source.js');
-    const { databaseAt } = await import('../sources/log-database.js');
+    const { openFiles } = await import('../sources/open-files.js');
+    const { walDirectory, state } = this.#request;
     const temporary = await this.temporaryDirectory();
-    const path = await databaseAt(nodeFs, await this.path(), temporary);
+    const path = await this.path();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash };
     const original = path === this.#unpacked ? this.name : undefined;
-    return this.#keep(await DatabaseSource.open({ ...request, original }));
+    const revision = state?.revision;
+    return this.#keep(await openFiles({ ...request, original, walDirectory, revision }));
   }
 
   #keep(keys: KeySource): KeySource {

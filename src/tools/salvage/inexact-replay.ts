@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, keyBytes, keyText } from '../../base/bytes.js';
+import { boundsOf, isWithin } from '../../base/range-bounds.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
@@ -13,7 +14,6 @@ import {
 } from '../../protocol/proto/hot/internal-request.js';
 import { keyHash } from '../examination/compare-with-log.js';
 import { asTransaction, requestIn, writesOf } from '../examination/entry-writes.js';
-import { boundsOf, isWithin } from '../sources/range-bounds.js';
 import type { Losses } from './losses.js';
 import type { SalvagedState } from './salvaged-state.js';
 

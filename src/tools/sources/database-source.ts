@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -17,7 +18,6 @@ import { DatabaseRowError } from '../offline/database/row-error.js';
 import { type KeyRow, keyRowOf } from '../offline/keys/key-row.js';
 import { KeyRowIndex } from '../offline/keys/key-row-index.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
-import { boundsOf, isWithin, type RangeBounds } from './range-bounds.js';
 import { ReadableDatabase } from './readable-database.js';
 import {
   ALL_KEYS,

@@ -39,7 +39,7 @@ export async function* keyHistory(
       const { isDelete, keyValue } = change;
       const { key, modRevision, version } = keyValue;
       let previous = last.of(key);
-      const existed = isDelete || version > 1;
+      const existed = isDelete || version !== 1;
       if (!existed) previous = undefined;
       else if (previous === undefined && modRevision > Math.max(1, compacted)) {
         previous = await keyAt(source, key, modRevision - 1);

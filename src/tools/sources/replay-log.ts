@@ -17,9 +17,7 @@ import { CompactionRequest, TxnRequest } from '../../protocol/proto/gen/etcdserv
 import { ConfChange, ConfChangeType, EntryType } from '../../protocol/proto/gen/raftpb/raft.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { MvccStore } from '../../storage/mvcc/store.js';
-import { readEntries } from '../offline/logs/dump-outline.js';
-import { KeptSegments } from '../offline/logs/log-directory.js';
-import { openWholeLog } from '../offline/logs/open-log.js';
+import type { LogReader } from '../offline/logs/log-reader.js';
 
 const NO_VOTERS = {
   voters: [],
@@ -29,43 +27,26 @@ const NO_VOTERS = {
   autoLeave: false,
 };
 
-/** Thrown if the first entries of a log are gone and no database contains their changes. */
-export class LogStartMissingError extends Error {
-  override readonly name = 'LogStartMissingError';
-}
-
 /**
  * Builds a database from a log that begins with the first entry of its cluster, by applying all
  * committed entries as a member does. Compactions are skipped unless they could affect a
  * transaction, so the result contains changes that the member itself has compacted.
- * @param path a data directory or WAL directory
+ * @param log must have no gaps
  * @param directory an empty directory for the database
  * @returns the path of the database
- * @throws LogStartMissingError, WalError, ErrnoException
+ * @throws WalError, ErrnoException
  */
-export async function replayLog(fs: Fs, path: string, directory: string): Promise<string> {
-  const files = new KeptSegments(fs);
+export async function replayLog(fs: Fs, log: LogReader, directory: string): Promise<string> {
+  const replay = await Replay.open(fs, directory);
   try {
-    const { directory: log, outline } = await openWholeLog(fs, files, path, 0);
-    if (outline.start.index > 0) {
-      throw new LogStartMissingError(
-        `${path}: the log begins at entry ${outline.start.index + 1}, and the database with the changes before it is missing; "wal grep" shows the entries`,
-      );
-    }
-    const replay = await Replay.open(fs, directory);
-    try {
-      const { commit } = outline.hardState;
-      await readEntries(files, log, outline, (entry) => {
-        // The saved commit index can lag behind the entries. A single voter commits every entry
-        // that it writes, so in that case also apply the entries after the commit index.
-        if (entry.index > commit && replay.voters !== 1) return undefined;
-        return replay.apply({ ...entry, data: Buffer.from(entry.data) });
-      });
-    } finally {
-      await replay.close();
-    }
+    await log.entries((entry) => {
+      // The saved commit index can lag behind the entries. A single voter commits every entry
+      // that it writes, so in that case also apply the entries after the commit index.
+      if (entry.status !== 'committed' && replay.voters !== 1) return undefined;
+      return replay.apply({ ...entry, data: Buffer.from(entry.data) });
+    });
   } finally {
-    await files.close();
+    await replay.close();
   }
   return join(directory, LMDB_FILE_NAME);
 }

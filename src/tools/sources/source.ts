@@ -100,6 +100,19 @@ export function changesOf(events: readonly Event[]): SourceChange[] {
   );
 }
 
+/** Who sent a request, and when, as far as the log tells. */
+export interface RequestOrigin {
+  /** Index of the log entry. */
+  readonly index: number;
+  /** Empty if authentication was disabled. */
+  readonly user: string;
+  /**
+   * The request was sent at this time or later, in ms since 1970. etcd's log contains no times, but
+   * a request id contains the start time of the member that received the request.
+   */
+  readonly notBefore: number | undefined;
+}
+
 /** A part of a source that could not be read. */
 export interface SourceDamage {
   readonly file: string;
@@ -138,6 +151,10 @@ export interface KeySource {
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
   /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
   leaseSeconds(id: bigint): Promise<number | undefined>;
+  /** Returns the request that made each revision of a range, as far as a log shows it. */
+  origins?(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
+  /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */
+  readonly missing?: readonly string[];
   /** Makes all keys readable, if the source was opened for some only. */
   liftScope?(): void;
   /** The unreadable parts that have been found so far. */

@@ -172,12 +172,14 @@ lines.on('close', () => process.stderr.write('done'));
     const { stdout, stderr } = await run('-raw', directory);
     expect(stdout).toContain('Xeen');
     expect(stderr.match(/CRC error/g)).toHaveLength(1);
-    expect(stderr).toMatch(/in file '0{16}-0{16}\.wal' at position: \d+\n$/);
+    expect(stderr).toMatch(/in file '0{16}-0{16}\.wal' at position: \d+\n/);
     expect(stdout).toContain('EOF: All entries were processed.\n');
     const failed = await run(directory);
-    expect(failed.exitCode).toBe(1);
+    expect(failed.exitCode).toBe(7);
+    expect(failed.stdout).toMatch(/Xeen.*\tnot verified\n/);
+    expect(failed.stdout).toContain(rows((index) => index > 18));
     expect(failed.stderr).toMatch(
-      /^Error: Failed reading WAL: walpb: crc mismatch: .* at position: \d+\n--raw/,
+      /^0{16}-0{16}\.wal is damaged at offset \d+ .*crc mismatch.*\nentry 18 is not verified\n/,
     );
     const verdict = await runCommand(WalVerify, [directory, '-w', 'json']);
     expect(verdict.exitCode).toBe(1);

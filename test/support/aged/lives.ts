@@ -33,7 +33,6 @@ export async function live(cluster: AgedCluster, directory: string): Promise<Age
 /** Sends one of each kind of request that readers of a log could get wrong. */
 async function round(clients: RecordingClients, number: number): Promise<void> {
   const own = `/app/${number}/`;
-  const lease = BigInt(100 + number);
   for (const name of ['a', 'b', 'c', 'tree/x', 'tree/y']) await clients.put('alice', own + name);
   await clients.put('bob', '/app/config');
   await clients.put('root', `/other/large-${number}`, 0n, clients.newValue(4_500));
@@ -48,11 +47,11 @@ async function round(clients: RecordingClients, number: number): Promise<void> {
   await clients.swap('alice', ['/app/config', `${own}d`, `${own}e`], read);
   await clients.swap('bob', ['/app/config'], read);
   await clients.swap('bob', ['/app/config'], read, `${own}conflict`);
-  await clients.grant('alice', lease);
+  const lease = await clients.grant('alice');
   await clients.put('alice', `${own}session`, lease);
   await clients.put('alice', `${own}orphan`, MISSING_LEASE);
   await clients.delete('alice', `${own}tree/`);
-  if (number % 2 === 1) await clients.revoke('root', lease - 1n);
+  if (number % 2 === 1) await clients.revoke('root', clients.leases.at(-2) ?? 0n);
   if (number > 0) await clients.delete('bob', `/app/${number - 1}/b`);
   await clients.put('bob', `${own}c`);
 }

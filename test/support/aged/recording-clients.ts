@@ -25,6 +25,7 @@ interface Answer {
 export class RecordingClients {
   readonly requests: AgedRequest[] = [];
   readonly changes: AgedChange[] = [];
+  readonly leases: bigint[] = [];
   revision = 1;
   compacted = 0;
   readonly #keys = new Map<string, AgedChange>();
@@ -116,11 +117,15 @@ export class RecordingClients {
     });
   }
 
-  grant(user: string, ID: bigint): Promise<void> {
-    return this.#send({ kind: 'lease_grant', user, keys: [] }, async ({ lease }) => {
-      await lease.grant({ ID, TTL: LEASE_SECONDS });
+  /** Returns the id of the lease. */
+  async grant(user: string): Promise<bigint> {
+    let id = 0n;
+    await this.#send({ kind: 'lease_grant', user, keys: [] }, async ({ lease }) => {
+      id = (await lease.grant({ TTL: LEASE_SECONDS })).ID;
       return { changes: [] };
     });
+    this.leases.push(id);
+    return id;
   }
 
   revoke(user: string, id: bigint): Promise<void> {

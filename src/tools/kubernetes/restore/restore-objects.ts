@@ -1,5 +1,5 @@
+import { boundsOf, isWithin } from '../../../base/range-bounds.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { boundsOf, isWithin } from '../../sources/range-bounds.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import type { KeySource, SourceRange } from '../../sources/source.js';
 import type { DecodeOptions } from '../decode-value.js';

@@ -6,7 +6,7 @@ import {
 import { INTERNAL_RAFT_REQUEST } from '../../../protocol/proto/text/request-schemas.js';
 import type { ObjectSelector } from '../../kubernetes/object-selector.js';
 import type { EntryFilter } from './decode-entry.js';
-import { writtenKeys } from './written-keys.js';
+import { type WrittenKeys, writtenKeys } from './written-keys.js';
 
 /** The entry kind for membership changes. */
 const MEMBER_CHANGE = 'conf_change';
@@ -17,23 +17,27 @@ export const SEARCH_KINDS: readonly string[] = [
   MEMBER_CHANGE,
 ];
 
-/** What to look for in a log. An entry must match all criteria. */
+/** What to look for in a log. An entry must match all criteria, those for writes in one write. */
 export interface EntrySearch {
   /** Matches entries that write a key in this range. An undefined `end` means no upper bound. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;
   /** Matches entries that write one of these Kubernetes objects. */
   readonly objects?: ObjectSelector | undefined;
+  /** Matches entries that put a value which contains these bytes. */
+  readonly value?: Buffer | undefined;
   /** The user who sent the request. */
   readonly user?: string | undefined;
   /** A subset of {@link SEARCH_KINDS}. An empty list matches all kinds. */
   readonly kinds: readonly string[];
 }
 
-export function searchFilter({ keys, objects, user, kinds }: EntrySearch): EntryFilter {
+export function searchFilter(search: EntrySearch): EntryFilter {
+  const { user, kinds } = search;
+  const isWantedWrite = writeFilter(search);
   return (content) => {
     if (content.kind === 'conf') {
       const isWanted = kinds.length === 0 || kinds.includes(MEMBER_CHANGE);
-      return isWanted && keys === undefined && objects === undefined && user === undefined;
+      return isWanted && isWantedWrite === undefined && user === undefined;
     }
     if (content.kind !== 'request') return false;
     const { request } = content;
@@ -41,12 +45,18 @@ export function searchFilter({ keys, objects, user, kinds }: EntrySearch): Entry
       return false;
     }
     if (user !== undefined && userOf(request) !== user) return false;
-    if (objects !== undefined) {
-      const written = [...writtenKeys(request)];
-      if (!written.some(({ key, end }) => objects.overlaps(key, end))) return false;
-    }
-    return keys === undefined || writes(request, keys);
+    return isWantedWrite === undefined || [...writtenKeys(request)].some(isWantedWrite);
   };
+}
+
+/** Returns undefined if a search does not ask for writes. */
+export function writeFilter(search: EntrySearch): ((write: WrittenKeys) => boolean) | undefined {
+  const { keys, objects, value } = search;
+  if (keys === undefined && objects === undefined && value === undefined) return undefined;
+  return (write) =>
+    (keys === undefined || overlaps(write, keys)) &&
+    objects?.overlaps(write.key, write.end) !== false &&
+    (value === undefined || write.value.includes(value));
 }
 
 function isRequestName(name: string): boolean {
@@ -58,10 +68,7 @@ function userOf(request: DecodedMessage): string {
   return header === undefined ? '' : bytesOf(header, 'username').toString();
 }
 
-function writes(request: DecodedMessage, wanted: NonNullable<EntrySearch['keys']>): boolean {
-  for (const { key, end } of writtenKeys(request)) {
-    const beginsInTime = wanted.end === undefined || key.compare(wanted.end) < 0;
-    if (beginsInTime && (end === undefined || wanted.key.compare(end) < 0)) return true;
-  }
-  return false;
+function overlaps({ key, end }: WrittenKeys, wanted: NonNullable<EntrySearch['keys']>): boolean {
+  const beginsInTime = wanted.end === undefined || key.compare(wanted.end) < 0;
+  return beginsInTime && (end === undefined || wanted.key.compare(end) < 0);
 }

@@ -114,7 +114,7 @@ async function inDirectory(fs: Fs, path: string): Promise<LogFiles> {
   throw new NoLogError(`there is no write-ahead log in "${path}"${other}`);
 }
 
-function fileAt(path: string): LogFile {
+export function fileAt(path: string): LogFile {
   const name = basename(path);
   const segment = parseSegmentName(name.replace(BROKEN, ''));
   return { name, path, sequence: segment?.sequence, index: segment?.index };

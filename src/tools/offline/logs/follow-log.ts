@@ -3,10 +3,11 @@ import { silentLogger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
-import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import type { RecordFields } from '../../../protocol/proto/hot/record.js';
 import { isEndMark, LENGTH_FIELD_BYTES } from '../../../storage/wal/frame.js';
 import {
-  type RecordVisitor,
+  type RecordPosition,
   readRecords,
   type WalEnd,
 } from '../../../storage/wal/record-reader.js';
@@ -14,6 +15,10 @@ import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js
 import type { SegmentName } from '../../../storage/wal/segment-name.js';
 import { listSegments } from '../../../storage/wal/segments.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
+import { fileAt } from './find-log.js';
+import type { LogEntry } from './log-reader.js';
+import { type LogDamage, scanRecords } from './scan-records.js';
+import { SegmentWindow } from './segment-window.js';
 
 /** Interval at which the log is polled for new records. */
 const POLL_MILLIS = 100;
@@ -32,7 +37,9 @@ export interface FollowOptions {
    * Called for each entry. The entry's data is valid only during the call. If the callback returns
    * a promise, reading waits for it.
    */
-  readonly take: (entry: EntryFields) => void | Promise<void>;
+  readonly take: (entry: Omit<LogEntry, 'status'>) => void | Promise<void>;
+  /** Called for damage that lasts and that reading goes on behind. */
+  readonly onDamage: (damage: LogDamage) => void;
   /**
    * Called after each poll of the log, even if the poll found nothing new.
    * @param isAtEnd whether `take` has received all entries up to the end of the log. It is false
@@ -41,14 +48,21 @@ export interface FollowOptions {
   readonly onPause: (isAtEnd: boolean) => void | Promise<void>;
 }
 
+type End = Pick<WalEnd, 'segment' | 'offset' | 'crc'>;
+type Visitor = (
+  record: RecordFields,
+  at: RecordPosition,
+  isVerified?: boolean,
+) => void | Promise<void>;
+
 /**
  * Reads a log while a member is writing it, and continues into new segments until the signal is
  * aborted. Entries that are never committed are passed on too, followed later by the entries that
  * replace them.
- * @throws WalError if the log is damaged, or was removed or replaced; ErrnoException
+ * @throws WalError if the log ends with damage, or was removed or replaced; ErrnoException
  */
 export async function followLog(fs: Fs, directory: string, options: FollowOptions): Promise<void> {
-  const { from, clock, signal, take, onPause } = options;
+  const { from, clock, signal, take, onDamage, onPause } = options;
   const all = await listSegments(fs, directory, silentLogger);
   const wanted = from ?? Number.POSITIVE_INFINITY;
   const start = all.findLast(({ index }) => index <= wanted) ?? all[0];
@@ -56,7 +70,7 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
   /** Position of the last entry that was read. */
   let done = { segment: start, offset: -1 };
   let isOld = from === undefined;
-  const visit: RecordVisitor = ({ type, data }, { segment, offset }) => {
+  const visit: Visitor = ({ type, data }, { segment, offset }, isVerified = true) => {
     if (type !== RecordType.Entry || isOld) return;
     // After a damaged record, reading restarts where the last complete pass ended. Skip the entries
     // that were already read.
@@ -65,9 +79,9 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
     if (segment.sequence === sequence && offset <= done.offset) return;
     const entry = decodeLogEntry(data);
     done = { segment, offset };
-    if (entry.index >= (from ?? 0)) return take(entry);
+    if (entry.index >= (from ?? 0) || !isVerified) return take({ ...entry, isVerified });
   };
-  let end: Pick<WalEnd, 'segment' | 'offset' | 'crc'> = { segment: start, offset: 0, crc: 0 };
+  let end: End = { segment: start, offset: 0, crc: 0 };
   let tail: Buffer | undefined;
   let damagedSince: number | undefined;
   while (!signal.aborted) {
@@ -77,24 +91,87 @@ export async function followLog(fs: Fs, directory: string, options: FollowOption
       const message = `wal: ${end.segment.name} was replaced by another log, as after a restore`;
       throw new WalError('file-not-found', message);
     }
-    if (segments.length > 1 || (await hasMore(fs, directory, end))) {
+    if (tail === undefined || segments.length > 1 || (await hasMore(fs, directory, end))) {
       try {
         const next = await readRecords(fs, directory, segments, visit, end);
+        const isFirstLook = tail === undefined;
         end = next;
         tail = await tailOf(fs, directory, end);
+        // Zeros look like the end of the log, and a broken length like a write in progress.
+        if (isFirstLook && (await hidesRecords(fs, directory, end))) {
+          end = await readBehind(fs, directory, end, visit, onDamage);
+          tail = await tailOf(fs, directory, end);
+        }
         // Only the last segment may end within a record.
         if (next.torn !== undefined && next.segment !== segments.at(-1)) throw next.torn;
         damagedSince = undefined;
       } catch (error) {
         damagedSince ??= clock.monotonicMillis();
         const isLasting = clock.monotonicMillis() - damagedSince > DAMAGE_MILLIS;
-        if (!(error instanceof WalError) || isLasting) throw error;
+        if (!(error instanceof WalError)) throw error;
+        if (isLasting) {
+          const behind = await readBehind(fs, directory, end, visit, onDamage);
+          if (behind === end) throw error;
+          end = behind;
+          tail = await tailOf(fs, directory, end);
+          damagedSince = undefined;
+        }
       }
     }
     const isAtEnd = damagedSince === undefined;
     if (isAtEnd) isOld = false;
     await onPause(isAtEnd);
     await pause(POLL_MILLIS, { clock, signal });
+  }
+}
+
+/** Reads on from `end` behind any damage. Returns `end` itself if no record follows. */
+async function readBehind(
+  fs: Fs,
+  directory: string,
+  end: End,
+  visit: Visitor,
+  onDamage: FollowOptions['onDamage'],
+): Promise<End> {
+  const segments = await segmentsFrom(fs, directory, end.segment);
+  const isNew = (name: string, offset: number) => name !== end.segment.name || offset >= end.offset;
+  let last = end;
+  const files = segments.map(({ name }) => fileAt(join(directory, name)));
+  await scanRecords(fs, files, {
+    damage: (damage) => {
+      if (isNew(damage.file, damage.offset)) onDamage(damage);
+    },
+    record: (record) => {
+      const { file, offset, isVerified } = record;
+      if (!isNew(file.name, offset)) return undefined;
+      const segment = segments[files.indexOf(file)] as SegmentName;
+      last = { segment, offset: record.end, crc: record.crc };
+      try {
+        return visit(record, { segment, offset }, isVerified);
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error;
+        onDamage({
+          kind: 'garbage',
+          file: file.name,
+          offset,
+          end: record.end,
+          reason: error.reason,
+        });
+        return undefined;
+      }
+    },
+  });
+  return last;
+}
+
+/** Whether there are records in the space that seems unused. */
+async function hidesRecords(fs: Fs, directory: string, { segment, offset }: End): Promise<boolean> {
+  const file = await fs.open(join(directory, segment.name), { read: true });
+  try {
+    const window = new SegmentWindow(file, await file.size());
+    return (await window.search(offset + LENGTH_FIELD_BYTES)).offset !== undefined;
+  } finally {
+    await file.close();
   }
 }
 

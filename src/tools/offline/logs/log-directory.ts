@@ -24,17 +24,6 @@ export function snapDirectoryOf(dataDirectory: string): string {
 }
 
 /**
- * Returns the WAL directory inside `path` if `path` is a data directory, otherwise `path` itself.
- * @throws ErrnoException if the path does not exist or is not a directory
- */
-export async function findLogDirectory(fs: Fs, path: string): Promise<string> {
-  const inside = walDirectoryOf(path);
-  if ((await fs.stat(inside))?.isDirectory === true) return inside;
-  await fs.readDirectory(path);
-  return path;
-}
-
-/**
  * Reads a `.snap` file. Unlike a starting member, this function does not rename a broken file.
  * @throws SnapError, ErrnoException
  */

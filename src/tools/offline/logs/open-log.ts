@@ -1,30 +1,29 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
-import { silentLogger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { RaftSnapshot } from '../../../storage/snap/snapshot-file.js';
-import { listSegments } from '../../../storage/wal/segments.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
-import { type LogOutline, readOutline } from './dump-outline.js';
+import { findLog, type LogFiles } from './find-log.js';
 import {
-  findLogDirectory,
-  type KeptSegments,
   newestSnapshot,
   readSettled,
   readSnapshotFile,
   snapDirectoryOf,
+  walDirectoryOf,
 } from './log-directory.js';
+import { isComplete } from './log-outline.js';
+import { LogReader, type LogReaderOptions } from './log-reader.js';
 
-/** The location of a log and the place to start reading. */
+/** The location of a log and the place to start reading, as `etcd-dump-logs` takes them. */
 export interface LogChoice {
-  readonly walDirectory: string;
-  readonly dataDirectory: string;
+  /** A data directory, a WAL directory or a file of a log. */
+  readonly path: string;
+  /** Set if the log is not in the data directory. */
+  readonly walDirectory: string | undefined;
   /** Index of the first entry. If undefined, start after a snapshot. */
   readonly startIndex: number | undefined;
   /** Name of the `.snap` file to start with. If empty, the newest readable file is used. */
   readonly snapshotName: string;
-  /** Whether to stop at missing entries instead of failing. */
-  readonly stopAtGap: boolean;
 }
 
 /** The snapshot after which a dump starts. */
@@ -33,7 +32,10 @@ export type LogSnapshot = Pick<RaftSnapshot, 'index' | 'term' | 'confState'>;
 export interface OpenedLog {
   /** Undefined if there is no snapshot, or if the user chose the first entry. */
   readonly snapshot: LogSnapshot | undefined;
-  readonly outline: LogOutline;
+  /** Index of the first entry to show. */
+  readonly from: number;
+  /** Reads only the files with entries from there on. The caller closes it. */
+  readonly reader: LogReader;
 }
 
 /** Thrown if the starting snapshot cannot be read. */
@@ -48,52 +50,50 @@ export class SnapshotLoadError extends Error {
   }
 }
 
-/**
- * Finds the starting snapshot and reads the log from there. Takes no locks and changes nothing,
- * because a member may be using the log.
- * @throws WalError, SnapshotLoadError, ErrnoException
- */
-export function openLog(fs: Fs, files: KeptSegments, choice: LogChoice): Promise<OpenedLog> {
-  const { walDirectory, startIndex, stopAtGap } = choice;
-  return readSettled(async () => {
-    if (startIndex !== undefined) {
-      // Open the log at the entry before the first requested entry.
-      const start = { index: Math.max(0, startIndex - 1), term: undefined };
-      const outline = await readOutline(fs, files, walDirectory, start, { stopAtGap });
-      return { snapshot: undefined, outline };
-    }
-    const snapshot = await loadSnapshot(fs, choice);
-    const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
-    const outline = await readOutline(fs, files, walDirectory, start, { stopAtGap });
-    return { snapshot, outline };
-  });
+/** Returns the directory or file of the log. A path that does not exist is taken as a data directory. */
+export async function logPathOf(fs: Fs, { path, walDirectory }: LogChoice): Promise<string> {
+  return walDirectory ?? ((await fs.stat(path)) === undefined ? walDirectoryOf(path) : path);
 }
 
 /**
- * Opens all remaining segments of a log, without starting from a snapshot.
- * @param path a data directory or WAL directory
- * @param startIndex index of the first entry; older entries may be missing
- * @throws WalError, ErrnoException
+ * Finds the starting snapshot and opens the log from there. A log that is named without its data
+ * directory is read from its first entry.
+ * @throws WalError if a sound log does not belong to the snapshot, SnapshotLoadError, NoLogError,
+ *   ErrnoException
  */
-export function openWholeLog(
-  fs: Fs,
-  files: KeptSegments,
-  path: string,
-  startIndex: number,
-): Promise<{ readonly directory: string; readonly outline: LogOutline }> {
+export function openLog(fs: Fs, choice: LogChoice, options?: LogReaderOptions): Promise<OpenedLog> {
   return readSettled(async () => {
-    const directory = await findLogDirectory(fs, path);
-    const [first] = await listSegments(fs, directory, silentLogger);
-    const index = Math.max(0, (first?.index ?? 0) - 1, startIndex - 1);
-    const start = { index, term: undefined };
-    const outline = await readOutline(fs, files, directory, start, { stopAtGap: false });
-    return { directory, outline };
+    const { path, walDirectory, startIndex, snapshotName } = choice;
+    const isLogAlone =
+      walDirectory === undefined &&
+      snapshotName === '' &&
+      (await fs.stat(path)) !== undefined &&
+      (await fs.stat(snapDirectoryOf(path))) === undefined;
+    const hasSnapshot = startIndex === undefined && !isLogAlone;
+    const snapshot = hasSnapshot ? await loadSnapshot(fs, choice) : undefined;
+    const from = startIndex ?? (snapshot?.index ?? 0) + 1;
+    const log = await findLog(fs, await logPathOf(fs, choice));
+    const reader = await LogReader.open(fs, filesFrom(log, from - 1), options);
+    const { outline } = reader;
+    const record = outline.snapshots.findLast(({ index }) => index === snapshot?.index);
+    if (record?.term === snapshot?.term || !isComplete(outline)) return { snapshot, from, reader };
+    await reader.close();
+    const file = log.directory;
+    throw record === undefined
+      ? new WalError('snapshot-not-found', 'wal: snapshot not found', { file })
+      : new WalError('snapshot-mismatch', 'wal: snapshot mismatch', { file });
   });
+}
+
+/** Leaves out the files that end before an entry. */
+export function filesFrom(log: LogFiles, index: number): LogFiles {
+  const first = log.files.findLastIndex((file) => (file.index ?? index + 1) <= index);
+  return { ...log, files: log.files.slice(Math.max(0, first)) };
 }
 
 async function loadSnapshot(
   fs: Fs,
-  { dataDirectory, snapshotName }: LogChoice,
+  { path: dataDirectory, snapshotName }: LogChoice,
 ): Promise<RaftSnapshot | undefined> {
   const directory = snapDirectoryOf(dataDirectory);
   const path = snapshotName === '' ? directory : join(directory, snapshotName);
@@ -103,23 +103,4 @@ async function loadSnapshot(
   } catch (error) {
     throw new SnapshotLoadError(path, error);
   }
-}
-
-/** The description of an error in a log. */
-export interface LogFault {
-  /** `opening` if the files do not form a log. */
-  readonly doing: 'opening' | 'reading';
-  /** etcd's message, with the file and offset if they are known. */
-  readonly text: string;
-  readonly isPlaced: boolean;
-}
-
-/** Describes a WalError. Returns undefined for other errors. */
-export function logFault(error: unknown): LogFault | undefined {
-  if (!(error instanceof WalError)) return undefined;
-  const { fault, message, file, offset } = error;
-  const doing = fault === 'file-not-found' || fault === 'sequence-gap' ? 'opening' : 'reading';
-  if (offset === undefined) return { doing, text: message, isPlaced: false };
-  const place = message.includes('at position') ? '' : `: in file '${file}' at position: ${offset}`;
-  return { doing, text: message + place, isPlaced: true };
 }

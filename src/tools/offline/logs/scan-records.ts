@@ -12,6 +12,17 @@ import { type Frame, type RecordFrame, SegmentWindow } from './segment-window.js
 /** Progress is reported after this many bytes. */
 export const PROGRESS_BYTES = 4 * 1024 * 1024;
 
+export type RawKind = 'metadata' | 'entry' | 'state' | 'crc' | 'snapshot';
+
+/** The types of records that etcd writes. */
+export const RECORD_KINDS: ReadonlyMap<number, RawKind> = new Map([
+  [RecordType.Metadata, 'metadata'],
+  [RecordType.Entry, 'entry'],
+  [RecordType.State, 'state'],
+  [RecordType.Crc, 'crc'],
+  [RecordType.Snapshot, 'snapshot'],
+]);
+
 export interface ScannedRecord extends RecordFields {
   readonly file: LogFile;
   /** Offsets of the record's frame and of the next one. */

@@ -1,7 +1,13 @@
-import { bytesOf, type DecodedMessage } from '../../../protocol/proto/text/message-schema.js';
+import {
+  bytesOf,
+  type DecodedMessage,
+  messageOf,
+} from '../../../protocol/proto/text/message-schema.js';
 
 const PUTS = new Set(['put', 'request_put']);
 const DELETES = new Set(['delete_range', 'request_delete_range']);
+/** The fields that list the operations of a transaction, or the changes that a follower copied. */
+const OPERATIONS = new Set(['success', 'failure', 'rows']);
 const FIRST_BYTE = Buffer.of(0);
 
 /** The keys that one operation writes. */
@@ -28,6 +34,35 @@ export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
       else yield* writtenKeys(value);
     }
   }
+}
+
+/** Returns a request without the branch of its transaction that was not taken, if that is known. */
+export function withBranch(
+  request: DecodedMessage,
+  succeeded: boolean | undefined,
+): DecodedMessage {
+  const txn = messageOf(request, 'txn');
+  if (txn === undefined || succeeded === undefined) return request;
+  const values = new Map(txn.values);
+  values.delete(succeeded ? 'failure' : 'success');
+  return { ...request, values: new Map(request.values).set('txn', [{ ...txn, values }]) };
+}
+
+/** Returns a request with only those operations that make a wanted write. Comparisons stay. */
+export function withWrites(
+  message: DecodedMessage,
+  isWanted: (write: WrittenKeys) => boolean,
+): DecodedMessage {
+  const fields = [...message.values].map(([name, values]) => {
+    const kept = values.flatMap((value): typeof values => {
+      if (typeof value !== 'object' || Buffer.isBuffer(value)) return [value];
+      const isLeftOut = OPERATIONS.has(name) && ![...writtenKeys(value)].some(isWanted);
+      const isList = name === 'rows' && value.values.has('rows');
+      return isLeftOut && !isList ? [] : [withWrites(value, isWanted)];
+    });
+    return [name, kept] as const;
+  });
+  return { ...message, values: new Map(fields.filter(([, kept]) => kept.length > 0)) };
 }
 
 function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pause } from '../../../base/platform/time/pause.js';
+import { overlap, type RangeBounds } from '../../../base/range-bounds.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
@@ -16,8 +17,8 @@ import {
   decodeInternalRaftRequest,
   type InternalRequest,
 } from '../../../protocol/proto/hot/internal-request.js';
+import type { Outcome } from '../../outcomes/outcome.js';
 import { timeOf } from '../logged-writes.js';
-import type { RangeBounds } from '../range-bounds.js';
 import {
   type LoggedRequest,
   leasesOf,
@@ -71,7 +72,9 @@ export interface ReplayCounts {
   otherBranch: number;
   /** Number of leases whose grant is not in the log. */
   unknownLeases: number;
-  /** Number of skipped entries, such as compactions and user changes, keyed by kind. */
+  /** Number of requests that were sent although they may have been refused originally. */
+  unknownOutcomes: number;
+  /** Number of skipped entries, such as compactions and refused writes, keyed by kind. */
   readonly leftOut: Map<string, number>;
   /** The longest delay of a request behind its scheduled time, in ms. */
   lateMillis: number;
@@ -87,6 +90,7 @@ export class LogReplay {
     refused: new Map(),
     otherBranch: 0,
     unknownLeases: 0,
+    unknownOutcomes: 0,
     leftOut: new Map(),
     lateMillis: 0,
   };
@@ -103,11 +107,11 @@ export class LogReplay {
   }
 
   /**
-   * Sends the request of an entry if it writes keys, or grants or revokes a lease. Await the result
-   * before the next call.
+   * Sends the request of an entry if it writes keys, or grants or revokes a lease, unless it was
+   * refused. Await the result before the next call.
    * @throws the error of an earlier request, if that error makes it pointless to continue
    */
-  async take({ type, data }: EntryFields): Promise<void> {
+  async take({ type, data }: EntryFields, outcome: Outcome): Promise<void> {
     if (type !== 0) {
       increment(this.counts.leftOut, 'memberChange');
       return;
@@ -122,11 +126,23 @@ export class LogReplay {
       increment(this.counts.leftOut, kind);
       return;
     }
+    const isUnknown = outcome.kind === 'unknown' && outcome.succeeded === undefined;
+    const isInVain = isUnknown && outcome.changesKeys === false && !isLease;
+    if (outcome.kind === 'refused' || isInVain) {
+      increment(this.counts.leftOut, isInVain ? 'withoutEffect' : 'refused');
+      return;
+    }
+    if (isUnknown && kind !== 'leaseGrant') this.counts.unknownOutcomes += 1;
     await this.#untilDue(request.id);
     if (this.#options.signal.aborted) return;
-    if (write !== undefined) await this.#send(write);
+    if (write !== undefined) await this.#send(write, outcome.succeeded);
     else if (kind === 'leaseGrant') await this.#grant(LeaseGrantRequest.decode(request.request));
     else await this.#revoke(LeaseRevokeRequest.decode(request.request).ID);
+  }
+
+  /** Counts an entry that must not be sent. */
+  leaveOut(reason: 'notCommitted' | 'notVerified'): void {
+    increment(this.counts.leftOut, reason);
   }
 
   /** Waits for all answers. Leases then expire after their TTL, as if their owners were gone. */
@@ -136,9 +152,13 @@ export class LogReplay {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  async #send(write: LoggedRequest): Promise<void> {
+  async #send(write: LoggedRequest, succeeded: boolean | undefined): Promise<void> {
     for (const id of leasesOf(write)) if (!this.#leases.has(id)) await this.#find(id);
-    const request = this.#translator.translate(write, (id) => this.#leases.get(id)?.id ?? id);
+    const request = this.#translator.translate(
+      write,
+      (id) => this.#leases.get(id)?.id ?? id,
+      succeeded,
+    );
     const keys = touchedKeys(write);
     for (const [answer, others] of this.#inFlight) {
       if (keys.some((range) => others.some((other) => overlap(range, other)))) await answer;
@@ -260,10 +280,6 @@ function writeOf({ kind, request }: InternalRequest): LoggedRequest | undefined 
     default:
       return undefined;
   }
-}
-
-function overlap(a: RangeBounds, b: RangeBounds): boolean {
-  return (a.end === undefined || b.start < a.end) && (b.end === undefined || a.start < b.end);
 }
 
 function increment(counts: Map<string, number>, name: string): void {

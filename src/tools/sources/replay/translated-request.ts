@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { boundsOf, type RangeBounds } from '../../../base/range-bounds.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -8,7 +9,6 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { boundsOf, type RangeBounds } from '../range-bounds.js';
 import { asksIfMissing, KnownKeys } from './known-keys.js';
 
 /** A write request from a log. */
@@ -32,8 +32,15 @@ export type TranslatedRequest = LoggedRequest & {
 export class RequestTranslator {
   readonly #keys = new KnownKeys();
 
-  /** @param leaseOf returns the id of a logged lease in the other cluster */
-  translate(logged: LoggedRequest, leaseOf: (id: bigint) => bigint): TranslatedRequest {
+  /**
+   * @param leaseOf returns the id of a logged lease in the other cluster
+   * @param succeeded whether the comparisons of a transaction held originally, if that is known
+   */
+  translate(
+    logged: LoggedRequest,
+    leaseOf: (id: bigint) => bigint,
+    succeeded?: boolean,
+  ): TranslatedRequest {
     switch (logged.kind) {
       case 'put': {
         const { request } = logged;
@@ -47,7 +54,7 @@ export class RequestTranslator {
         this.#keys.delete(logged.request.key, logged.request.rangeEnd);
         return { ...logged, isOutdated: false };
       case 'txn':
-        return { kind: 'txn', ...this.#transaction(logged.request, leaseOf) };
+        return { kind: 'txn', ...this.#transaction(logged.request, leaseOf, succeeded) };
     }
   }
 
@@ -59,8 +66,11 @@ export class RequestTranslator {
   #transaction(
     txn: TxnRequest,
     leaseOf: (id: bigint) => bigint,
+    succeeded?: boolean,
   ): { readonly request: TxnRequest; readonly isOutdated: boolean } {
-    const refuted = txn.compare.find((compare) => this.#keys.resultOf(compare) === false);
+    const refuted = txn.compare.find(
+      (compare) => (succeeded ?? this.#keys.resultOf(compare)) === false,
+    );
     // Only an equality comparison names a revision that the client has read. Other comparisons may
     // name a future revision.
     for (const { result, targetUnion } of txn.compare) {

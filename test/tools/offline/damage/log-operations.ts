@@ -9,8 +9,8 @@ import {
   type WalContents,
 } from '../../../../src/storage/wal/reader.js';
 import { decodeEntryContent } from '../../../../src/tools/offline/logs/decode-entry.js';
-import { readEntries } from '../../../../src/tools/offline/logs/dump-outline.js';
-import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
+import { limitsOf } from '../../../../src/tools/offline/logs/log-limits.js';
+import type { LogEntry } from '../../../../src/tools/offline/logs/log-reader.js';
 import { openLog } from '../../../../src/tools/offline/logs/open-log.js';
 import { inspectLog, type LogVerdict } from '../../../../src/tools/offline/logs/verify-log.js';
 import { readLogFacts } from '../../../../src/tools/offline/members/verify-member.js';
@@ -46,26 +46,26 @@ async function dump(fs: Fs): Promise<unknown> {
  * readable snapshot.
  */
 export async function dumpFrom(fs: Fs, snapshotName: string): Promise<unknown> {
-  const files = new KeptSegments(fs);
+  const choice = { path: '/', walDirectory: WAL_DIRECTORY, startIndex: undefined, snapshotName };
+  const { snapshot, from, reader } = await openLog(fs, choice);
   try {
-    const { snapshot, outline } = await openLog(fs, files, {
-      walDirectory: WAL_DIRECTORY,
-      dataDirectory: '/',
-      startIndex: undefined,
-      snapshotName,
-      stopAtGap: false,
-    });
+    const { identity, hardState, lastIndex, damage } = reader.outline;
+    const [reason] = limitsOf(reader, { from }).faults;
+    if (reason !== undefined) {
+      const { file = WAL_DIRECTORY, offset = 0 } = damage[0] ?? {};
+      throw new DatabaseDamageFound(file, { offset, reason, page: undefined, row: undefined });
+    }
     const digest = new Digest();
     let entries = 0;
-    await readEntries(files, WAL_DIRECTORY, outline, (entry) => {
+    const take = (entry: LogEntry): void => {
       const { kind } = decodeEntryContent(entry);
       digest.add(`${kind} ${entry.type} ${entry.term} ${entry.index}`, entry.data);
       entries++;
-    });
-    const { identity, hardState, lastIndex } = outline;
+    };
+    await reader.entries(take, { from });
     return { snapshot, identity, hardState, lastIndex, entries, digest: String(digest) };
   } finally {
-    await files.close();
+    await reader.close();
   }
 }
 

@@ -1,26 +1,16 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
-import { WalError } from '../../../../src/storage/wal/wal-error.js';
-import { readRawRecords } from '../../../../src/tools/offline/logs/raw-records.js';
+import { LogReader } from '../../../../src/tools/offline/logs/log-reader.js';
 import { inspectLog } from '../../../../src/tools/offline/logs/verify-log.js';
 import { WAL } from '../../../storage/wal/support.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
-import { type Dumped, diskWith, dump, SEGMENT, usedSegment } from './support.js';
+import { diskWith, dump, SEGMENT, usedSegment } from './support.js';
 
 const FLIPS = 1500;
 /** Unused space after the log, as in a segment that is being written. */
 const TAIL = Buffer.alloc(1024);
-
-async function outcome(work: Promise<Dumped>): Promise<Dumped | WalError> {
-  try {
-    return await work;
-  } catch (error) {
-    if (error instanceof WalError) return error;
-    throw error;
-  }
-}
 
 describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
   let directory: TempDir;
@@ -76,23 +66,25 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
     }
   });
 
-  it('yields an error with a position, or a prefix of the entries, for any flipped bit', async () => {
+  it('yields the position of any flipped bit that matters, and the entries around it', async () => {
     const random = seededRandom(11);
     const kinds = new Set<string>();
+    const known = new Set(whole);
     for (let round = 0; round < FLIPS; round++) {
       const broken = Buffer.concat([bytes, TAIL]);
       const bit = random.integer(bytes.length * 8);
       broken[bit >> 3] = (broken[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       const fs = await diskWith(broken);
-      const found = await outcome(dump(fs));
-      if (found instanceof WalError) {
-        kinds.add(found.fault);
-        expect(found.file, `bit ${bit}`).toBe(SEGMENT);
-        // Wrong padding is only noticed where the next record should begin.
-        const next = boundaries.find(({ offset }) => offset > bit >> 3)?.offset ?? 0;
-        expect(found.offset).toBeLessThanOrEqual(next + 8);
+      const { outline, entries } = await dump(fs);
+      const first = outline.damage[0] ?? outline.torn;
+      if (first === undefined) {
+        expect(entries, `bit ${bit}`).toEqual(whole);
       } else {
-        expect(found.entries, `bit ${bit}`).toEqual(whole.slice(0, found.entries.length));
+        kinds.add(first.kind);
+        expect(first.file, `bit ${bit}`).toBe(SEGMENT);
+        expect(first.offset).toBe(boundaries.findLast(({ offset }) => offset <= bit >> 3)?.offset);
+        expect(entries.filter((entry) => !known.has(entry))).toEqual([]);
+        expect(entries.length).toBeGreaterThanOrEqual(whole.length - 2);
       }
       const { isSound, damage, torn, extent } = await inspectLog(fs, WAL);
       if (isSound && torn === undefined) expect(extent.lastIndex).toBe(whole.length);
@@ -104,8 +96,8 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
       const upTo = site.reason.startsWith('wrong padding') ? site.record : site.record - 1;
       expect(extent.entries).toBe(boundaries[upTo]?.entries);
     }
-    expect(kinds).toContain('crc-mismatch');
-    expect(kinds).toContain('undecodable');
+    expect(kinds).toContain('checksum');
+    expect(kinds).toContain('garbage');
   }, 120_000);
 
   it('reports the readable records after the damage, and --raw prints them', async () => {
@@ -126,11 +118,9 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
         records: boundaries.length - at - 2,
         lastIndex: whole.length,
       });
-      let records = 0;
-      const end = await readRawRecords(fs, WAL, [SEGMENT], () => {
-        records += 1;
-      });
-      expect(end).toEqual({ kind: 'end' });
+      const log = await LogReader.open(fs, WAL);
+      await log.close();
+      const records = log.outline.segments[0]?.records;
       expect(records).toBe(boundaries.length - 1);
     }
   });

@@ -9,7 +9,7 @@ import {
   state,
   WAL,
 } from '../../../storage/wal/support.js';
-import { SEGMENT } from './support.js';
+import { SEGMENT, usedSegment } from './support.js';
 
 /** Returns a clock that fires its timers immediately. */
 function fastClock() {
@@ -40,9 +40,10 @@ async function follow(
     from,
     clock: fastClock(),
     signal: controller.signal,
-    take: ({ term, index }) => {
-      found.push(`${term}/${index}`);
+    take: ({ term, index, isVerified }) => {
+      found.push(`${term}/${index}${isVerified ? '' : '?'}`);
     },
+    onDamage: ({ kind }) => found.push(kind),
     onPause: async () => {
       const next = rest.shift();
       if (next === undefined) controller.abort();
@@ -127,6 +128,7 @@ describe('following a log', () => {
       clock: fastClock(),
       signal: controller.signal,
       take: ({ index }) => void events.push(index),
+      onDamage: ({ kind }) => events.push(kind),
       onPause: async (isAtEnd) => {
         events.push(isAtEnd ? 'end' : 'pause');
         if (isAtEnd) controller.abort();
@@ -152,6 +154,20 @@ describe('following a log', () => {
     ]);
     await putFile(fs, path, damaged);
     const steps = Array.from({ length: 100 }, () => async () => {});
-    await expect(follow(fs, 1, steps)).rejects.toThrow('crc mismatch');
+    expect(await follow(fs, 1, steps)).toEqual(['1/1', 'checksum', '1/2?']);
+  });
+
+  it('goes on behind zeros that look like the end, and then with new entries', async () => {
+    const fs = new MemoryFs({ tracked: false });
+    const writer = await createWriter(fs);
+    await writer.save(state(1, 0), entries(1, 2));
+    const { boundaries } = await usedSegment(WAL, fs);
+    await writer.save(state(1, 2), entries(3, 6));
+    const file = await fs.open(`${WAL}/${SEGMENT}`, { write: true });
+    await file.write([Buffer.alloc(16)], boundaries.at(-1)?.offset ?? 0);
+    await file.close();
+    const found = await follow(fs, 1, [() => writer.save(state(1, 6), entries(7, 7))]);
+    expect(found).toEqual(['1/1', '1/2', 'zeros', '1/4?', '1/5', '1/6', '1/7']);
+    await writer.close();
   });
 });

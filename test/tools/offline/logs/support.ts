@@ -2,16 +2,10 @@ import { join } from 'node:path';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import type { EntryFields } from '../../../../src/protocol/proto/hot/entry.js';
 import { readRecords } from '../../../../src/storage/wal/record-reader.js';
 import { parseSegmentName } from '../../../../src/storage/wal/segment-name.js';
-import {
-  type DumpStart,
-  type LogOutline,
-  readEntries,
-  readOutline,
-} from '../../../../src/tools/offline/logs/dump-outline.js';
-import { KeptSegments } from '../../../../src/tools/offline/logs/log-directory.js';
+import type { LogOutline } from '../../../../src/tools/offline/logs/log-outline.js';
+import { LogReader } from '../../../../src/tools/offline/logs/log-reader.js';
 import { fileBytes, putFile, texts, WAL } from '../../../storage/wal/support.js';
 
 export const SEGMENT = '0000000000000000-0000000000000000.wal';
@@ -22,22 +16,17 @@ export interface Dumped {
   readonly entries: string[];
 }
 
-/** Reads a log as `dump-logs` does. */
-export async function dump(
-  fs: Fs,
-  directory = WAL,
-  start: DumpStart = { index: 0, term: undefined },
-): Promise<Dumped> {
-  const files = new KeptSegments(fs);
+/** Reads the verified entries of a log. */
+export async function dump(fs: Fs): Promise<Dumped> {
+  const log = await LogReader.open(fs, WAL);
   try {
-    const outline = await readOutline(fs, files, directory, start, { stopAtGap: false });
-    const entries: EntryFields[] = [];
-    await readEntries(files, directory, outline, (entry) => {
-      entries.push({ ...entry, data: Buffer.from(entry.data) });
+    const entries: string[] = [];
+    await log.entries((entry) => {
+      if (entry.isVerified) entries.push(...texts([entry]));
     });
-    return { outline, entries: texts(entries) };
+    return { outline: log.outline, entries };
   } finally {
-    await files.close();
+    await log.close();
   }
 }
 
@@ -46,17 +35,18 @@ export async function dump(
  */
 export async function usedSegment(
   directory: string,
+  fs: Fs = nodeFs,
 ): Promise<{ bytes: Buffer; boundaries: readonly { offset: number; entries: number }[] }> {
   const segment = parseSegmentName(SEGMENT);
   if (segment === undefined) throw new Error('not a segment');
   const boundaries: { offset: number; entries: number }[] = [];
   let entries = 0;
-  const end = await readRecords(nodeFs, directory, [segment], ({ type }, { offset }) => {
+  const end = await readRecords(fs, directory, [segment], ({ type }, { offset }) => {
     boundaries.push({ offset, entries });
     if (type === 2) entries += 1;
   });
   boundaries.push({ offset: end.offset, entries });
-  const bytes = await fileBytes(nodeFs, join(directory, SEGMENT));
+  const bytes = await fileBytes(fs, join(directory, SEGMENT));
   return { bytes: bytes.subarray(0, end.offset), boundaries };
 }
 

@@ -1,12 +1,9 @@
-import { join } from 'node:path';
-import { silentLogger } from '../../../base/logger.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
-import { readRecords } from '../../../storage/wal/record-reader.js';
-import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
-import { listSegments } from '../../../storage/wal/segments.js';
-import { prefixOf } from '../keys/disk-usage.js';
-import { decodeEntryContent } from './decode-entry.js';
-import { writtenKeys } from './written-keys.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { prefixOf } from '../offline/keys/disk-usage.js';
+import { decodeEntryContent } from '../offline/logs/decode-entry.js';
+import { withBranch, writtenKeys } from '../offline/logs/written-keys.js';
+import type { MemberLog } from './member-log.js';
+import type { OutcomeKind } from './outcome.js';
 
 /** Maximum number of prefixes. Writes to further prefixes are counted under the empty prefix. */
 const MAX_PREFIXES = 100_000;
@@ -20,6 +17,8 @@ export interface Writes {
 
 export interface LogStatistics {
   readonly entries: number;
+  /** Number of requests to write keys, by their outcome. */
+  readonly outcomes: Readonly<Partial<Record<OutcomeKind, number>>>;
   readonly total: Readonly<Writes>;
   /** The prefixes, sorted by bytes written, largest first. */
   readonly prefixes: readonly (readonly [prefix: string, writes: Readonly<Writes>])[];
@@ -37,26 +36,32 @@ export interface StatisticsOptions {
 }
 
 /**
- * Sums up the writes in a log per key prefix. Prefixes are Latin-1 strings.
+ * Sums up the writes in a log per key prefix, without those that are known not to have been made.
+ * Prefixes are Latin-1 strings.
  * @throws WalError, ErrnoException
  */
 export async function logStatistics(
   fs: Fs,
-  walDirectory: string,
+  log: MemberLog,
   { depth, separator }: StatisticsOptions,
 ): Promise<LogStatistics> {
-  const segments = await listSegments(fs, walDirectory, silentLogger);
+  const { runs, segments } = log.reader.outline;
   const [first] = segments;
+  const lastInFirst = runs.findLast(({ file }) => file.path === first?.path)?.lastIndex ?? 0;
+  const known = await log.outcomes();
+  const outcomes: Partial<Record<OutcomeKind, number>> = {};
   const groups = new Map<string, Writes>();
   const total = noWrites();
   let entries = 0;
   let writesInFirst = 0;
-  await readRecords(fs, walDirectory, segments, ({ type, data }, { segment }) => {
-    if (type !== RecordType.Entry) return;
+  await log.reader.entries((entry) => {
     entries += 1;
-    const content = decodeEntryContent(decodeLogEntry(data));
-    if (content.kind !== 'request') return;
-    for (const { isDelete, key, value } of writtenKeys(content.request)) {
+    const content = decodeEntryContent(entry);
+    if (content.kind !== 'request' || writtenKeys(content.request).next().done) return;
+    const { kind, changesKeys, succeeded } = known.of(entry);
+    outcomes[kind] = (outcomes[kind] ?? 0) + 1;
+    if (changesKeys === false) return;
+    for (const { isDelete, key, value } of writtenKeys(withBranch(content.request, succeeded))) {
       const wanted = prefixOf(key.toString('latin1'), separator, depth);
       const prefix = groups.has(wanted) || groups.size < MAX_PREFIXES ? wanted : '';
       const group = groups.get(prefix) ?? noWrites();
@@ -65,13 +70,14 @@ export async function logStatistics(
         writes[isDelete ? 'deletes' : 'puts'] += 1;
         writes.bytes += key.length + value.length;
       }
-      if (segment.name === first?.name) writesInFirst += 1;
+      if (entry.index <= lastInFirst) writesInFirst += 1;
     }
   });
-  const seconds = await secondsBetween(fs, walDirectory, first?.name, segments.at(-1)?.name);
+  const seconds = await secondsBetween(fs, first?.path, segments.at(-1)?.path);
   const later = total.puts + total.deletes - writesInFirst;
   return {
     entries,
+    outcomes,
     total,
     prefixes: [...groups].sort(([, a], [, b]) => b.bytes - a.bytes),
     perSecond: seconds > 0 ? later / seconds : undefined,
@@ -83,9 +89,7 @@ function noWrites(): Writes {
 }
 
 /** Returns the difference between the change times of two files in seconds, or 0 if unknown. */
-async function secondsBetween(fs: Fs, directory: string, first = '', last = ''): Promise<number> {
-  const [from, to] = await Promise.all(
-    [first, last].map((name) => fs.changedMillis?.(join(directory, name))),
-  );
+async function secondsBetween(fs: Fs, first = '', last = ''): Promise<number> {
+  const [from, to] = await Promise.all([first, last].map((path) => fs.changedMillis?.(path)));
   return from === undefined || to === undefined ? 0 : (to - from) / 1000;
 }

@@ -1,0 +1,113 @@
+import type { FlagValues } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { LogLimits } from '../../tools/offline/logs/log-limits.js';
+import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
+import type { MemberLog } from '../../tools/outcomes/member-log.js';
+import { badArguments, incompleteLog } from '../exit.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { logFailure } from './log-failure.js';
+import type { LOG_FLAGS } from './log-flags.js';
+
+type Write = (content: string | Uint8Array) => Promise<void>;
+
+/** @throws CommandFailure if no log is named */
+export function logPaths(positionals: readonly string[], command: string): [string, ...string[]] {
+  const [first, ...more] = positionals;
+  if (first !== undefined) return [first, ...more];
+  throw badArguments(`${command} requires a data directory, a WAL directory or files of a log`);
+}
+
+/** Runs `work` with a log. @throws CommandFailure for all errors of files */
+export async function withLog(
+  terminal: Terminal,
+  write: Write,
+  paths: readonly [string, ...string[]],
+  flags: FlagValues<typeof LOG_FLAGS>,
+  work: (log: MemberLog, display: LogDisplay) => Promise<void>,
+): Promise<void> {
+  const display = new LogDisplay(terminal, write);
+  let log: MemberLog | undefined;
+  try {
+    log = await display.open(paths, flags['wal-dir']);
+    await work(log, display);
+  } catch (error) {
+    throw logFailure(error, flags['wal-dir'] || paths[0]);
+  } finally {
+    display.end();
+    await log?.close();
+  }
+}
+
+/** Shows on stderr how reading a log goes, and keeps its progress bar out of the output. */
+export class LogDisplay {
+  readonly #terminal: Terminal;
+  readonly #write: Write;
+  #progress: ProgressLine | undefined;
+
+  constructor(terminal: Terminal, write: Write) {
+    this.#terminal = terminal;
+    this.#write = write;
+    if (terminal.errorIsTerminal)
+      this.#progress = new ProgressLine(terminal, nodeClock, 'reading the log');
+  }
+
+  readonly write: Write = (content) => {
+    this.end();
+    return this.#write(content);
+  };
+
+  readonly onProgress = (done: number, total: number): void => {
+    // A command makes several passes, so the bytes per second would mislead.
+    this.#progress?.update(done, total, `${Math.floor((100 * done) / Math.max(1, total))}%`);
+  };
+
+  /** @param walDirectory empty if the paths lead to the log */
+  async open(paths: readonly string[], walDirectory: string): Promise<MemberLog> {
+    const { MemberLog } = await import('../../tools/outcomes/member-log.js');
+    const { onProgress } = this;
+    if (walDirectory === '') return MemberLog.open(nodeFs, paths, { onProgress });
+    if (paths.length > 1) throw badArguments('with --wal-dir, name only the data directory');
+    return MemberLog.open(nodeFs, walDirectory, { onProgress, dataDirectory: paths[0] });
+  }
+
+  /** Works out the outcomes, and says so if the database would have told more. */
+  async outcomesOf(log: MemberLog): Promise<LogOutcomes> {
+    const outcomes = await log.outcomes();
+    if (outcomes.facts !== undefined || outcomes.beginsEmpty) return outcomes;
+    const problem = log.facts === undefined ? log.databaseProblem : 'it contradicts the log';
+    this.tell(
+      problem === undefined
+        ? "outcomes are unknown without the member's database: name its data directory, and this log with --wal-dir\n"
+        : `outcomes are unknown, because the database cannot be used: ${problem}\n`,
+    );
+    return outcomes;
+  }
+
+  tell(text: string): void {
+    this.end();
+    this.#terminal.error(text);
+  }
+
+  tellLimits({ faults, notes }: LogLimits): void {
+    for (const line of [...notes, ...faults]) this.tell(`${line}\n`);
+  }
+
+  /** @throws CommandFailure if there are faults */
+  requireComplete(limits: LogLimits): void {
+    this.tellLimits(limits);
+    if (limits.faults.length > 0) throw incompleteLog();
+  }
+
+  /** Erases the bar until the next progress. */
+  end(): void {
+    this.#progress?.end();
+  }
+
+  /** Erases the bar for good. */
+  stop(): void {
+    this.end();
+    this.#progress = undefined;
+  }
+}

@@ -1,0 +1,39 @@
+export const OUTCOME_KINDS = [
+  'applied',
+  'refused',
+  'comparison-failed',
+  'no-effect',
+  'not-committed',
+  'unknown',
+] as const;
+
+export type OutcomeKind = (typeof OUTCOME_KINDS)[number];
+
+/** What became of the request in a log entry. Whatever the files do not prove is `unknown`. */
+export interface Outcome {
+  readonly kind: OutcomeKind;
+  /** The revision that the request made, if it changed keys and the revision is known. */
+  readonly revision?: number | undefined;
+  /** Undefined if it is not known. It can be known although `kind` is not. */
+  readonly changesKeys: boolean | undefined;
+  /** Why the request was refused, or why its outcome is unknown. */
+  readonly reason?: string | undefined;
+  /** For a transaction: whether its comparisons held, if that is known. */
+  readonly succeeded?: boolean | undefined;
+}
+
+/** An answer that may be unknown. */
+export type Maybe = boolean | undefined;
+
+/** A number of which only bounds are known. Both are included. */
+export interface Bounds {
+  readonly low: number;
+  readonly high: number;
+}
+
+export const UNKNOWN: Outcome = { kind: 'unknown', changesKeys: undefined };
+
+/** Thrown if the log and the assumptions about it cannot both be true. */
+export class Contradiction extends Error {
+  override readonly name = 'Contradiction';
+}

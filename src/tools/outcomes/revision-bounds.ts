@@ -1,0 +1,147 @@
+import { type Bounds, Contradiction, type Maybe } from './outcome.js';
+import type { RevisionTraces } from './revision-traces.js';
+
+/** Up to this many revisions are tried one by one to see that a request made none of them. */
+const MAX_TRIED = 64;
+/** See {@link RevisionBounds.pinByUpdates}. */
+const WITNESSES = 8;
+
+const MAYBE = 0;
+const YES = 1;
+const NO = 2;
+
+/**
+ * The lowest and highest revision that the store can have had after each position of a log. A log
+ * has no revisions, but each request that changes keys makes the next one, so what is known at one
+ * position bounds its neighbours. Position 0 is the state before the first entry. A jump is a
+ * position that stands for entries which cannot be read.
+ */
+export class RevisionBounds {
+  readonly #low: Float64Array;
+  readonly #high: Float64Array;
+  readonly #writes: Uint8Array;
+  /** The most revisions that each jump can have made. */
+  readonly #jumps = new Map<number, number>();
+  traces: RevisionTraces | undefined;
+  /** Rises whenever something new is known. */
+  progress = 0;
+
+  constructor(positions: number) {
+    this.#low = new Float64Array(positions + 1).fill(1);
+    this.#high = new Float64Array(positions + 1).fill(Number.POSITIVE_INFINITY);
+    this.#writes = new Uint8Array(positions + 1);
+  }
+
+  after(position: number): Bounds {
+    return { low: this.#low[position] as number, high: this.#high[position] as number };
+  }
+
+  /** @throws Contradiction, as do the other methods that add a fact */
+  limit(position: number, low: number, high: number): void {
+    if (low > (this.#low[position] as number)) {
+      this.#low[position] = low;
+      this.progress += 1;
+    }
+    if (high < (this.#high[position] as number)) {
+      this.#high[position] = high;
+      this.progress += 1;
+    }
+    if ((this.#low[position] as number) > (this.#high[position] as number)) {
+      throw new Contradiction(`no revision fits position ${position}`);
+    }
+  }
+
+  jump(position: number, revisions: number): void {
+    this.#jumps.set(position, revisions);
+    this.#forward(position);
+  }
+
+  /** Notes whether the request at a position changed keys, and carries the bounds over it. */
+  step(position: number, changesKeys: Maybe): void {
+    if (changesKeys !== undefined && this.#writes[position] === MAYBE) {
+      this.#writes[position] = changesKeys ? YES : NO;
+      this.progress += 1;
+    }
+    this.#forward(position);
+  }
+
+  /** Whether the request at a position changed keys. */
+  changesKeys(position: number): Maybe {
+    if (this.#writes[position] !== MAYBE) return this.#writes[position] === YES;
+    if ((this.#low[position] as number) > (this.#high[position - 1] as number)) return true;
+    const first = Math.max((this.#low[position - 1] as number) + 1, this.#low[position] as number);
+    const last = Math.min((this.#high[position - 1] as number) + 1, this.#high[position] as number);
+    if (last - first > MAX_TRIED) return undefined;
+    for (let revision = first; revision <= last; revision++) {
+      if (this.#canMake(position, revision)) return undefined;
+    }
+    return false;
+  }
+
+  /** Carries all bounds backwards and then forwards. */
+  narrow(): void {
+    const last = this.#writes.length - 1;
+    for (let position = last; position > 0; position--) this.#backward(position);
+    for (let position = 1; position <= last; position++) this.#forward(position);
+  }
+
+  /**
+   * Nothing in a log of conditional updates proves that even one of them succeeded: each could
+   * repeat a request from before the log. But a client sends an update just after it has read the
+   * key. So where {@link WITNESSES} updates match rows of the database in order, the last of these
+   * rows is taken to be younger than the log's beginning or its last jump.
+   */
+  pinByUpdates(): void {
+    let start = 0;
+    let witnesses = 0;
+    for (let position = 1; position < this.#writes.length; position++) {
+      if (this.#jumps.has(position)) [start, witnesses] = [position, 0];
+      const { low } = this.after(position);
+      const isMatch = low > this.after(position - 1).low && this.traces?.isUpdateOf(position, low);
+      if (isMatch === true && ++witnesses === WITNESSES) this.limit(start, 1, low - 1);
+    }
+  }
+
+  #forward(position: number): void {
+    const low = this.#low[position - 1] as number;
+    const high = this.#high[position - 1] as number;
+    const writes = this.#writes[position];
+    if (writes === NO) {
+      this.limit(position, low, high);
+    } else if (writes === YES) {
+      this.limit(position, low + 1, high + 1);
+      this.#fit(position);
+    } else {
+      const most = this.#jumps.get(position) ?? (this.#canMake(position, high + 1) ? 1 : 0);
+      this.limit(position, low, high + most);
+    }
+  }
+
+  #backward(position: number): void {
+    const writes = this.#writes[position];
+    if (writes === YES) this.#fit(position);
+    const low = this.#low[position] as number;
+    const high = this.#high[position] as number;
+    if (writes === NO) {
+      this.limit(position - 1, low, high);
+    } else if (writes === YES) {
+      this.limit(position - 1, low - 1, high - 1);
+    } else {
+      const most = this.#jumps.get(position) ?? (this.#canMake(position, low) ? 1 : 0);
+      this.limit(position - 1, low - most, high);
+    }
+  }
+
+  /** Moves the bounds after a request that changed keys to revisions that it can have made. */
+  #fit(position: number): void {
+    if (this.traces === undefined) return;
+    let { low, high } = this.after(position);
+    while (low <= high && !this.#canMake(position, low)) low += 1;
+    while (low <= high && !this.#canMake(position, high)) high -= 1;
+    this.limit(position, low, high);
+  }
+
+  #canMake(position: number, revision: number): boolean {
+    return this.traces?.canMake(position, revision) !== false;
+  }
+}
