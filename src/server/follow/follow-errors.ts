@@ -1,3 +1,4 @@
+import { errorMessage } from '../../base/errors.js';
 import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
 
 /** An error that stays until somebody removes its cause. */
@@ -22,4 +23,9 @@ export function copyIsFull(): RpcError {
 
 export function staleSnapshot(): RpcError {
   return unavailable('the snapshot is from a member of the source that lags behind');
+}
+
+/** Returns the message of an error as a part of another message. */
+export function reasonOf(error: unknown): string {
+  return errorMessage(error).replace(/^etcdkit: /, '');
 }

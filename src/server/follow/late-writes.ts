@@ -1,5 +1,4 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
-import { errorMessage } from '../../base/errors.js';
 import { pause } from '../../base/platform/time/pause.js';
 import type { Revision } from '../../client/feed/revision-feed.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
@@ -7,6 +6,7 @@ import { AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { claimKey } from './claims.js';
+import { reasonOf } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import { type KeyFilter, movedKeysAtSource, NamedKeys } from './named-keys.js';
 import { SourceChanges } from './source-changes.js';
@@ -65,8 +65,7 @@ export class LateWrites {
       });
       this.#refusal = undefined;
     } catch (error) {
-      const reason = errorMessage(error).replace(/^etcdkit: /, '');
-      const text = `the source still runs, but this cluster cannot see its late writes: ${reason}`;
+      const text = `the source still runs, but this cluster cannot see its late writes: ${reasonOf(error)}`;
       this.#refusal = isRunning ? text : undefined;
       throw error;
     }

@@ -14,7 +14,7 @@ import type { Revision } from '../../storage/mvcc/types.js';
 import { claim, requireUnclaimed, withdrawClaim } from './claims.js';
 import { compareCopy } from './compare-copy.js';
 import { outdate } from './copier.js';
-import { refusal, unavailable } from './follow-errors.js';
+import { reasonOf, refusal, unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 import type { Forwarder } from './forwarder.js';
 import { LeaseEnds } from './lease-ends.js';
@@ -80,7 +80,7 @@ async function takeOver(
   const [history, signOfLife] = await Promise.all([
     checkHistory(parts, signal).then(
       ({ kind }) => ({ kind, problem: 'it was restored or replaced' }),
-      (error: unknown) => ({ kind: undefined, problem: errorMessage(error) }),
+      (error: unknown) => ({ kind: undefined, problem: reasonOf(error) }),
     ),
     source.signOfLife(),
   ]);
@@ -91,7 +91,7 @@ async function takeOver(
   // A source that refuses this cluster may well serve others.
   if (history.kind === undefined && signOfLife !== undefined) {
     throw refusal(
-      `the source still runs, although this cluster cannot follow it (${history.problem.replace(/^etcdkit: /, '')}); stop its members, or repair the access and promote without --source-is-lost`,
+      `the source still runs (${signOfLife}), although this cluster cannot follow it: ${history.problem}; stop its members, or repair the access and promote without --source-is-lost`,
     );
   }
   logger.warn('the source is taken as lost', { error: history.problem });

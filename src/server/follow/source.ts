@@ -109,12 +109,13 @@ export class Source {
     const anonymous = this.caller.withToken('');
     const ask = (): Promise<string | undefined> =>
       anonymous.call(SERVICES.maintenance.status, {}, this.options).then(
-        () => 'it tells its status',
-        (error: unknown) => (isAnswer(error) ? errorMessage(error) : undefined),
+        ({ leader }) =>
+          leader === 0n ? 'a member answers that it has no leader' : 'a member answers',
+        (error: unknown) => (isAnswer(error) ? 'a member answers' : undefined),
       );
     const signs = await Promise.all(Array.from({ length: transport.endpointCount }, ask));
     const handshake = transport.diagnoses().find(({ layer }) => layer === 'tls');
-    return signs.find((sign) => sign !== undefined) ?? handshake?.problem;
+    return signs.find((sign) => sign !== undefined) ?? (handshake && 'it takes connections');
   }
 
   /** etcd 3.4 does not tell its auth revision. */

@@ -35,14 +35,18 @@ export async function memberSource(
   options: () => CallOptions,
 ): Promise<SnapshotSource> {
   const { header, version, raftTerm, follow, errors } = await client.maintenance.status(options());
+  const follows = follow !== undefined && follow.phase !== 'promoted';
   let warning: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
   // Without this read, an isolated member would return an outdated snapshot.
   await client.kv
-    .range({ key: PROBE_KEY, keysOnly: true }, options())
+    .range(
+      { key: PROBE_KEY, keysOnly: true },
+      { ...options(), ...(follows ? { expected: 'any' } : {}) },
+    )
     .catch(async (error: unknown) => {
       if (isEtcdError(error, 'PermissionDenied')) return;
-      if (follow === undefined || follow.phase === 'promoted') throw error;
+      if (!follows) throw error;
       // In a following cluster that read needs the source, and without it the copy matters most. This
       // one needs only the member's own cluster.
       await client.cluster.memberList(true, options());

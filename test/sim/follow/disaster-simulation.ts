@@ -65,7 +65,7 @@ class DisasterSimulation {
       members: random.integer(3) === 0 ? Math.min(drawn.members, 3) : 1,
       heartbeatMillis: 100,
       electionTicks: Math.max(drawn.electionTicks, 5),
-      faults: random.integer(2) === 0 ? [] : drawn.faults.filter((fault) => fault !== 'damage'),
+      faults: random.integer(2) === 0 ? [] : drawn.faults,
       faultMillis: Math.max(drawn.faultMillis, 1000),
       durationMillis: 2000 + random.integer(4000),
       crashModes: ['keep', 'lose', 'tear'],

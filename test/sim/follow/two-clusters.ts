@@ -19,7 +19,7 @@ import {
 } from '../member.js';
 import { SimulatedNetwork } from '../network.js';
 import { SimulatedPeerCalls } from '../peer-calls.js';
-import type { Profile } from '../profile.js';
+import type { Fault, Profile } from '../profile.js';
 import type { Scheduler } from '../scheduler.js';
 import type { Trace } from '../trace.js';
 import { simulatedCaller } from './transport.js';
@@ -40,6 +40,9 @@ export interface TwoClustersOptions {
 const NO_PASSWORDS = (): never => {
   throw new Error('the simulation uses no passwords');
 };
+
+/** A cluster of one member cannot repair these faults, and they may hit either cluster. */
+const LOSSES: readonly Fault[] = ['damage', 'log-damage', 'rollback'];
 
 /** The user as whom the members that follow call the source. */
 export const FOLLOW_USER = 'follow';
@@ -78,8 +81,10 @@ export class TwoClusters {
     this.network = new SimulatedNetwork(scheduler, random);
     this.source = this.newSource();
     this.followers = this.#cluster('f', 'f', profile.members, options.maxRequestBytes);
+    const hasSingle = this.source.length === 1 || this.followers.length === 1;
+    const faults = profile.faults.filter((fault) => !hasSingle || !LOSSES.includes(fault));
     this.faults = new Faults({
-      profile,
+      profile: { ...profile, faults },
       random,
       scheduler,
       network: this.network,
