@@ -191,7 +191,7 @@ function differenceRecord(
 ): string {
   const { kind, before, after } = difference;
   const sideOf = (keyValue: KeyValue): PlainObject => {
-    const fields = recordFields(keyValue, format, decoding);
+    const fields = recordFields(keyValue, format, { ...decoding, earlier: before?.value });
     return plainObject(fields.filter(([name]) => !name.startsWith('key')));
   };
   const named = before ?? after;
