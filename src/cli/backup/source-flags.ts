@@ -15,7 +15,7 @@ export const UNPACK_FLAGS = {
 };
 
 /** Flags that choose one of the states in a directory or bucket of backups. */
-export const STATE_FLAGS = {
+const STATE_FLAGS = {
   rev: valueFlag(
     'int',
     '0',

@@ -21,11 +21,13 @@ import {
 } from './lmdb-page.js';
 import type { LmdbPin } from './lmdb-pin.js';
 import {
+  type Branch,
   decodeBranch,
   requireInFile,
   requireOrder,
   TreeWalk,
   type WalkOptions,
+  type WalkStep,
 } from './lmdb-walk.js';
 import { checksumAt, Digest, isSoundRow, withoutChecksum } from './row-checksum.js';
 import { wrongChecksum, wrongDigest } from './row-damage.js';
@@ -101,6 +103,8 @@ export class LmdbFile {
   readonly meta: NewestMeta;
   readonly #file: FileHandle;
   readonly #windows: FileWindows;
+  /** The branches of the last search, by level. The next key is usually near the last one. */
+  readonly #searched = new Map<number, Branch>();
 
   private constructor(file: FileHandle, meta: NewestMeta) {
     this.path = file.path;
@@ -232,12 +236,12 @@ export class LmdbFile {
     let entries = 0;
     for (let step = walk.next(); step !== undefined; step = walk.next()) {
       const { number, level } = step;
-      const page = await this.#page(number, level, level > 1 ? this.#windows : options.windows);
-      options.visit?.(number, 1, 'page');
       if (level > 1) {
-        walk.enter(step, decodeBranch(page));
+        walk.enter(step, await this.#branch(step, options));
         continue;
       }
+      const page = await this.#page(number, level, options.windows);
+      options.visit?.(number, 1, 'page');
       let nodes = decodeLmdbLeaf(page);
       // Reading a large value may overwrite the window that holds this leaf, so copy the leaf.
       const isInDanger = options.reuses === true && nodes.some(({ kind }) => kind === 'overflow');
@@ -250,6 +254,16 @@ export class LmdbFile {
     if (options.only !== undefined || entries === tree.entries) return;
     const root = { file: this.path, number: tree.root ?? 0 };
     throw lmdbError(root, 0, `the tree has ${entries} rows instead of ${tree.entries}`);
+  }
+
+  async #branch({ number, level }: WalkStep, { only, visit }: LmdbScan): Promise<Branch> {
+    const known = only && this.#searched.get(level);
+    if (known?.page.number === number) return known;
+    const page = await this.#page(number, level);
+    visit?.(number, 1, 'page');
+    const branch = decodeBranch(page);
+    if (only !== undefined) this.#searched.set(level, branch);
+    return branch;
   }
 
   /** Reads a page of a tree and checks its header. */

@@ -35,7 +35,7 @@ export const PAGE_HEADER_BYTES = 24;
 export const NODE_HEADER_BYTES = 8;
 /** Number of bytes in a page that are available for node offsets and nodes. */
 const NODE_SPACE_BYTES = LMDB_PAGE_BYTES - PAGE_HEADER_BYTES;
-export const NODE_ON_OVERFLOW_PAGES = 0x01;
+const NODE_ON_OVERFLOW_PAGES = 0x01;
 const NODE_IS_TABLE = 0x02;
 /**
  * Tree record: padding (4 bytes), flags (2), depth (2), three page counts and the number of entries

@@ -130,11 +130,7 @@ export async function verifyHash(file: FileHandle, onChunk: ChunkListener): Prom
 }
 
 /** Returns the SHA-256 of the bytes before `end`. */
-export async function hashOfFile(
-  file: FileHandle,
-  end: number,
-  onChunk: ChunkListener,
-): Promise<Buffer> {
+async function hashOfFile(file: FileHandle, end: number, onChunk: ChunkListener): Promise<Buffer> {
   const hash = await openSha256(end, workerProgram(SHA256_PROGRAM), silentLogger);
   try {
     let read = 0;
@@ -145,6 +141,18 @@ export async function hashOfFile(
     return await hash.digest();
   } finally {
     await hash.close();
+  }
+}
+
+/** Turns a database file into a snapshot, durably. */
+export async function appendHash(fs: Fs, path: string, signal?: AbortSignal): Promise<void> {
+  const file = await fs.open(path, { read: true, write: true });
+  try {
+    const size = await file.size();
+    await file.write([await hashOfFile(file, size, () => signal?.throwIfAborted())], size);
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
 

@@ -30,7 +30,7 @@ export interface RenewalOptions {
 }
 
 /** What happens to a file. */
-export interface Renewal {
+interface Renewal {
   readonly file: PemFile;
   /** The new certificates of the file; undefined if it is not due. */
   readonly certificates: readonly Certificate[] | undefined;

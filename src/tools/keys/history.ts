@@ -40,14 +40,6 @@ export interface HistoryGap {
   readonly hasDeletion: boolean;
 }
 
-/** Yields the changes of keys in one source, in batches, oldest first. */
-export function readHistory(
-  source: KeySource,
-  options: HistoryOptions & HistoryPart,
-): AsyncGenerator<readonly OriginalChange[]> {
-  return new HistoryReader(options).changes(source, options);
-}
-
 /** Reads the changes of keys from sources that follow each other, such as a row of backups. */
 export class HistoryReader {
   /** The number of changes so far. */

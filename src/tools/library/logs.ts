@@ -24,7 +24,7 @@ export interface LogEntry {
   readonly writes: readonly LoggedWrite[];
 }
 
-export interface LoggedWrite {
+interface LoggedWrite {
   readonly isDelete: boolean;
   readonly key: Buffer;
   /** The exclusive end of the keys; undefined if there is none. */

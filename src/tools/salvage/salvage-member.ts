@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import { silentLogger } from '../../base/logger.js';
@@ -9,7 +8,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import { identities } from '../../member/bootstrap/new-member.js';
 import { encodeMember, formatId, type Member } from '../../member/membership/member.js';
-import { fileChunks } from '../../storage/file-chunks.js';
+import { appendHash } from '../../storage/snap/snapshot-checksum.js';
 import { restoreError } from '../backup/restore/data-directories.js';
 import { safeRevisionBump } from '../backup/revision-bump.js';
 import { type Examination, withExamination } from '../examination/examine-member.js';
@@ -207,18 +206,4 @@ async function writeResult(
   await appendHash(fs, database);
   await fs.rename(database, to);
   await fs.syncDirectory(dirname(to));
-}
-
-/** Turns a database into a snapshot, which ends with its SHA-256 hash. */
-async function appendHash(fs: Fs, path: string): Promise<void> {
-  const file = await fs.open(path, { read: true, write: true });
-  try {
-    const size = await file.size();
-    const hash = createHash('sha256');
-    for await (const chunk of fileChunks(file, size)) hash.update(chunk);
-    await file.write([hash.digest()], size);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

@@ -58,7 +58,7 @@ export function configurationFile(
 }
 
 /** Returns the command that starts a member. */
-export function startCommand({ name }: PlannedMember, installation: Installation): string[] {
+function startCommand({ name }: PlannedMember, installation: Installation): string[] {
   const { program, configDir } = installation;
   const words = /^etcdkit(\.js)?$/.test(basename(program)) ? [program, 'serve'] : [program];
   return [...words, '--config-file', join(configDir, name, 'etcd.yaml')];

@@ -2,7 +2,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { hashOfFile } from '../../../storage/snap/snapshot-checksum.js';
+import { appendHash } from '../../../storage/snap/snapshot-checksum.js';
 import { type Database, findBucket, openDatabase } from '../../offline/database/database.js';
 import { pageProgress } from '../../offline/database/file-hash.js';
 import { openKeyspace } from '../../offline/database/keyspace.js';
@@ -38,20 +38,9 @@ export async function rebuildDatabase(options: RebuildOptions): Promise<void> {
   const database = await openDatabase(options.fs, options.snapshot);
   try {
     await streamBboltFile(options.fs, options.path, new Rebuilding(database, options).buckets());
-    await appendHash(options);
+    await appendHash(options.fs, options.path, options.signal);
   } finally {
     await database.close();
-  }
-}
-
-/** Appends the SHA-256 that every snapshot ends with. */
-async function appendHash({ fs, path, signal }: RebuildOptions): Promise<void> {
-  const file = await fs.open(path, { read: true, write: true });
-  try {
-    const size = await file.size();
-    await file.write([await hashOfFile(file, size, () => signal?.throwIfAborted())], size);
-  } finally {
-    await file.close();
   }
 }
 

@@ -22,7 +22,7 @@ export interface RecoveryPlan {
 }
 
 /** The backups do not contain the requested state. */
-export class RecoveryError extends ToolError {
+class RecoveryError extends ToolError {
   override readonly name = 'RecoveryError';
 
   /** @param hint what the user can restore instead */
