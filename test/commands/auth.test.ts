@@ -9,12 +9,13 @@ import RoleGrantPermission from '../../src/commands/role/grant-permission.js';
 import UserGet from '../../src/commands/user/get.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { binaryPath } from '../support/binary.js';
-import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { describeReleases } from '../support/describe-releases.js';
+import { startRealEtcd } from '../support/real-etcd.js';
 import { type CommandOptions, runCommand } from '../support/run-command.js';
 
-describe.skipIf(!hasRealEtcd)('auth can-i', () => {
+describeReleases('auth can-i', [4], (release) => {
   it('works with a 3.4 server, which does not report whether authentication is enabled', async () => {
-    const real = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+    const real = await startRealEtcd({ release, flags: ['--bcrypt-cost=4'] });
     try {
       real.ctl(['user', 'add', 'alice:pw']);
       real.ctl(['role', 'add', 'app']);

@@ -16,6 +16,7 @@ import { WalWriter } from '../../../../src/storage/wal/writer.js';
 import { startEtcd } from '../../../../src/testing.js';
 import { withClient } from '../../../support/etcd-contents.js';
 import { startRealEtcd } from '../../../support/real-etcd.js';
+import { realRelease } from '../../../support/real-programs.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { exportIt, type Files, filesOf, withShortLog, writeFiles } from './data-directories.js';
 import { bboltContent } from './extents.js';
@@ -91,10 +92,14 @@ export async function exportedDirectory(version: string): Promise<Files> {
   return shortened(await filesOf(output), output);
 }
 
-/** Returns the data directory of the installed etcd, with several `.snap` files. */
+/**
+ * Returns the data directory of a real etcd, with several `.snap` files. It is a 3.4 if that is
+ * installed, because the members are read from these files only before 3.6.
+ */
 export async function realDirectory(end: 'kill' | 'terminate'): Promise<Files> {
   const dataDir = join(await tempDir(), 'data');
-  const etcd = await startRealEtcd({ dataDir, flags: ['--snapshot-count=25'] });
+  const release = realRelease(4);
+  const etcd = await startRealEtcd({ release, dataDir, flags: ['--snapshot-count=25'] });
   try {
     await withClient(etcd.endpoint, async ({ kv, lease }) => {
       await lease.grant({ ID: 77n, TTL: 3600 });
