@@ -201,7 +201,12 @@ export const empty: Step = async (client) => {
   const list = LeaseLeasesRequest.create({});
   const method = 'Lease/LeaseLeases';
   const { leases } = await client.send(method, LeaseLeasesRequest, list, LeaseLeasesResponse);
-  for (const { ID } of leases) await revoke(ID)(client);
+  for (const { ID } of leases) {
+    // A short lease may have expired meanwhile.
+    await revoke(ID)(client).catch((error: unknown) => {
+      if (!String(error).includes('requested lease not found')) throw error;
+    });
+  }
 };
 
 /** Frees the space of a full server. */
