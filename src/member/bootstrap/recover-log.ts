@@ -115,7 +115,8 @@ async function replaceLog(
   await writeRecoveryRecord(fs, directories.member, { ...record, step: 'catching-up' });
 }
 
-function salvageAdvice({ directories }: OpenMemberOptions): string {
+/** Tells how to save the data of a member that nobody can repair. */
+export function salvageAdvice({ directories }: OpenMemberOptions): string {
   const { data, wal, member } = directories;
   const log = wal.startsWith(`${member}/`) ? '' : ` --wal-dir ${shellWord(wal)}`;
   const target = shellWord(`${data.replace(/\/+$/, '')}.salvaged`);

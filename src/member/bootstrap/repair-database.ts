@@ -27,6 +27,7 @@ import { loggedMembership } from './logged-membership.js';
 import { NewDatabase } from './new-database.js';
 import { type ExistingLog, readLog } from './open-log.js';
 import type { OpenMemberOptions } from './open-member-options.js';
+import { salvageAdvice } from './recover-log.js';
 import { DatabaseBehindError } from './restore-state.js';
 import { pastOf } from './take-over.js';
 
@@ -151,12 +152,12 @@ async function peersOf(options: OpenMemberOptions, log: ExistingLog): Promise<Me
 }
 
 async function unrepairable(
-  { fs, directories }: OpenMemberOptions,
+  options: OpenMemberOptions,
   cause: unknown,
 ): Promise<unknown> {
+  const { fs, directories } = options;
   const first = errorMessage(cause);
-  const advice =
-    'There is no other member to repair the database from. Restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"';
+  const advice = `There is no other member to repair the database from. To save what is left, ${salvageAdvice(options)}. Or restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"`;
   if (cause instanceof DatabaseBehindError) {
     return new DatabaseBehindError(`${first}: it was lost, or replaced by an older one. ${advice}`);
   }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { readWhole } from '../../base/platform/files/whole-file.js';
+import { readWhole, replaceFile } from '../../base/platform/files/whole-file.js';
 import { DataDirectoryError } from '../../member/bootstrap/directories.js';
 
 const FILE = 'join.json';
@@ -56,17 +56,7 @@ export class JoinRecordFile {
   async write(record: JoinRecord): Promise<void> {
     const text = JSON.stringify(record);
     if (text === JSON.stringify(this.#record)) return;
-    const path = join(this.#directory, FILE);
-    const options = { write: true, create: true, truncate: true, mode: 0o600 };
-    const file = await this.#fs.open(`${path}.tmp`, options);
-    try {
-      await file.write([Buffer.from(`${text}\n`)], 0);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await this.#fs.rename(`${path}.tmp`, path);
-    await this.#fs.syncDirectory(this.#directory);
+    await replaceFile(this.#fs, join(this.#directory, FILE), `${text}\n`);
     this.#record = record;
   }
 }

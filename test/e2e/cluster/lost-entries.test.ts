@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import type { ClusterMember } from '../../support/cluster-processes.js';
 import { testCluster } from '../../support/cluster-test.js';
 import { overwrite, RECOVERED } from '../../support/damaged-member.js';
+import { runBinary } from '../../support/run-binary.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const WAITING = 'the recovery of the log is waiting';
@@ -119,7 +120,7 @@ it('one of two voters says why it cannot recover, and its advice keeps every wri
   expect(await countOf(damaged, 'paid')).toBe(30);
 });
 
-it('a member that is alone stops, changes nothing, and says how to save its data', async () => {
+it('a member that is alone stops, changes nothing, and its advice saves the data', async () => {
   const cluster = await testCluster({ kinds: 'o' });
   const [member] = cluster.members as Three;
   await write(member, 'paid', 30);
@@ -135,4 +136,10 @@ it('a member that is alone stops, changes nothing, and says how to save its data
     );
     expect(usedPart(logOf(member)).equals(evidence)).toBe(true);
   }
+  const [, command = ''] = /etcdkit (salvage [^\\]*)/.exec(member.log) ?? [];
+  const { code, stdout } = await runBinary('etcdkit', command.split(' '));
+  expect(code, stdout).toBe(0);
+  member.start([`--data-dir=${member.dataDir}.salvaged`]);
+  await member.untilServing();
+  expect(await countOf(member, 'paid')).toBe(30);
 });

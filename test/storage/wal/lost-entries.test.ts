@@ -24,7 +24,7 @@ async function newLog(fs: MemoryFs, random: Random) {
     // A new commit index alone stays in memory until the next write.
     if (random.integer(3) === 0) await writer.save(state, []);
     const entries = Array.from({ length: 1 + random.integer(5) }, (_, at) => ({
-      type: 0,
+      type: 0 as const,
       term: log.term,
       index: commit + 1 + at,
       data: random.bytes(random.integer(900)),
@@ -82,7 +82,7 @@ it('refuses a last segment that is empty, and a commit index beyond the last ent
   const options = { clock: new ManualClock(), segmentBytes: 4096 };
   const writer = await WalWriter.create(fs, WAL, Buffer.from('member'), options);
   const check = async () => requireNoLostEntries(fs, WAL, await readWal(fs, WAL));
-  const entry = { type: 0, term: 2, index: 1, data: Buffer.alloc(5000, 'x') };
+  const entry = { type: 0 as const, term: 2, index: 1, data: Buffer.alloc(5000, 'x') };
   await writer.save({ term: 2, vote: 1n, commit: 0 }, [entry]);
   await check();
   await writer.save({ term: 3, vote: 1n, commit: 2 }, []);
