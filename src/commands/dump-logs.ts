@@ -7,8 +7,8 @@ import { logLine } from '../cli/catalog/go-log.js';
 import { PROGRAMS, type ProgramName, type Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode, incompleteLog } from '../cli/exit.js';
-import { EntryDump, type EntryText } from '../cli/logs/entry-dump.js';
-import { entryJson, entryRow, marksText } from '../cli/logs/entry-rows.js';
+import { EntryDump, type EntryDumpOptions, type EntryText } from '../cli/logs/entry-dump.js';
+import { entryJson, entryLine } from '../cli/logs/entry-rows.js';
 import { logFailure } from '../cli/logs/log-failure.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js';
@@ -168,7 +168,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
 /** How a format prints the entries, and what it prints before and after them. */
 interface EntryParts {
   readonly asJson: boolean;
-  readonly entryText: EntryText;
+  readonly entryText: EntryDumpOptions['entryText'];
   /**
    * Converts the JSON heading and footer to the output format. Undefined if they are printed as
    * plain text.
@@ -194,10 +194,7 @@ async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOu
 
 /** @throws CommandFailure if the format cannot include the output of a decoder */
 async function entryParts(format: OutputFormat, flags: Input['flags']): Promise<EntryParts> {
-  if (format === 'simple') {
-    const entryText: EntryText = (entry, content) => entryRow(entry, content) + marksText(entry);
-    return { asJson: false, entryText, jsonText: undefined };
-  }
+  if (format === 'simple') return { asJson: false, entryText: entryLine, jsonText: undefined };
   if (format === 'json') {
     const entryText: EntryText = (entry, content) => entryJson(entry, content).toString();
     return { asJson: true, entryText, jsonText: (json) => `${json}\n` };

@@ -7,7 +7,7 @@ import {
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
-import { LineBatch } from './line-batch.js';
+import { type Line, LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';
 
 export type EntryText = (entry: ShownEntry, content: EntryContent) => string | undefined;
@@ -17,7 +17,7 @@ export interface EntryDumpOptions {
   readonly write: (content: string | Uint8Array) => Promise<void>;
   readonly asJson: boolean;
   /** Returns an entry as text without a line break at its end, or undefined to leave it out. */
-  readonly entryText: EntryText;
+  readonly entryText: (entry: ShownEntry, content: EntryContent) => Line | undefined;
   readonly passes: EntryFilter;
   /** Entries from this index on are left out. */
   readonly endIndex: number;
@@ -35,7 +35,7 @@ export class EntryDump {
   constructor(options: EntryDumpOptions) {
     const { decoder, terminal, write } = options;
     this.#options = options;
-    this.#lines = new LineBatch((text) => write(decoder === '' ? text : argumentBytes(text)));
+    this.#lines = new LineBatch(write);
     this.#decoder = decoder === '' ? undefined : new StreamDecoder(decoder, terminal);
   }
 
@@ -89,12 +89,17 @@ export class EntryDump {
     }
     const { status, data } = answer;
     if (!asJson) {
-      await this.#lines.add(`${entryRow(entry, content)}\t${status}\t${data}${marksText(entry)}`);
+      await this.#addBytes(`${entryRow(entry, content)}\t${status}\t${data}${marksText(entry)}`);
       return;
     }
     const json = entryJson(entry, content)
       .requiredString('decoder_status', status)
       .requiredString('decoded_data', data);
-    await this.#lines.add(json.toString());
+    await this.#addBytes(json.toString());
+  }
+
+  /** Adds a line with the very bytes that a decoder has answered, even if they are not UTF-8. */
+  #addBytes(line: string): Promise<void> | undefined {
+    return this.#lines.add((text) => text.addBytes(argumentBytes(line)));
   }
 }

@@ -10,8 +10,9 @@ import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
 import type { EntryContent } from '../../tools/offline/logs/decode-entry.js';
 import type { Outcome } from '../../tools/outcomes/outcome.js';
 import { JsonObject, jsonBytes } from '../printers/go-json.js';
+import type { Line } from './line-batch.js';
 import { messageJson } from './message-json.js';
-import { protoText } from './proto-text.js';
+import { addProtoText, protoText } from './proto-text.js';
 
 const TERM_WIDTH = 4;
 const INDEX_WIDTH = 10;
@@ -38,10 +39,23 @@ export function marksText({ isVerified, outcome }: ShownEntry): string {
 }
 
 /** Formats an entry like etcd-dump-logs 3.6. */
-export function entryRow({ term, index }: EntryFields, content: EntryContent): string {
+export function entryRow(entry: EntryFields, content: EntryContent): string {
+  return rowStart(entry, content) + contentText(content);
+}
+
+/** Returns the row of an entry with its marks. Values are copied only once, into the output. */
+export function entryLine(entry: ShownEntry, content: EntryContent): Line {
+  if (content.kind !== 'request') return entryRow(entry, content) + marksText(entry);
+  return (text) => {
+    text.add(rowStart(entry, content));
+    addProtoText(text, withoutNewPassword(content.request));
+    text.add(marksText(entry));
+  };
+}
+
+function rowStart({ term, index }: EntryFields, { kind }: EntryContent): string {
   const place = `${String(term).padStart(TERM_WIDTH)}\t${String(index).padStart(INDEX_WIDTH)}`;
-  const type = content.kind === 'conf' || content.kind === 'conf2' ? 'conf' : 'norm';
-  return `${place}\t${type}\t${contentText(content)}`;
+  return `${place}\t${kind === 'conf' || kind === 'conf2' ? 'conf' : 'norm'}\t`;
 }
 
 function contentText(content: EntryContent): string {

@@ -1,31 +1,34 @@
-/** Number of characters that are collected before they are written. */
-const BATCH_CHARACTERS = 1 << 18;
+import { TextBytes } from './text-bytes.js';
+
+/** Number of bytes that are collected before they are written. */
+const BATCH_BYTES = 1 << 18;
+/** Room for the line that fills a batch. */
+const SPARE_BYTES = 1 << 16;
+
+/** A line without its newline, or a function that writes it. */
+export type Line = string | ((text: TextBytes) => void);
 
 /** Collects lines and writes them in larger pieces. */
 export class LineBatch {
-  readonly #write: (text: string) => Promise<void>;
-  #waiting: string[] = [];
-  #characters = 0;
+  readonly #write: (bytes: Uint8Array) => Promise<void>;
+  #text: TextBytes | undefined;
 
-  constructor(write: (text: string) => Promise<void>) {
+  constructor(write: (bytes: Uint8Array) => Promise<void>) {
     this.#write = write;
   }
 
-  /**
-   * Adds a line without its newline. If the batch is full, returns a promise that the caller must
-   * wait for.
-   */
-  add(line: string): Promise<void> | undefined {
-    this.#waiting.push(line, '\n');
-    this.#characters += line.length + 1;
-    return this.#characters < BATCH_CHARACTERS ? undefined : this.flush();
+  /** Adds a line. If the batch is full, returns a promise that the caller must wait for. */
+  add(line: Line): Promise<void> | undefined {
+    this.#text ??= new TextBytes(BATCH_BYTES + SPARE_BYTES);
+    if (typeof line === 'string') this.#text.add(line);
+    else line(this.#text);
+    this.#text.add('\n');
+    return this.#text.length < BATCH_BYTES ? undefined : this.flush();
   }
 
   async flush(): Promise<void> {
-    if (this.#waiting.length === 0) return;
-    const text = this.#waiting.join('');
-    this.#waiting = [];
-    this.#characters = 0;
-    await this.#write(text);
+    const text = this.#text;
+    this.#text = undefined;
+    if (text !== undefined) await this.#write(text.bytes);
   }
 }

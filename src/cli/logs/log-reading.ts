@@ -2,6 +2,7 @@ import type { FlagValues } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { LogLimits } from '../../tools/offline/logs/log-limits.js';
+import type { LogReaderOptions } from '../../tools/offline/logs/log-reader.js';
 import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
 import type { MemberLog } from '../../tools/outcomes/member-log.js';
 import { badArguments, incompleteLog } from '../exit.js';
@@ -24,13 +25,13 @@ export async function withLog(
   terminal: Terminal,
   write: Write,
   paths: readonly [string, ...string[]],
-  flags: FlagValues<typeof LOG_FLAGS>,
+  flags: FlagValues<typeof LOG_FLAGS> & Pick<LogReaderOptions, 'onRecord'>,
   work: (log: MemberLog, display: LogDisplay) => Promise<void>,
 ): Promise<void> {
   const display = new LogDisplay(terminal, write);
   let log: MemberLog | undefined;
   try {
-    log = await display.open(paths, flags['wal-dir']);
+    log = await display.open(paths, flags['wal-dir'], flags.onRecord);
     await work(log, display);
   } catch (error) {
     throw logFailure(error, flags['wal-dir'] || paths[0]);
@@ -64,12 +65,16 @@ export class LogDisplay {
   };
 
   /** @param walDirectory empty if the paths lead to the log */
-  async open(paths: readonly string[], walDirectory: string): Promise<MemberLog> {
+  async open(
+    paths: readonly string[],
+    walDirectory: string,
+    onRecord?: LogReaderOptions['onRecord'],
+  ): Promise<MemberLog> {
     const { MemberLog } = await import('../../tools/outcomes/member-log.js');
-    const { onProgress } = this;
-    if (walDirectory === '') return MemberLog.open(nodeFs, paths, { onProgress });
+    const options = { onProgress: this.onProgress, onRecord };
+    if (walDirectory === '') return MemberLog.open(nodeFs, paths, options);
     if (paths.length > 1) throw badArguments('with --wal-dir, name only the data directory');
-    return MemberLog.open(nodeFs, walDirectory, { onProgress, dataDirectory: paths[0] });
+    return MemberLog.open(nodeFs, walDirectory, { ...options, dataDirectory: paths[0] });
   }
 
   /** Works out the outcomes, and says so if the database would have told more. */

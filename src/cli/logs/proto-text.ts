@@ -5,29 +5,48 @@ import {
   type FieldValue,
   isZero,
 } from '../../protocol/proto/text/message-schema.js';
-import { quoteOctal } from '../../protocol/proto/text/quote.js';
 import { BinaryReader } from '../../protocol/proto/wire/reader.js';
+import { TextBytes } from './text-bytes.js';
+
+/** Enough for most requests. */
+const TEXT_BYTES = 1024;
 
 /**
  * Formats a message as text like etcd up to 3.6: `header:<ID:75 > put:<key:"foo" value:"bar" > `.
  * Every field is followed by a space, including the last one.
  */
 export function protoText(message: DecodedMessage): string {
-  let text = '';
-  for (const field of message.schema.fields) {
-    for (const value of message.values.get(field.name) ?? []) {
-      if (field.rule === 'single' && isZero(value)) continue;
-      text += `${field.name}:${valueText(field, value)} `;
-    }
-  }
-  return text + message.unknown.map(unknownText).join('');
+  const text = new TextBytes(TEXT_BYTES);
+  addProtoText(text, message);
+  return text.bytes.toString();
 }
 
-function valueText({ type }: FieldSchema, value: FieldValue): string {
-  if (Buffer.isBuffer(value)) return quoteOctal(value);
-  if (typeof value === 'object') return `<${protoText(value)}>`;
-  if (typeof value === 'bigint' && Array.isArray(type)) return type[Number(value)] ?? `${value}`;
-  return String(value);
+/** Adds the result of {@link protoText} to a text. */
+export function addProtoText(text: TextBytes, message: DecodedMessage): void {
+  for (const field of message.schema.fields) {
+    const values = message.values.get(field.name);
+    if (values === undefined) continue;
+    for (const value of values) {
+      if (field.rule === 'single' && isZero(value)) continue;
+      text.add(field.name);
+      text.add(':');
+      addValue(text, field, value);
+      text.add(' ');
+    }
+  }
+  for (const field of message.unknown) text.add(unknownText(field));
+}
+
+function addValue(text: TextBytes, { type }: FieldSchema, value: FieldValue): void {
+  if (Buffer.isBuffer(value)) {
+    text.addQuoted(value);
+  } else if (typeof value === 'object') {
+    text.add('<');
+    addProtoText(text, value);
+    text.add('>');
+  } else {
+    text.add((Array.isArray(type) ? type[Number(value)] : undefined) ?? String(value));
+  }
 }
 
 /** Formats an unknown field from a later etcd release, using the field number as its name. */

@@ -19,7 +19,7 @@ export interface RawDumpOptions {
   readonly terminal: Terminal;
   /** Prints a message that is not part of the dump. */
   readonly log: (text: string) => void;
-  readonly write: (content: string) => Promise<void>;
+  readonly write: (content: string | Uint8Array) => Promise<void>;
   readonly asJson: boolean;
   /** Entries, snapshots and states below this index are left out. */
   readonly startIndex: bigint;

@@ -33,7 +33,7 @@ import {
 import type { LogEntry } from '../../tools/offline/logs/log-reader.js';
 import { withWrites } from '../../tools/offline/logs/written-keys.js';
 import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
-import { mayMatch } from '../../tools/outcomes/may-match.js';
+import { MatchSpan, mayMatch } from '../../tools/outcomes/may-match.js';
 import type { MemberLog } from '../../tools/outcomes/member-log.js';
 import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/outcomes/outcome.js';
 
@@ -62,6 +62,7 @@ const EXIT_TROUBLE = 2;
 /** What to find, apart from the range of indexes. */
 interface Wanted {
   readonly search: EntrySearch;
+  readonly span: MatchSpan;
   readonly revisions: RevisionRange | undefined;
   /** Empty for all outcomes. */
   readonly kinds: readonly OutcomeKind[];
@@ -102,13 +103,15 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const decoding = await decodeOptions(flags);
-      await withLog(this.terminal, write, paths, flags, async (log, display) => {
+      const span = new MatchSpan(search);
+      const reading = { ...flags, onRecord: span.onRecord };
+      await withLog(this.terminal, write, paths, reading, async (log, display) => {
         const selecting = selection && (await import('../../cli/logs/log-selector.js'));
         const objects = selection && (await selecting?.selectorOfLog(log, selection, decoding));
         const text = await entryTextOf(format, decoding, revisions !== undefined);
         const whole = { ...search, objects };
         const entryText = flags['only-matching'] ? onlyMatching(text, whole) : text;
-        const wanted = { search: whole, revisions, kinds, entryText };
+        const wanted = { search: whole, span, revisions, kinds, entryText };
         const count = await this.#print(log, display, wanted, flags);
         requireDecrypted(decoding);
         if (count > 0) return;
@@ -132,7 +135,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   async #print(
     log: MemberLog,
     display: LogDisplay,
-    { search, revisions, kinds, entryText }: Wanted,
+    { search, span, revisions, kinds, entryText }: Wanted,
     flags: FlagValues<typeof FLAGS>,
   ): Promise<number> {
     const passes = searchFilter(search);
@@ -169,7 +172,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
             return take(entry, found);
           });
         },
-        { ...range, withReplaced },
+        { from: Math.max(range.from, span.from), to: Math.min(range.to, span.to), withReplaced },
       );
     } finally {
       await dump.close();

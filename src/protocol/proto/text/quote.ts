@@ -1,3 +1,5 @@
+import { dataViewOf } from '../../../base/bytes.js';
+
 const NAMED_ESCAPES: ReadonlyMap<string, string> = new Map([
   ['\n', '\\n'],
   ['\r', '\\r'],
@@ -7,44 +9,45 @@ const NAMED_ESCAPES: ReadonlyMap<string, string> = new Map([
 ]);
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const DIGIT_ZERO = 0x30;
-/** For each byte: 0 if it is printable, the letter of its escape, or the digit 0 if it has none. */
-const ESCAPE_LETTERS = Uint8Array.from({ length: 256 }, (_, byte) => {
-  const named = NAMED_ESCAPES.get(String.fromCharCode(byte))?.charCodeAt(1);
-  return named ?? (byte < 0x20 || byte >= 0x7f ? DIGIT_ZERO : 0);
-});
-const SCRATCH_BYTES = 256 * 1024;
-let scratch: Buffer | undefined;
+/** An escape has at most this many characters. */
+export const MAX_ESCAPE_BYTES = 4;
+/** For each byte, its characters as a little-endian word, and their number. */
+const OCTAL_WORDS = new Int32Array(256);
+const OCTAL_LENGTHS = new Uint8Array(256);
+for (let byte = 0; byte < 256; byte++) {
+  const character = String.fromCharCode(byte);
+  const isPrintable = byte >= 0x20 && byte < 0x7f;
+  const text =
+    NAMED_ESCAPES.get(character) ??
+    (isPrintable ? character : `\\${byte.toString(8).padStart(3, '0')}`);
+  OCTAL_LENGTHS[byte] = text.length;
+  OCTAL_WORDS[byte] = [...text].reduceRight((word, each) => (word << 8) | each.charCodeAt(0), 0);
+}
 
 /**
  * Quotes bytes like a C string. Bytes that are not printable and have no short escape become three
  * octal digits.
  */
 export function quoteOctal(bytes: Buffer): string {
-  const room = 4 * bytes.length + 2;
-  scratch ??= Buffer.allocUnsafe(SCRATCH_BYTES);
-  const text = room <= SCRATCH_BYTES ? scratch : Buffer.allocUnsafe(room);
-  let end = 0;
-  text[end++] = QUOTE;
-  for (let at = 0; at < bytes.length; at++) {
+  const text = Buffer.allocUnsafe(MAX_ESCAPE_BYTES * bytes.length + 2);
+  return text.toString('latin1', 0, writeQuotedOctal(dataViewOf(text), 0, bytes));
+}
+
+/**
+ * Like {@link quoteOctal}, into a target with room for two quotes and the longest escape of each
+ * byte. Returns the offset after the text. The loop has no branch, which quotes would make slow.
+ */
+export function writeQuotedOctal(target: DataView, start: number, bytes: Uint8Array): number {
+  const [words, lengths] = [OCTAL_WORDS, OCTAL_LENGTHS];
+  target.setUint8(start, QUOTE);
+  let end = start + 1;
+  for (let at = 0, count = bytes.length; at < count; at++) {
     const byte = bytes[at] as number;
-    const letter = ESCAPE_LETTERS[byte] as number;
-    if (letter === 0) {
-      text[end++] = byte;
-      continue;
-    }
-    text[end++] = BACKSLASH;
-    if (letter !== DIGIT_ZERO) {
-      text[end++] = letter;
-      continue;
-    }
-    text[end++] = DIGIT_ZERO + (byte >> 6);
-    text[end++] = DIGIT_ZERO + ((byte >> 3) & 7);
-    text[end++] = DIGIT_ZERO + (byte & 7);
+    target.setInt32(end, words[byte] as number, true);
+    end = (end + (lengths[byte] as number)) | 0;
   }
-  text[end++] = QUOTE;
-  return text.toString('latin1', 0, end);
+  target.setUint8(end, QUOTE);
+  return end + 1;
 }
 
 /** Characters that {@link quoteText} escapes in valid UTF-8. */

@@ -99,8 +99,8 @@ class LentFile implements FileHandle {
     this.#file = file;
   }
 
-  read(position: number, length: number): Promise<Buffer> {
-    return this.#file.read(position, length);
+  read(position: number, length: number, memory?: Buffer): Promise<Buffer> {
+    return this.#file.read(position, length, memory);
   }
 
   size(): Promise<number> {
