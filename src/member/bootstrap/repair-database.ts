@@ -7,6 +7,7 @@ import { damageIn } from '../../storage/backend/backend.js';
 import { saveSnapshotDatabase } from '../../storage/snap/snapshot-database.js';
 import { Snapshotter } from '../../storage/snap/snapshotter.js';
 import { removeSnapshotDatabasesBefore } from '../../storage/wal/purge.js';
+import { WalError } from '../../storage/wal/wal-error.js';
 import { MemberRemovedError } from '../member-removed-error.js';
 import { decodeMember, type Member } from '../membership/member.js';
 import {
@@ -56,7 +57,7 @@ export async function repairDatabase(
   const { fs, clock, logger, directories } = options;
   const { snap } = directories;
   const log = await readLog(logOptions(options));
-  const peers = options.forceNewCluster === true ? [] : await peersOf(options, log);
+  const peers = options.forceNewCluster === true ? [] : await peersOf(options, log, cause);
   if (peers.length === 0) throw await unrepairable(options, cause);
   const error = errorMessage(cause);
   if ((await recentRepairs(fs, snap, clock.wallMillis())).length >= MAX_REPAIRS) {
@@ -133,9 +134,19 @@ function newFetch(
   });
 }
 
-/** Returns the other members, from the `.snap` file and the log. */
-async function peersOf(options: OpenMemberOptions, log: ExistingLog): Promise<Member[]> {
-  const past = await pastOf(options, log);
+/**
+ * Returns the other members, from the `.snap` file and the log.
+ * @throws LostEntriesError if an old part of the log, which a start does not need, is damaged too
+ */
+async function peersOf(
+  options: OpenMemberOptions,
+  log: ExistingLog,
+  cause: unknown,
+): Promise<Member[]> {
+  const past = await pastOf(options, log).catch((error: unknown) => {
+    if (!(error instanceof WalError)) throw error;
+    throw new LostEntriesError(`${errorMessage(cause)}; ${error.message}`, { cause: error });
+  });
   if (past === undefined) return [];
   const changes = past.entries.filter(({ type }) => type !== EntryType.Normal);
   const commit = log.storage(EMPTY_CONF_STATE).initialState().hardState?.commit ?? 0;
@@ -151,10 +162,7 @@ async function peersOf(options: OpenMemberOptions, log: ExistingLog): Promise<Me
   return [...peers.values()];
 }
 
-async function unrepairable(
-  options: OpenMemberOptions,
-  cause: unknown,
-): Promise<unknown> {
+async function unrepairable(options: OpenMemberOptions, cause: unknown): Promise<unknown> {
   const { fs, directories } = options;
   const first = errorMessage(cause);
   const advice = `There is no other member to repair the database from. To save what is left, ${salvageAdvice(options)}. Or restore a backup into a new directory with "etcdkit backup restore" or "etcdkit snapshot restore"`;

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
-import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
-import { decodeRecord, type RecordFields } from '../../protocol/proto/hot/record.js';
-import { LENGTH_FIELD_BYTES, padBytesAt, paddingOf, recordBytesAt } from './frame.js';
+import type { RecordFields } from '../../protocol/proto/hot/record.js';
+import { LENGTH_FIELD_BYTES } from './frame.js';
 import type { WalContents } from './reader.js';
 import {
   decodeHardState,
@@ -12,22 +12,11 @@ import {
   type HardState,
   RecordType,
 } from './record-types.js';
-import { SegmentDecoder } from './segment-decoder.js';
+import { SegmentWindow } from './segment-window.js';
 import { WalError } from './wal-error.js';
 
-const CHUNK_BYTES = 256 * 1024;
 /** Length of the record with which a segment begins. The metadata follow it. */
 const CRC_FRAME_BYTES = 16;
-/** Every record begins with the tag of its type, the type, and the tag of its CRC. */
-const TYPE_TAG = 0x08;
-const CRC_TAG = 0x10;
-/** Length of the length field and those three bytes, rounded up to the alignment of frames. */
-const HEAD_BYTES = 2 * LENGTH_FIELD_BYTES;
-/**
- * Maximum number of places that look like a record but begin no chain of records. Values can be
- * made to look so, and each place may cost a long read.
- */
-const MAX_FALSE_STARTS = 1000;
 
 /**
  * Refuses a log whose end is not the end of what was acknowledged. A crash can tear only the last
@@ -59,10 +48,12 @@ export async function requireNoLostEntries(
   const handle = await fs.open(join(directory, file), { read: true });
   try {
     const write = new LastWrite(tail.lastIndex, hardState ?? EMPTY_HARD_STATE);
-    for await (const record of recordsBehind(handle, file, tail.offset)) {
-      const evidence = record === undefined ? 'unreadable records follow' : write.add(record);
+    const window = new SegmentWindow(handle, await handle.size());
+    for await (const record of recordsBehind(window, tail.offset)) {
+      const evidence = write.add(record);
       if (evidence !== undefined) refuse(evidence);
     }
+    if (window.unreadable !== undefined) refuse('the disk cannot read what follows');
   } finally {
     await handle.close();
   }
@@ -115,74 +106,36 @@ class LastWrite {
 
 /**
  * Yields the records behind the frame at `end`. A record counts if the CRC of its successor continues
- * its own CRC, or if it is such a successor. Yields undefined if the search is given up.
+ * its own CRC, or if it is such a successor.
  */
-async function* recordsBehind(
-  file: FileHandle,
-  name: string,
-  end: number,
-): AsyncGenerator<LoggedRecord | undefined> {
-  const size = await file.size();
-  const memory = Buffer.allocUnsafe(CHUNK_BYTES + HEAD_BYTES);
-  const zeros = Buffer.alloc(memory.length);
-  let falseStarts = 0;
-  for (let at = end + LENGTH_FIELD_BYTES; at < size; ) {
-    const start = at;
-    const chunk = await file.read(start, memory.length, memory);
-    if (chunk.equals(zeros.subarray(0, chunk.length))) at += CHUNK_BYTES;
-    while (at < start + CHUNK_BYTES && at < size) {
-      if (!isFrame(chunk, at - start, size - at)) {
-        at += LENGTH_FIELD_BYTES;
-        continue;
-      }
-      const decoder = new SegmentDecoder(file, name, size, at);
-      let isChain = false;
-      for await (const record of chainOf(decoder)) {
-        isChain = true;
-        yield record;
-      }
-      at = isChain ? decoder.offset : at + LENGTH_FIELD_BYTES;
-      if (!isChain && ++falseStarts > MAX_FALSE_STARTS) yield undefined;
+async function* recordsBehind(window: SegmentWindow, end: number): AsyncGenerator<LoggedRecord> {
+  let { offset } = await window.search(end + LENGTH_FIELD_BYTES);
+  /** The record before `offset`, and what it says if it has not been yielded. */
+  let previous: { readonly crc: number; readonly held: LoggedRecord | undefined } | undefined;
+  while (offset !== undefined) {
+    const frame = await window.read(offset);
+    if (frame.kind !== 'record') {
+      previous = undefined;
+      ({ offset } = await window.search(offset + LENGTH_FIELD_BYTES));
+      continue;
     }
+    const record = loggedRecord(frame);
+    const follows = previous !== undefined && crc32c(frame.data, previous.crc) === frame.crc;
+    if (follows && previous?.held !== undefined) yield previous.held;
+    if (follows && record !== undefined) yield record;
+    previous = { crc: frame.crc, held: follows ? undefined : record };
+    offset = frame.end;
   }
 }
 
-/** @param left number of bytes in the file from `at` on */
-function isFrame(chunk: Buffer, at: number, left: number): boolean {
-  const record = at + LENGTH_FIELD_BYTES;
-  if (chunk[record] !== TYPE_TAG || chunk[record + 2] !== CRC_TAG) return false;
-  const bytes = recordBytesAt(chunk, at);
-  return bytes > 0 && bytes < left && padBytesAt(chunk, at) === paddingOf(bytes);
-}
-
-/** Yields the records of a decoder as long as their CRCs fit together, if there are two or more. */
-async function* chainOf(decoder: SegmentDecoder): AsyncGenerator<LoggedRecord> {
-  let first: LoggedRecord | undefined;
-  let crc: number | undefined;
+/** Returns undefined if the record's data is damaged. */
+function loggedRecord({ type, data }: RecordFields): LoggedRecord | undefined {
   try {
-    for (let status = decoder.next(); status !== 'end'; status = decoder.next()) {
-      if (status === 'more') {
-        await decoder.fill();
-        continue;
-      }
-      const record = decodeRecord(decoder.record());
-      if (crc !== undefined && crc32c(record.data, crc) !== record.crc) return;
-      const logged = loggedRecord(record);
-      decoder.accept();
-      if (first !== undefined) yield first;
-      if (crc !== undefined) yield logged;
-      first = crc === undefined ? logged : undefined;
-      crc = record.crc;
-    }
+    if (type === RecordType.Entry) return { kind: 'entry', index: decodeLogEntry(data).index };
+    if (type === RecordType.State) return { kind: 'state', state: decodeHardState(data) };
+    return { kind: 'other' };
   } catch (error) {
-    // The chain ends at the next damage.
-    if (!(error instanceof WalError || error instanceof DecodeError)) throw error;
+    if (error instanceof DecodeError) return undefined;
+    throw error;
   }
-}
-
-/** @throws DecodeError */
-function loggedRecord({ type, data }: RecordFields): LoggedRecord {
-  if (type === RecordType.Entry) return { kind: 'entry', index: decodeLogEntry(data).index };
-  if (type === RecordType.State) return { kind: 'state', state: decodeHardState(data) };
-  return { kind: 'other' };
 }

@@ -137,8 +137,8 @@ it('a member that is alone stops, changes nothing, and its advice saves the data
     expect(usedPart(logOf(member)).equals(evidence)).toBe(true);
   }
   const [, command = ''] = /etcdkit (salvage [^\\]*)/.exec(member.log) ?? [];
-  const { code, stdout } = await runBinary('etcdkit', command.split(' '));
-  expect(code, stdout).toBe(0);
+  const { exitCode, stdout } = await runBinary('etcdkit', command.split(' '));
+  expect(exitCode, String(stdout)).toBe(0);
   member.start([`--data-dir=${member.dataDir}.salvaged`]);
   await member.untilServing();
   expect(await countOf(member, 'paid')).toBe(30);

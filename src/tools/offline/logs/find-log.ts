@@ -2,8 +2,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { RecordType } from '../../../storage/wal/record-types.js';
 import { parseSegmentName } from '../../../storage/wal/segment-name.js';
+import { SegmentWindow } from '../../../storage/wal/segment-window.js';
 import { snapDirectoryOf, walDirectoryOf } from './log-directory.js';
-import { SegmentWindow } from './segment-window.js';
 
 /** The ending of the copy that a member keeps before it repairs a segment. */
 const BROKEN = /\.broken$/;

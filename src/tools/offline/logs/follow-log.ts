@@ -13,12 +13,12 @@ import {
 } from '../../../storage/wal/record-reader.js';
 import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
 import type { SegmentName } from '../../../storage/wal/segment-name.js';
+import { SegmentWindow } from '../../../storage/wal/segment-window.js';
 import { listSegments } from '../../../storage/wal/segments.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { fileAt } from './find-log.js';
 import type { LogEntry } from './log-reader.js';
 import { type LogDamage, scanRecords } from './scan-records.js';
-import { SegmentWindow } from './segment-window.js';
 
 /** Interval at which the log is polled for new records. */
 const POLL_MILLIS = 100;

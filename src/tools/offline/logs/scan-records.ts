@@ -6,8 +6,12 @@ import type { RecordFields } from '../../../protocol/proto/hot/record.js';
 import { LENGTH_FIELD_BYTES } from '../../../storage/wal/frame.js';
 import type { SegmentFiles } from '../../../storage/wal/record-reader.js';
 import { RecordType } from '../../../storage/wal/record-types.js';
+import {
+  type Frame,
+  type RecordFrame,
+  SegmentWindow,
+} from '../../../storage/wal/segment-window.js';
 import type { LogFile } from './find-log.js';
-import { type Frame, type RecordFrame, SegmentWindow } from './segment-window.js';
 
 /** Progress is reported after this many bytes. */
 export const PROGRESS_BYTES = 4 * 1024 * 1024;

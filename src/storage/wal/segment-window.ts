@@ -1,8 +1,8 @@
-import { EMPTY_BYTES } from '../../../base/bytes.js';
-import { isErrno } from '../../../base/platform/errno.js';
-import type { FileHandle } from '../../../base/platform/files/fs.js';
-import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import { decodeRecord, type RecordFields } from '../../../protocol/proto/hot/record.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { isErrno } from '../../base/platform/errno.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { decodeRecord, type RecordFields } from '../../protocol/proto/hot/record.js';
 import {
   isEndMark,
   isTorn,
@@ -10,7 +10,7 @@ import {
   padBytesAt,
   paddingOf,
   recordBytesAt,
-} from '../../../storage/wal/frame.js';
+} from './frame.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 /** The unit in which a chunk is read again after the disk has reported an error. */
