@@ -42,6 +42,8 @@ export interface FollowFacts {
   readonly lagRevisions: number;
   readonly lagMillis: number;
   readonly lateWrites: number;
+  /** Paths of the snapshots that the member has made of replaced copies. */
+  readonly savedCopies?: readonly string[];
   readonly problems: readonly string[];
 }
 

@@ -7,7 +7,7 @@ import { type RpcDefinition, SERVICES } from '../../../src/protocol/proto/servic
 import { startSwitchedLink } from '../../support/switched-link.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
-import { output } from '../bad-day/scene.js';
+import { output, run } from '../bad-day/scene.js';
 import {
   ALL,
   clientOf,
@@ -124,6 +124,8 @@ it('never overwrites a saved copy, shows it, and waits if it cannot save another
   expect(
     (await command(standby.endpoint, 'diff', saved[0] ?? '', standby.endpoint)).stdout,
   ).toContain('/today');
+
+  expect((await run('doctor', [standby.endpoint])).stdout).toContain(`has ${saved[0]}`);
 
   const more = [3, 4, 5, 6, 7, 8, 9, 10].map((at) => join(directory, `earlier-copy-${at}.db`));
   for (const path of more) await writeFile(path, '');

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
 import { startSwitchedLink } from '../../support/switched-link.js';
 import { until } from '../../support/until.js';
+import { run } from '../bad-day/scene.js';
 import {
   clientOf,
   enableLogins,
@@ -55,6 +56,9 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
     expect(await takeOver()).toMatchObject({ exitCode: 0 });
     link.switchTo(source.endpoint);
     await untilError(admin, /still runs, but this cluster cannot see its late writes/);
+    expect((await run('doctor', [endpoint, '--user=root:pw'])).stdout).toContain(
+      'may still accept',
+    );
   });
 
   it('takes the renewal of a lease at the source as a use of it', async () => {

@@ -80,7 +80,8 @@ class DisasterSimulation {
       prefixes: random.integer(2) === 0 ? ['k'] : [],
       maxRequestBytes: random.integer(4) === 0 ? 400 : 100_000,
       onChange: (member, change) => {
-        if (!clusters.followers.includes(member)) this.#source.noteChange(member, change);
+        if (clusters.followers.every((each) => each !== member))
+          this.#source.noteChange(member, change);
       },
     });
     this.#clusters = clusters;
@@ -289,10 +290,13 @@ class DisasterSimulation {
     const { kvs } = await this.#standby.call(kv.range, FOLLOWED, LONG_CALL);
     const served = new Set(kvs.map(({ key }) => `${key}`));
     const files: Buffer[] = [];
+    for (const member of this.#clusters.followers) member.lose();
     for (const { disk } of this.#clusters.followers) {
-      for (const name of await disk.fs.readDirectory(DIRECTORIES.member)) {
+      // A copy of the disk has none of the errors that may still be waiting for an operation.
+      const { fs } = disk.image();
+      for (const name of await fs.readDirectory(DIRECTORIES.member)) {
         if (!name.endsWith('.db')) continue;
-        const file = await disk.fs.open(`${DIRECTORIES.member}/${name}`, { read: true });
+        const file = await fs.open(`${DIRECTORIES.member}/${name}`, { read: true });
         files.push(await file.read(0, await file.size()));
         await file.close();
       }

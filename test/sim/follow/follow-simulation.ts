@@ -242,7 +242,7 @@ class FollowSimulation {
 
   #noteChange(member: SimulatedMember, change: MvccChange): void {
     const { now: time } = this.#scheduler;
-    if (!this.#clusters.followers.includes(member)) {
+    if (this.#clusters.followers.every((each) => each !== member)) {
       this.#atSource.note(member.name, change, time);
       return;
     }

@@ -72,7 +72,7 @@ export class TwoClusters {
   readonly faults: Faults;
   /** The members at the addresses of the source. */
   source: readonly LosableMember[];
-  readonly followers: readonly SimulatedMember[];
+  readonly followers: readonly LosableMember[];
   readonly #options: TwoClustersOptions;
 
   constructor(options: TwoClustersOptions) {
@@ -154,7 +154,7 @@ export class TwoClusters {
       onChange(simulated, change);
       watches.notify(change);
     });
-    const follower = this.followers.includes(simulated)
+    const follower = this.followers.some((each) => each === simulated)
       ? new Follower({
           member,
           callers,

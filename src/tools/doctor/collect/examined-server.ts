@@ -316,6 +316,7 @@ function statusOf(response: StatusResponse): ServerStatus {
         lagRevisions: follow.lagRevisions,
         lagMillis: follow.lagMillis,
         lateWrites: follow.lateWrites,
+        savedCopies: follow.savedCopies,
         problems: response.errors.filter((text) => !ALARM.test(text)),
       },
     }),

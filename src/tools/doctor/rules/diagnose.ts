@@ -6,7 +6,7 @@ import { clocks } from './clocks.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { slowDisk } from './disk.js';
-import { laggingCopy, lateWrites } from './following.js';
+import { laggingCopy, lateWrites, savedCopies } from './following.js';
 import { differentKeys } from './keys.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { lostQuorum, missingMembers } from './quorum.js';
@@ -32,6 +32,7 @@ const RULES: readonly Rule[] = [
   fullDirectories,
   connection,
   laggingCopy,
+  savedCopies,
   slowDisk,
   largeReads,
   runawayWatcher,

@@ -8,12 +8,17 @@ const MAX_LAG_MILLIS = 5000;
 export const lateWrites: Rule = (facts) =>
   answering(facts).flatMap(({ status }) => {
     const follow = status?.follow;
-    if (follow === undefined || follow.lateWrites === 0) return [];
-    const text = `Move the clients that still use ${follow.source} to this cluster, and write their changes again`;
+    if (follow?.phase !== 'promoted') return [];
+    // A source that refuses to be watched may accept writes that nobody counts.
+    const isSeen = follow.lateWrites > 0;
+    if (!isSeen && !follow.problems.some((problem) => problem.startsWith('etcdkit: '))) return [];
+    const text = isSeen
+      ? `Move the clients that still use ${follow.source} to this cluster, and write their changes again`
+      : `Stop ${follow.source}, or repair the access of this cluster to it`;
     return [
       {
         id: 'late-writes',
-        title: 'The former source still accepts writes of the keys that were moved here',
+        title: `The former source ${isSeen ? 'still accepts' : 'may still accept'} writes of the keys that were moved here`,
         evidence: follow.problems,
         next: [
           { text },
@@ -35,6 +40,7 @@ export const laggingCopy: Rule = (facts) => {
   });
   if (evidence.length === 0) return [];
   const hasCopy = answering(facts).some(({ status }) => status?.follow?.phase === 'following');
+  const isThere = evidence.some((text) => /refuses the user|database is full/.test(text));
   const takeOver = {
     text: 'Only if the source is gone for good, take over',
     command: 'etcdkit promote --source-is-lost',
@@ -46,7 +52,31 @@ export const laggingCopy: Rule = (facts) => {
       evidence: [...new Set(evidence)],
       next: [
         { text: 'Examine the source and the link to it, or wait for a full copy to end' },
-        ...(hasCopy ? [takeOver] : []),
+        ...(hasCopy && !isThere ? [takeOver] : []),
+      ],
+    },
+  ];
+};
+
+/** Reports the snapshots of copies that were replaced. */
+export const savedCopies: Rule = (facts) => {
+  const evidence = answering(facts).flatMap((server) =>
+    (server.status?.follow?.savedCopies ?? []).map(
+      (path) => `${serverName(facts, server)} has ${path}`,
+    ),
+  );
+  if (evidence.length === 0) return [];
+  return [
+    {
+      id: 'saved-copy',
+      title: 'This cluster has copied its source again, and may lack writes of its earlier copy',
+      evidence,
+      next: [
+        {
+          text: 'Compare each file with the cluster, on its machine',
+          command: 'etcdkit diff FILE ENDPOINT',
+        },
+        { text: 'Write again what is missing, and delete the file' },
       ],
     },
   ];
