@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { AllocationBitmap } from '../../../src/tools/kubernetes/restore/allocation-bitmap.js';
 import { ObjectWriter } from '../../../src/tools/kubernetes/restore/object-writer.js';
@@ -211,4 +212,19 @@ describe('the check', () => {
     expect(Object.keys(await run())).toEqual(Object.keys(WEB));
     expect(await scene.value('deployments/shop/web')).toContain('"new"');
   });
+});
+
+it('names an object that is too large for the cluster, and writes the others', async () => {
+  const scene = await Scene.start();
+  await scene.put({ 'configmaps/shop/large': {}, 'configmaps/shop/small': {} });
+  await scene.deleteNamespace();
+  const run = await planned(scene);
+  const txn: typeof scene.client.kv.txn = (request, options) =>
+    request.compare?.some(({ key }) => key.includes('large'))
+      ? Promise.reject(etcdError('RequestTooLarge'))
+      : scene.client.kv.txn(request, options);
+  expect(await run(undefined, { txn })).toEqual({
+    'configmaps/shop/large': expect.stringContaining('--max-request-bytes'),
+  });
+  expect(await scene.value('configmaps/shop/small')).toContain('small');
 });

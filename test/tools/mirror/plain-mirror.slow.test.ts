@@ -1,9 +1,12 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
+import { operation } from '../../../src/client/transactions.js';
 import { GrpcCode, RpcError } from '../../../src/protocol/proto/errors.js';
 import type { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { Mirror, type MirrorOptions } from '../../../src/tools/mirror/plain-mirror.js';
+import { until } from '../../support/until.js';
+import { server } from './scene.js';
 
 const clock: Pick<Clock, 'setTimer'> = {
   setTimer(_millis, run) {
@@ -50,4 +53,18 @@ it('ends if the destination refuses a write', async () => {
   const refusal = new RpcError(GrpcCode.PermissionDenied, 'etcdserver: permission denied');
   const { mirror } = mirrorWith([refusal]);
   await expect(mirror.copyKeys()).rejects.toBe(refusal);
+});
+
+it('writes a revision in parts if the destination refuses it whole', async () => {
+  const [from, to] = [await server(), await server(['--max-txn-ops=4'])];
+  const success = Array.from({ length: 10 }, (_, at) => operation.put({ key: `a/${at}` }));
+  await from.client.kv.txn({ success });
+  const prefix = Buffer.from('a/');
+  const sides = { source: from.client, destination: to.client, prefix, destinationPrefix: prefix };
+  const mirror = new Mirror({ ...sides, maxTxnOps: 128, clock });
+  const ended = mirror.copyChanges(2).catch((error: unknown) => error);
+  await until('all changes are copied', () => mirror.copied === 10);
+  expect(await to.contents()).toEqual(await from.contents());
+  from.client.close();
+  expect(await ended).toBeInstanceOf(Error);
 });
