@@ -47,7 +47,11 @@ describe.each(['3.4.23', '3.5.30'])('the damaged log of etcd %s', (version) => {
         );
         expect(found.entries.at(-1)).toBe(whole[found.entries.length - 1]);
         const isBetween = boundaries.some((boundary) => boundary.offset === length);
-        expect(found.outline.torn === undefined, `length ${length}`).toBe(isBetween);
+        // A segment gets its name after its first record is written, so no crash cuts that one.
+        const { torn, damage } = found.outline;
+        const isInFirst = length < (boundaries[1]?.offset ?? 0);
+        expect(damage, `length ${length}`).toHaveLength(isInFirst ? 1 : 0);
+        expect(torn === undefined, `length ${length}`).toBe(isBetween || isInFirst);
       }
     }
   }, 60_000);
