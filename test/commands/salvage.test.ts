@@ -193,6 +193,19 @@ it('a member of a cluster is first pointed to its peers', OPTIONS, async () => {
   expect(verdict).toMatch(/^No problem found in .* such as those for TLS\.\n/);
 });
 
+describe.skipIf(ETCD === undefined)("etcd's database", OPTIONS, () => {
+  it.each([
+    ['authUsers', 'authUsesr'],
+    ['consistent_index', 'consistent_indey'],
+  ])('is not called sound if the name %s is damaged', async (name, wrong) => {
+    const { data, database, truth, to } = await member(ETCD ?? 'etcdkit');
+    await replaceIn(database, name, wrong);
+    expect((await runCommand(Doctor, [data])).stdout).toContain('is damaged');
+    expect(await salvage(data, '--to', to)).toMatchObject({ exitCode: 7 });
+    expect(await keysIn(to)).toEqual(truth);
+  });
+});
+
 it('wal verify takes a single file', OPTIONS, async () => {
   const { log } = await member('etcdkit');
   const { stdout, exitCode } = await runCommand(WalVerify, [log.at(-1) ?? '']);

@@ -76,6 +76,7 @@ it.skipIf(!hasKubernetes || !hasRealEtcd)(
     const stored = etcd.ctl(['get', '/registry/', '--prefix', '--keys-only']).toString();
     await etcd.kill();
     await plane.stop();
+    expect((await runCommand(Doctor, [dataDir])).stdout).toContain('No problem found');
     await copyFile(older, database);
     await expect(startRealEtcd({ dataDir, ports })).rejects.toThrow('did not start');
 

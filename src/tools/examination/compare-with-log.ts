@@ -15,7 +15,7 @@ import { firstSoundIndex } from './log-coverage.js';
  */
 
 /** Only the newest writes of a log are compared, between this many and twice as many. */
-const MAX_WRITES = 250_000;
+const MAX_WRITES = 100_000;
 /** More consecutive rows than this that match no write are taken to be older than the log. */
 const MAX_UNMATCHED_ROWS = 1000;
 /** Maximum number of changes that wait for the change before them to be found. */

@@ -1,11 +1,14 @@
 import { errorMessage } from '../../base/errors.js';
+import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { decodeMember, formatId, type Member } from '../../member/membership/member.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { BUCKETS } from '../../storage/backend/backend.js';
 import { type Database, findBucket, type Row, readDatabase } from '../offline/database/database.js';
 import { decodeRow } from '../offline/database/decode-row.js';
 import { DatabaseRowError } from '../offline/database/row-error.js';
+import { isBucketName } from '../offline/database/scan-keys.js';
 import {
   storageVersionOf,
   UnknownStorageVersionError,
@@ -40,7 +43,7 @@ export interface StoredCluster {
 
 export interface ExaminedDatabase {
   readonly path: string;
-  /** The check of all pages and rows; undefined if the file cannot be read at all. */
+  /** The check of all pages and rows; undefined if it was not made, or nothing can be read. */
   readonly verdict: Verdict | undefined;
   /** A phrase such as `is damaged: ...`; undefined if the file is sound. */
   readonly fault: string | undefined;
@@ -55,7 +58,7 @@ export type Progress = (done: number, total: number) => void;
 
 /**
  * Checks every page and row of a database, and reads what it says about its member.
- * @throws DatabaseChangedError
+ * @throws DatabaseChangedError, ErrnoException
  */
 export async function examineDatabase(
   fs: Fs,
@@ -63,14 +66,31 @@ export async function examineDatabase(
   onProgress?: Progress,
 ): Promise<ExaminedDatabase> {
   const verdict = await attempt(() => verifyFile(fs, path, onProgress));
+  const glanced = await glanceAtDatabase(fs, path);
+  if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
+  if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
+  // Damage to a name hides what it names.
+  const { buckets, revision } = verdict.checked;
+  if (revision > 1 && glanced.position?.appliedIndex === 0) {
+    const fault = 'is damaged: it has keys, but does not tell from which entries';
+    return { ...glanced, verdict, fault, position: undefined };
+  }
+  const isAbsent = (bucket: string) => buckets.every(({ name }) => name !== bucket);
+  const hasUnknown = buckets.some(({ name }) => !isBucketName(Buffer.from(name, 'latin1')));
+  const hidden = hasUnknown ? BUCKETS.find(isAbsent) : undefined;
+  const fault = hidden && `is damaged: the bucket ${hidden} has lost its name`;
+  return { ...glanced, verdict, fault: fault ?? glanced.fault };
+}
+
+/** Like {@link examineDatabase}, but reads only a few small buckets. */
+export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDatabase> {
   const position = await attempt(() => readDatabase(fs, path, positionOf));
   const cluster = await attempt(() => readDatabase(fs, path, clusterOf));
-  const failure = [verdict, position, cluster].find((each) => each instanceof Error);
-  const damage = verdict instanceof Error ? undefined : damageText(verdict);
+  const failure = [position, cluster].find((each) => each instanceof Error);
   return {
     path,
-    verdict: resultOf(verdict),
-    fault: damage ?? (failure && `cannot be read: ${errorMessage(failure)}`),
+    verdict: undefined,
+    fault: failure && `is damaged: ${errorMessage(failure).replace(`${path}: `, '')}`,
     position: resultOf(position),
     cluster: resultOf(cluster),
     comparison: undefined,
@@ -111,11 +131,15 @@ export function isOfOtherCluster(
   return ![...memberIds, outline.identity.memberId].some(isKnown);
 }
 
-/** Returns the result of `work`. An error about the member's files is returned, not thrown. */
+/**
+ * Returns the result of `work`. An error about the member's files is returned, not thrown. A lack of
+ * rights or resources says nothing about the files, and must not pass for damage.
+ */
 export async function attempt<T>(work: () => Promise<T>): Promise<T | Error> {
   try {
     return await work();
   } catch (error) {
+    if (isErrno(error, 'EACCES', 'EPERM', 'ENOSPC', 'EDQUOT', 'EMFILE', 'ENOMEM')) throw error;
     if (isMemberFileError(error) || error instanceof DecodeError) return error as Error;
     throw error;
   }

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { FOREIGN_DATABASE, OWN_DATABASE } from '../../member/bootstrap/take-over.js';
 import { readRecoveryRecord } from '../../member/repair/recovery-record.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import { decodeV2Store } from '../../storage/snap/v2-store-json.js';
 import { readSnapshotFile } from '../offline/logs/log-directory.js';
 import type { LogOutline } from '../offline/logs/log-outline.js';
@@ -13,6 +14,7 @@ import {
   attempt,
   type ExaminedDatabase,
   examineDatabase,
+  glanceAtDatabase,
   isOfOtherCluster,
   type Progress,
   resultOf,
@@ -35,13 +37,18 @@ export interface Examination extends MemberEvidence {
   readonly findings: readonly Finding[];
 }
 
+export interface ExaminationOptions extends MemberPlace {
+  /** Whether only the log matters. Of the database, only a few small buckets are then read. */
+  readonly isOfLog?: boolean;
+}
+
 /**
  * Examines the files of a member. Changes nothing. Damage is no error.
  * @throws DatabaseChangedError, ErrnoException
  */
 export function examineMember(
   fs: Fs,
-  place: MemberPlace,
+  place: ExaminationOptions,
   onProgress?: Progress,
 ): Promise<Examination> {
   return withExamination(fs, place, onProgress, async (examination) => examination);
@@ -50,7 +57,7 @@ export function examineMember(
 /** Like {@link examineMember}, and keeps the log open for `work`. */
 export async function withExamination<T>(
   fs: Fs,
-  place: MemberPlace,
+  place: ExaminationOptions,
   onProgress: Progress | undefined,
   work: (examination: Examination, log: LogReader | undefined) => Promise<T>,
 ): Promise<T> {
@@ -58,9 +65,14 @@ export async function withExamination<T>(
   const opened = await attempt(() => openLog(fs, files, onProgress));
   const reader = resultOf(opened)?.reader;
   try {
-    const used = await usedDatabase(fs, files, reader?.outline, onProgress);
-    const membership = await membershipOf(fs, files, reader, used);
-    const isComparable = used !== undefined && !membership.isDatabaseForeign && !files.isInUse;
+    const { isOfLog = false } = place;
+    const examine = (path: string) =>
+      isOfLog ? glanceAtDatabase(fs, path) : examineDatabase(fs, path, onProgress);
+    const used = await usedDatabase(fs, files, reader?.outline, examine);
+    const entries = isOfLog ? [] : await memberEntries(reader);
+    const membership = await membershipOf(fs, files, reader, entries, used);
+    const isComparable =
+      used?.verdict !== undefined && !membership.isDatabaseForeign && !files.isInUse;
     const evidence: MemberEvidence = {
       files,
       log:
@@ -97,7 +109,7 @@ async function usedDatabase(
   fs: Fs,
   { snapDirectory, snapNames = [] }: MemberFiles,
   outline: LogOutline | undefined,
-  onProgress: Progress | undefined,
+  examine: (path: string) => Promise<ExaminedDatabase>,
 ): Promise<ExaminedDatabase | undefined> {
   const needed = (outline && committedSnapshots(outline).at(-1)?.index) ?? 0;
   const names = [
@@ -109,7 +121,7 @@ async function usedDatabase(
     const path = join(snapDirectory, name);
     // A start takes an empty file for a new database.
     if ((await fs.stat(path))?.size === 0) continue;
-    const examined = atLeastAt(await examineDatabase(fs, path, onProgress), receivedIndexOf(name));
+    const examined = atLeastAt(await examine(path), receivedIndexOf(name));
     if (examined.fault !== undefined) return examined;
     if ((examined.position?.appliedIndex ?? 0) >= needed) return examined;
     first ??= examined;
@@ -128,11 +140,11 @@ async function membershipOf(
   fs: Fs,
   files: MemberFiles,
   log: LogReader | undefined,
+  entries: readonly EntryFields[],
   database: ExaminedDatabase | undefined,
 ): Promise<Pick<MemberEvidence, 'self' | 'members' | 'loggedIds' | 'isDatabaseForeign'>> {
-  const entries = await memberEntries(log);
   const snapshot = await newestList(fs, files);
-  const loggedIds = [...knownMembers(snapshot, entries).byId.keys()];
+  const loggedIds = [...knownMembers(snapshot, entries).byId.keys(), ...(snapshot?.removed ?? [])];
   const isDatabaseForeign =
     database !== undefined && log !== undefined && isOfOtherCluster(database, log, loggedIds);
   const { position, cluster } = (isDatabaseForeign ? undefined : database) ?? {};
@@ -147,11 +159,12 @@ async function membershipOf(
 async function newestList(
   fs: Fs,
   { snapDirectory, snapNames = [] }: MemberFiles,
-): Promise<MemberList | undefined> {
+): Promise<(MemberList & { readonly removed: readonly bigint[] }) | undefined> {
   for (const name of snapNames.filter((each) => snapshotIndexOf(each) > 0).toReversed()) {
     const list = await attempt(async () => {
       const { index, data } = await readSnapshotFile(fs, join(snapDirectory, name));
-      return { index, members: data.length === 0 ? [] : decodeV2Store(data).members };
+      const { members = [], removed = [] } = data.length === 0 ? {} : decodeV2Store(data);
+      return { index, members, removed };
     });
     if (!(list instanceof Error) && list.members.length > 0) return list;
   }

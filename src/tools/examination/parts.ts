@@ -38,7 +38,11 @@ export async function examineLog(
   if (!(await isStoppedMember(fs, path))) {
     return { verdict: await inspectLog(fs, path, onProgress), others: [] };
   }
-  const { log, findings } = await examineMember(fs, { dataDirectory: path }, onProgress);
+  const { log, findings } = await examineMember(
+    fs,
+    { dataDirectory: path, isOfLog: true },
+    onProgress,
+  );
   if (log instanceof Error) throw log;
   const all = problemsIn(findings);
   const own = all.filter((finding) => !isOfDatabase(finding));

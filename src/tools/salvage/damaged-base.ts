@@ -7,7 +7,7 @@ import { type Comparison, compareWithLog } from '../examination/compare-with-log
 import type { ExaminedDatabase } from '../examination/examine-database.js';
 import { readDatabase } from '../offline/database/database.js';
 import type { LogReader } from '../offline/logs/log-reader.js';
-import { commitViews } from './file-views.js';
+import { commitViews, hasLmdbName } from './file-views.js';
 import { type Loss, Losses, rangeText } from './losses.js';
 import { openScratchBackend } from './salvaged-state.js';
 import { type CopiedKeys, copySoundKeys, type DatabaseView, soundBuckets } from './sound-pages.js';
@@ -23,7 +23,7 @@ const GROUPS: readonly {
   { buckets: ['lease'], loss: ['leases', 'the leases', 'keys that had a lease do not expire'] },
   {
     buckets: ['auth', 'authRoles', 'authUsers'],
-    loss: ['authentication', 'the users and roles', 'authentication is off'],
+    loss: ['authentication', 'the users and roles', 'add them again'],
   },
 ];
 
@@ -48,18 +48,15 @@ export async function copyDamagedBase(
   log: LogReader | undefined,
   directory: string,
 ): Promise<DamagedBase> {
-  const { path, position } = damaged;
-  const isLmdb = path.includes('.lmdb', path.length - '.lmdb.damaged'.length);
-  const views = (await commitViews(fs, path, isLmdb)).map((each) => ({ fs: each, path }));
+  const { path, position, verdict } = damaged;
+  const damage = verdict?.isSound === false ? verdict.damage : undefined;
+  const isLmdb = hasLmdbName(path);
+  const views = (await commitViews(fs, path)).map((each) => ({ fs: each, path }));
   const [newest = { fs, path }, ...commits] = views;
   const losses = new Losses();
   const copied = await withBackend(fs, directory, async (backend) => {
-    await copyGroups(
-      newest,
-      [...commits, ...(older === undefined ? [] : [older])],
-      backend,
-      losses,
-    );
+    const earlier = [...commits, ...(older === undefined ? [] : [older])];
+    await copyGroups({ newest, earlier, faulty: damage?.row?.bucket }, backend, losses);
     return copySoundKeys({ ...newest, isLmdb }, older, backend);
   });
   const upTo = position?.appliedIndex ?? lastVerified(log);
@@ -73,6 +70,14 @@ export async function copyDamagedBase(
   if (position === undefined) {
     const text = 'the database does not tell which entries it has, so some may be applied twice';
     losses.add('entries', text, copied.revision);
+  }
+  // Without checksums, rows that can be read do not prove that none is missing.
+  if (!isLmdb && damage !== undefined && damage.row === undefined && losses.all.length === 0) {
+    losses.add(
+      'revisions',
+      `the effect of the damage to the database is unknown: ${damage.reason}`,
+      0,
+    );
   }
   const found = comparison.lastIndex ?? Math.max(0, (log?.outline.firstIndex ?? 0) - 1);
   const index = position?.appliedIndex ?? found;
@@ -98,14 +103,21 @@ async function withBackend<T>(
   }
 }
 
+interface GroupSources {
+  readonly newest: DatabaseView;
+  readonly earlier: readonly DatabaseView[];
+  /** A bucket of `newest` that has a wrong row. */
+  readonly faulty: string | undefined;
+}
+
 async function copyGroups(
-  newest: DatabaseView,
-  earlier: readonly DatabaseView[],
+  { newest, earlier, faulty }: GroupSources,
   backend: Backend,
   losses: Losses,
 ): Promise<void> {
   for (const { buckets, loss } of GROUPS) {
-    let found = await soundBuckets(newest, buckets);
+    const isFaulty = buckets.some((bucket) => bucket === faulty);
+    let found = isFaulty ? undefined : await soundBuckets(newest, buckets);
     const isDamaged = found === undefined;
     for (const view of earlier) found ??= await soundBuckets(view, buckets);
     for (const [bucket, rows] of found ?? []) {

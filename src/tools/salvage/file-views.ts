@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../storage/backend/lmdb-page.js';
 import { decodeMetaPage } from '../../storage/bbolt/meta.js';
@@ -6,6 +7,11 @@ import { PAGE_BYTES } from '../../storage/bbolt/page.js';
 /** A truncated file is taken to have had at most this many bytes. */
 const MAX_FILE_BYTES = 2 ** 40;
 
+/** The first bytes of a damaged file may not tell its format. */
+export function hasLmdbName(path: string): boolean {
+  return basename(path).includes('.lmdb');
+}
+
 /**
  * Returns ways to read a damaged database, each as a file system for reading `path`. Both formats
  * keep the commit before the last one, each with a meta page of its own, and a write that a power
@@ -13,7 +19,8 @@ const MAX_FILE_BYTES = 2 ** 40;
  * all of them, the part that was cut off a bbolt file reads as zeros.
  * @throws ErrnoException
  */
-export async function commitViews(fs: Fs, path: string, isLmdb: boolean): Promise<readonly Fs[]> {
+export async function commitViews(fs: Fs, path: string): Promise<readonly Fs[]> {
+  const isLmdb = hasLmdbName(path);
   const file = await fs.open(path, { read: true });
   try {
     const first = isLmdb ? '' : decodeMetaPage(await file.read(0, PAGE_BYTES), 0);

@@ -11,6 +11,7 @@ import type { LogOutline } from '../offline/logs/log-outline.js';
 import type { LogReader } from '../offline/logs/log-reader.js';
 import { type AppliedRange, applyLog } from './apply-log.js';
 import { copyDamagedBase } from './damaged-base.js';
+import { hasLmdbName } from './file-views.js';
 import { Losses, rangeText } from './losses.js';
 import { SalvagedState } from './salvaged-state.js';
 import { type Bases, copyBase, type SoundBase } from './sound-bases.js';
@@ -71,7 +72,7 @@ export async function buildNewestState(options: StateOptions): Promise<NewestSta
     const pages = await copyDamagedBase(fs, damaged, older, log, directory);
     if (pages.revision > draft.revision) {
       const used = [`the sound pages of ${damaged.path}`, ...draft.used];
-      const uncheckedRevision = damaged.path.includes('.lmdb') ? 0 : pages.revision;
+      const uncheckedRevision = hasLmdbName(damaged.path) ? 0 : pages.revision;
       draft = { ...draft, ...pages, directory, used, uncheckedRevision };
       lacking = pages.lacking;
     }
@@ -84,7 +85,8 @@ export async function buildNewestState(options: StateOptions): Promise<NewestSta
     draft.index = (log?.outline.firstIndex ?? 1) - 1;
   }
   await advance(options, draft, { lacking });
-  if (lacksBase && !draft.isAuthEnabled) {
+  const lacksUsers = lacksBase || draft.losses.all.some(({ id }) => id === 'authentication');
+  if (lacksUsers && !draft.isAuthEnabled) {
     draft.losses.add('authentication', 'authentication is off, even if it was on');
   }
   noteLaterWrites(examination, damaged?.position?.appliedIndex ?? 0, draft);

@@ -87,7 +87,7 @@ export async function findBases(search: BaseSearch): Promise<Bases> {
       unused.push(`${path} ${examined.fault}`);
       if (examined.verdict === undefined) continue;
       damaged.push(examined);
-      for (const view of await commitViews(fs, path, name.includes('.lmdb'))) {
+      for (const view of await commitViews(fs, path)) {
         const commit = await examine(view, path, 0);
         if (commit.fault === undefined)
           sound.push(baseOf(view, commit, `a sound commit in ${path}`));

@@ -99,6 +99,7 @@ async function check(given: Case): Promise<void> {
   if (advised !== undefined && salvaged === undefined) return;
   await operator.startPeers();
   const endpoint = await (verdicts.length === 0 ? operator.start() : operator.follow(steps));
+  if (operator.hasNeededFallback) outcomes.add('replaced, because it did not repair itself');
   const hasLostUsers = salvaged?.report.losses.some(({ id }) => id === 'authentication') === true;
   let served: Map<string, string>;
   try {

@@ -16,6 +16,8 @@ const CLUSTER_FLAGS = ['--strict-reconfig-check=false'];
 
 /** Does what the doctor says. No path of the tests needs quoting, so a command is split at spaces. */
 export class Operator {
+  /** Whether a member has exited instead of repairing itself. */
+  hasNeededFallback = false;
   readonly #aged: Aged;
   readonly #cleanups = new CleanupStack();
   #peers: readonly string[] = [];
@@ -83,7 +85,11 @@ export class Operator {
   /** Takes steps up to the one that starts the member, and returns its endpoint. */
   async follow(steps: readonly Step[]): Promise<string> {
     for (const { text, command } of steps) {
-      if (/^Start \S+ again/.test(text)) return this.start();
+      if (/^Start \S+ again.* only if it exits instead$/.test(text)) {
+        const endpoint = await this.#startUnlessItExits();
+        if (endpoint !== undefined) return endpoint;
+        continue;
+      }
       const [program, ...words] = command?.split(' ') ?? [];
       const [name, action, ...rest] = words;
       if (program === 'etcd') return this.start(words);
@@ -103,6 +109,16 @@ export class Operator {
 
   stop(): Promise<void> {
     return this.#cleanups.unwind();
+  }
+
+  async #startUnlessItExits(): Promise<string | undefined> {
+    try {
+      return await this.start();
+    } catch (error) {
+      if (!String(error).includes('did not start')) throw error;
+      this.hasNeededFallback = true;
+      return undefined;
+    }
   }
 
   async #changeMembers(action: string | undefined, words: readonly string[]): Promise<void> {

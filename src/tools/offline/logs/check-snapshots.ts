@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { isSystemError } from '../../../base/platform/errno.js';
+import { errorMessage } from '../../../base/errors.js';
+import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { SnapError } from '../../../storage/snap/snap-error.js';
 import { snapshotFileName } from '../../../storage/snap/snapshot-file.js';
@@ -62,7 +63,8 @@ async function faultOf(fs: Fs, directory: string, name: string): Promise<string 
     if (snapshotFileName(term, index) === name) return undefined;
     return `it holds the snapshot of term ${term} and index ${index}`;
   } catch (error) {
-    if (error instanceof SnapError || isSystemError(error)) return error.message;
+    if (error instanceof SnapError) return error.message;
+    if (isErrno(error, 'EIO', 'EISDIR', 'ENOENT')) return errorMessage(error);
     throw error;
   }
 }
