@@ -286,6 +286,9 @@ describe('bad input gets one clear line, and changes nothing', OPTIONS, () => {
     const fs: Fs = Object.assign(Object.create(nodeFs), { open });
     const salvaging = salvageMember({ fs, dataDirectory: data, to, format: 'etcd' });
     await expect(salvaging).rejects.toThrow('no space left on device');
+    const small: Fs = Object.assign(Object.create(nodeFs), { availableBytes: async () => 1000 });
+    const refused = salvageMember({ fs: small, dataDirectory: data, to, format: 'etcd' });
+    await expect(refused).rejects.toThrow('is too full');
     expect(await hashOfFiles(root)).toBe(before);
   });
 });

@@ -30,7 +30,7 @@ export interface RevisionRange {
   readonly to: number;
 }
 
-export interface RowFault {
+interface RowFault {
   readonly revision: number;
   /** The row and the key that it names; undefined if the fault is that a row is missing. */
   readonly row: { readonly rowKey: Buffer; readonly key: Buffer } | undefined;

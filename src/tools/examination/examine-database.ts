@@ -21,7 +21,7 @@ import { type Comparison, compareWithLog } from './compare-with-log.js';
 import { termAt } from './log-coverage.js';
 
 /** Which entries a database has. */
-export interface DatabasePosition {
+interface DatabasePosition {
   readonly kind: Database['kind'];
   /** Index of the last entry that it has. */
   readonly appliedIndex: number;
@@ -34,7 +34,7 @@ export interface DatabasePosition {
 }
 
 /** What a database says about its cluster. */
-export interface StoredCluster {
+interface StoredCluster {
   readonly members: readonly Member[];
   /** Ids of the members that were removed, in hexadecimal. */
   readonly removed: readonly string[];

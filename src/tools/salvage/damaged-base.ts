@@ -4,7 +4,7 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import type { Backend, Bucket } from '../../storage/backend/backend.js';
 import { LMDB_FILE_NAME } from '../../storage/backend/lmdb.js';
 import { type Comparison, compareWithLog } from '../examination/compare-with-log.js';
-import type { ExaminedDatabase } from '../examination/examine-database.js';
+import { type ExaminedDatabase, glanceAtDatabase } from '../examination/examine-database.js';
 import { readDatabase } from '../offline/database/database.js';
 import type { LogReader } from '../offline/logs/log-reader.js';
 import { commitViews, hasLmdbName } from './file-views.js';
@@ -48,11 +48,14 @@ export async function copyDamagedBase(
   log: LogReader | undefined,
   directory: string,
 ): Promise<DamagedBase> {
-  const { path, position, verdict } = damaged;
+  const { path, verdict } = damaged;
   const damage = verdict?.isSound === false ? verdict.damage : undefined;
   const isLmdb = hasLmdbName(path);
   const views = (await commitViews(fs, path)).map((each) => ({ fs: each, path }));
   const [newest = { fs, path }, ...commits] = views;
+  // Only the view can open a file that was cut off.
+  const { position: stored } = await glanceAtDatabase(newest.fs, path);
+  const position = damaged.position ?? (stored?.appliedIndex === 0 ? undefined : stored);
   const losses = new Losses();
   const copied = await withBackend(fs, directory, async (backend) => {
     const earlier = [...commits, ...(older === undefined ? [] : [older])];

@@ -81,8 +81,11 @@ export class InexactReplay {
     transaction: TxnRequest,
   ): Promise<void> {
     const state = this.#state;
-    const keys = [...writesOf(transaction)].map(({ value }) => keyText(value.key));
-    if (keys.length === 0) return;
+    const writes = [...writesOf(transaction)];
+    if (writes.length === 0) return;
+    const keys = writes
+      .filter((write) => write.$case === 'requestPut' || write.value.rangeEnd.length === 0)
+      .map(({ value }) => keyText(value.key));
     const before = keys.map((key) => state.modRevisionOf(key));
     const named = new Map<string, number>();
     const bytes = TxnRequest.encode(this.#translated(transaction, named)).finish();

@@ -1,5 +1,6 @@
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { CleanupStack } from '../../base/cleanup-stack.js';
+import { humanizeBytes } from '../../base/go-format.js';
 import { silentLogger } from '../../base/logger.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import type { Fs } from '../../base/platform/files/fs.js';
@@ -19,7 +20,7 @@ import { RestoreTarget } from '../offline/restore/restore-target.js';
 import { type RestoredCluster, restoreSnapshot } from '../offline/restore/snapshot-restore.js';
 import type { Loss } from './losses.js';
 import { buildNewestState, type NewestState } from './newest-state.js';
-import { findBases } from './sound-bases.js';
+import { type Bases, findBases } from './sound-bases.js';
 
 /** A restore takes a directory for empty although it has one with this ending. */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
@@ -79,6 +80,7 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
       withExamination(fs, options, onProgress, async (examination, log) => {
         const shared = { fs, examination, log, onProgress };
         const bases = await findBases({ ...shared, backup });
+        await requireSpace(options, scratch, bases);
         const state = await buildNewestState({ ...shared, bases, scratch, signal });
         return { examination, unused: bases.unused, state };
       }),
@@ -140,6 +142,17 @@ async function requireUsablePaths(options: SalvageOptions): Promise<void> {
   }
   if (format !== 'snapshot') await RestoreTarget.check(fs, to, walDirectoryOf(to));
   else if ((await fs.stat(to)) !== undefined) throw new ToolError('failed', `${to} exists`);
+}
+
+/** Refuses a disk that cannot even hold the rows twice: once to work on, and once in the result. */
+async function requireSpace({ fs, to }: SalvageOptions, scratch: string, { sound }: Bases) {
+  const { verdict } = sound?.examined ?? {};
+  const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
+  const needed = 2 * buckets.reduce((sum, { bytes }) => sum + bytes, 0);
+  const free = (await fs.availableBytes?.(scratch)) ?? needed;
+  if (free >= needed) return;
+  const sizes = `${humanizeBytes(free)} are free, and at least ${humanizeBytes(needed)} are needed`;
+  throw new ToolError('failed', `the disk of ${to} is too full: ${sizes}`);
 }
 
 /** Makes a directory on the disk of the result. An empty target may be a mounted volume. */

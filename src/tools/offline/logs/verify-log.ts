@@ -14,7 +14,7 @@ import { LogReader } from './log-reader.js';
 import type { LogDamage as DamagedPart, ScannedRecord } from './scan-records.js';
 
 /** Readable records that follow a damaged region. */
-export interface RecordsBehind {
+interface RecordsBehind {
   /** Offset of the first of these records in the file. */
   readonly offset: number;
   readonly records: number;
@@ -33,7 +33,7 @@ export interface LogDamage {
   readonly reason: string;
 }
 
-export interface SegmentFacts {
+interface SegmentFacts {
   readonly name: string;
   /** Number of valid records. */
   readonly records: number;

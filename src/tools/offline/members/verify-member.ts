@@ -42,7 +42,7 @@ export interface LogFacts {
 }
 
 /** Facts from a member's database that must agree with its log. */
-export interface BackendFacts {
+interface BackendFacts {
   readonly consistentIndex: number;
   /** 0 if unknown: etcd 3.4 does not store it. */
   readonly term: number;
