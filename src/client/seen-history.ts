@@ -161,7 +161,7 @@ function checksumOf({ value, version }: KeyValue): number {
 }
 
 /** Returns false if the cluster certainly has not made this change. */
-export async function hasChange(
+async function hasChange(
   read: ReadRange,
   { key, revision, checksum }: Change,
 ): Promise<boolean> {

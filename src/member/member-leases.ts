@@ -14,7 +14,7 @@ import { type DiskWaits, StallWatch } from './raft-loop/stall-watch.js';
 import type { Ticker } from './raft-loop/ticker.js';
 
 /** The parts of `LocalMember` that leases need. */
-export interface LeaseHolder {
+interface LeaseHolder {
   readonly isLeader: boolean;
   readonly term: number;
   readonly electionMillis: number;

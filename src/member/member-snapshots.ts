@@ -6,7 +6,7 @@ import type { AppliedPoint } from './snapshots/outgoing-snapshots.js';
 import type { StorageVersion } from './storage-version.js';
 
 /** The member's position in the log; see `LocalMember`. */
-export interface LogProgress {
+interface LogProgress {
   readonly appliedIndex: number;
   /** Resolves when the commit index in the log on disk has reached `index`. */
   whenCommitSaved(index: number): Promise<void>;

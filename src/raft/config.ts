@@ -8,7 +8,7 @@ import { isLocalThread, NONE } from './types.js';
  * How reads are made linearizable. With `safe` the leader confirms its leadership with a quorum.
  * `lease-based` relies on the leader's clock instead and requires checkQuorum.
  */
-export type ReadOnlyOption = 'safe' | 'lease-based';
+type ReadOnlyOption = 'safe' | 'lease-based';
 
 /** Configuration of a Raft member (raft: raft.go, `Config`). */
 export interface RaftConfig {

@@ -3,7 +3,7 @@ import type { TrackerConfig } from './tracker/tracker.js';
 import { type HardState, Role, type SoftState } from './types.js';
 
 /** A leader's information about a member. */
-export interface ProgressStatus {
+interface ProgressStatus {
   readonly match: number;
   readonly next: number;
   readonly isLearner: boolean;

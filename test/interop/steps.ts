@@ -38,7 +38,7 @@ export type Step = (client: RawClient) => Promise<unknown>;
 export const LEASE = '00000000000004d2';
 const LEASE_ID = 1234n;
 /** The member id that results from `http://127.0.0.1:2380` and the default token. */
-export const MEMBER_ID = 0xb71f75320dc06a6cn;
+const MEMBER_ID = 0xb71f75320dc06a6cn;
 const DEFAULT_TTL_SECONDS = 600;
 const EVERYTHING = Buffer.from([0]);
 
@@ -187,7 +187,7 @@ export async function currentRevision(client: RawClient): Promise<number> {
 }
 
 /** Deactivates all alarms. */
-export const disarm: Step = async (client) => {
+const disarm: Step = async (client) => {
   const { alarms } = await sendAlarm(client, { action: AlarmRequest_AlarmAction.GET });
   for (const { memberID, alarm } of alarms) {
     await sendAlarm(client, { action: AlarmRequest_AlarmAction.DEACTIVATE, memberID, alarm });

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), '../..');
 
 /** One import in a source file. The target is a path from the root, or the name of a package. */
-export interface Import {
+interface Import {
   readonly target: string;
   readonly isPackage: boolean;
   /** Whether only types are imported, so that nothing is loaded at run time. */

@@ -14,7 +14,7 @@ export interface Condition {
   readonly value: string | undefined;
 }
 
-export interface Put {
+interface Put {
   readonly kind: 'put';
   readonly key: string;
   /** Unique among all values of the run. */
@@ -22,14 +22,14 @@ export interface Put {
   readonly lease: bigint;
 }
 
-export interface Txn {
+interface Txn {
   readonly kind: 'txn';
   readonly conditions: readonly Condition[];
   readonly success: readonly Step[];
   readonly failure: readonly Step[];
 }
 
-export interface Range {
+interface Range {
   readonly kind: 'range';
   readonly key: string;
   /** The end of the range, or an empty string for a single key. */

@@ -28,7 +28,7 @@ export interface ControlPlaneOptions {
   readonly controllerFlags?: readonly string[];
 }
 
-export interface KubectlResult {
+interface KubectlResult {
   readonly code: number | undefined;
   readonly stdout: string;
   readonly stderr: string;

@@ -85,7 +85,7 @@ export async function expectLeaseWorks({ kv, lease }: Client, key: string): Prom
   expect((await kv.range(range)).kvs).toEqual([]);
 }
 
-export function digest(keys: readonly KeyValue[]): string[] {
+function digest(keys: readonly KeyValue[]): string[] {
   return keys.map((keyValue) => {
     const hash = createHash('sha256').update(KeyValue.encode(keyValue).finish()).digest('hex');
     return `${keyValue.key} ${hash}`;

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The releases of etcd that the tests compare with, by minor version, the newest first. */
-export const REAL_MINORS = [7, 5, 4] as const;
+const REAL_MINORS = [7, 5, 4] as const;
 
 export type RealMinor = (typeof REAL_MINORS)[number];
 
@@ -69,7 +69,7 @@ export function realRelease(minor: RealMinor): RealRelease | undefined {
 }
 
 /** Returns those of the given releases that are installed, for `describe.each`. */
-export function realReleases(...minors: readonly RealMinor[]): RealRelease[] {
+function realReleases(...minors: readonly RealMinor[]): RealRelease[] {
   return minors.flatMap((minor) => realRelease(minor) ?? []);
 }
 

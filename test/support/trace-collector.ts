@@ -3,7 +3,7 @@ import { fields } from './protobuf-fields.js';
 
 const EXPORT = '/opentelemetry.proto.collector.trace.v1.TraceService/Export';
 
-export type AttributeValue = string | number | boolean | undefined;
+type AttributeValue = string | number | boolean | undefined;
 type Attributes = Readonly<Record<string, AttributeValue>>;
 
 /** A span as the collector received it; ids are hexadecimal. */

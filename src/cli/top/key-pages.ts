@@ -72,7 +72,7 @@ function valueText(keyValue: KeyValue, decoding: DecodeOptions): string[] {
 }
 
 /** Shows the versions of a key, newest first, and the differences between them. */
-export function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
+function historyPage(context: KeyPagesContext, newest: KeyValue): Page {
   const { navigation, source, progress } = context;
   const versions = keyVersions(source, newest);
   const options = { ...context, showsKey: false, showsValues: true };

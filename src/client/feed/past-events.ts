@@ -48,7 +48,7 @@ export interface PastEventsOptions {
 }
 
 /** It is not certain that all changes that were asked for have arrived. */
-export class IncompleteHistoryError extends CallError {
+class IncompleteHistoryError extends CallError {
   constructor(message: string, cause: CallError) {
     super(cause.code, message, { contextEnded: true, diagnoses: diagnosesOf(cause) });
     this.name = 'IncompleteHistoryError';

@@ -34,7 +34,7 @@ class UnknownEntryError extends Error {
 }
 
 /** Records requests that were applied or refused. If a method throws, the member stops. */
-export interface AppliedRequestObserver {
+interface AppliedRequestObserver {
   applied<Kind extends AppliedKind>(
     kind: Kind,
     started: number,

@@ -71,7 +71,7 @@ export interface RevisionResult {
 }
 
 /** The requests to the auth store and their results. */
-export interface AuthRequests {
+interface AuthRequests {
   authEnable: { request: AuthEnableRequest; result: RevisionResult };
   authDisable: { request: AuthDisableRequest; result: RevisionResult };
   authStatus: {
@@ -110,7 +110,7 @@ export interface AuthRequests {
 }
 
 /** Every kind of request that goes through the log, and its result. */
-export interface AppliedRequests extends AuthRequests {
+interface AppliedRequests extends AuthRequests {
   put: { request: PutRequest; result: PutResult };
   deleteRange: { request: DeleteRangeRequest; result: DeleteRangeResult };
   txn: { request: TxnRequest; result: TxnResult };

@@ -5,7 +5,7 @@ import { etcdError } from '../../protocol/proto/errors.js';
 /** Number of wrong passwords in a row after which further attempts are delayed. */
 export const FREE_FAILURES = 10;
 /** The first delay between two attempts, in ms. Each further failure doubles it. */
-export const FIRST_DELAY_MILLIS = 125;
+const FIRST_DELAY_MILLIS = 125;
 export const LONGEST_DELAY_MILLIS = 1000;
 /**
  * Maximum time that an attempt waits, in ms. An attempt that would have to wait longer is refused.

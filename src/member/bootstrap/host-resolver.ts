@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { resolveServices } from '../../base/platform/network/dns-services.js';
 
 /** One answer to a query for SRV records. */
-export interface SrvRecord {
+interface SrvRecord {
   /** The host, with or without the trailing dot. */
   readonly name: string;
   readonly port: number;

@@ -25,7 +25,7 @@ const MAX_APPLY_LAG = 5000;
 const MAX_PRIORITY_APPLY_LAG = 2 * MAX_APPLY_LAG;
 
 /** The member whose requests are proposed; see `LocalMember`. */
-export interface ProposingMember {
+interface ProposingMember {
   readonly committedIndex: number;
   readonly appliedIndex: number;
   /** The error with which a stopping member rejects new proposals. */
@@ -33,12 +33,12 @@ export interface ProposingMember {
 }
 
 /** The log to which entries are proposed; see `RaftLoop`. */
-export interface ProposalLog {
+interface ProposalLog {
   propose(proposal: Proposal): void;
 }
 
 /** The state from which {@link Proposals} determines why a request timed out. */
-export interface RequestTimeoutParts {
+interface RequestTimeoutParts {
   readonly cluster: Cluster;
   readonly leadership: Pick<Leadership, 'leader' | 'isLocal' | 'electedMillis' | 'lostMillis'>;
   readonly transport: Pick<PeerTransport, 'activeSince'>;

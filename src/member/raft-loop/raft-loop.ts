@@ -33,7 +33,7 @@ export const MAX_RECEIVED_MESSAGES = 16_384;
 const MIN_STALL_MILLIS = 1000;
 
 /** Sends Raft's messages to the other members. */
-export interface MessageSender {
+interface MessageSender {
   send(messages: readonly Message[]): void;
 }
 

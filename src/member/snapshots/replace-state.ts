@@ -8,7 +8,7 @@ import type { MvccStore } from '../../storage/mvcc/store.js';
 import type { ConsistentIndex } from '../apply/consistent-index.js';
 
 /** Replicated state that is loaded from the backend. */
-export interface Restorable {
+interface Restorable {
   restore(): void;
 }
 

@@ -1,5 +1,5 @@
 /** Waits until a client may have more memory. */
-export interface RoomWaiter {
+interface RoomWaiter {
   hasRoom(): boolean;
   resume(): void;
 }

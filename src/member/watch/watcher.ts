@@ -7,7 +7,7 @@ import type { WatcherOptions } from './watcher-options.js';
  * events from the store. `cancelled` watchers needed a compacted revision, and stay registered
  * until the client cancels them. `gone` watchers are no longer registered.
  */
-export type WatcherState = 'synced' | 'unsynced' | 'cancelled' | 'gone';
+type WatcherState = 'synced' | 'unsynced' | 'cancelled' | 'gone';
 
 /** The stream of responses that a watcher belongs to; see `WatchStream`. */
 export interface WatcherStream {

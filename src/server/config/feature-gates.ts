@@ -2,7 +2,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { readGoBool } from '../../base/go-numbers.js';
 
 /** Maturity of a feature. ALPHA features are off by default. */
-export type FeatureStage = 'ALPHA' | 'BETA';
+type FeatureStage = 'ALPHA' | 'BETA';
 
 export interface FeatureGate {
   readonly default: boolean;

@@ -19,7 +19,7 @@ import { resolveScalar, resolveTagged, type ScalarValue } from './yaml-scalar.js
 /** A value of a YAML document, with its line number. */
 export type YamlValue = YamlScalar | YamlList | YamlMap;
 
-export interface YamlScalar {
+interface YamlScalar {
   readonly kind: 'scalar';
   readonly line: number;
   readonly value: ScalarValue;
@@ -27,7 +27,7 @@ export interface YamlScalar {
   readonly text: string;
 }
 
-export interface YamlList {
+interface YamlList {
   readonly kind: 'list';
   readonly line: number;
   readonly items: readonly YamlValue[];

@@ -8,7 +8,7 @@ import type { RuleSettings } from './rule-settings.js';
  * Interval between two reads of the file, in ms. Reading it by its path also notices a file that
  * was renamed into place, and the swapped links of a Kubernetes volume.
  */
-export const POLL_MILLIS = 500;
+const POLL_MILLIS = 500;
 
 export interface LimitsFileOptions {
   readonly path: string;

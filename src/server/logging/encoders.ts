@@ -4,7 +4,7 @@ import { safeJsonString } from '../../base/plain-value.js';
 import { BASIC_COLOURS, NO_COLOURS } from '../../base/platform/colours.js';
 
 /** One log line before it is formatted. */
-export interface LogEntry {
+interface LogEntry {
   readonly level: LogLevel;
   /** Milliseconds since the Unix epoch. */
   readonly timeMillis: number;

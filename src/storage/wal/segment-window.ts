@@ -35,7 +35,7 @@ export interface RecordFrame extends RecordFields {
  * Why there is no record at an offset: the file ends there (`end`) or within the record (`cut`),
  * the length field is zero (`unused`), or the rest of the sector is (`zeros`).
  */
-export interface NoRecord {
+interface NoRecord {
   readonly kind: 'end' | 'cut' | 'unused' | 'zeros' | 'garbage';
 }
 

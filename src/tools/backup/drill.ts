@@ -19,7 +19,7 @@ const FIRST_KEY = Buffer.of(0);
 const ENABLED = Buffer.from('authEnabled');
 
 /** A member that serves a restored directory on this machine. */
-export interface DrillMember {
+interface DrillMember {
   readonly endpoint: string;
   stop(): Promise<void>;
 }

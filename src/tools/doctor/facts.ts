@@ -34,7 +34,7 @@ export interface ServerStatus {
 }
 
 /** How far a member has come with the cluster that it follows. */
-export interface FollowFacts {
+interface FollowFacts {
   /** copying, following or promoted */
   readonly phase: string;
   /** The endpoints of that cluster. */
@@ -113,7 +113,7 @@ export interface ServerFacts {
 }
 
 /** A server's limits file. */
-export interface LimitsFacts {
+interface LimitsFacts {
   readonly file: string;
   /** Why the file is invalid; empty if it is valid. */
   readonly error: string;

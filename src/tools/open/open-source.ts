@@ -26,7 +26,7 @@ export interface ConnectedCluster {
 }
 
 /** One state of one backup, see `storedHistory`. */
-export interface StoredState {
+interface StoredState {
   readonly name: string;
   /** Writes a snapshot into an empty directory, and returns its path. */
   unpack(directory: string): Promise<string>;
@@ -54,7 +54,7 @@ export interface SourceRequest extends SourceOptions {
   readonly location: string | ConnectedCluster | StoredState;
 }
 
-export type KeysOptions = Pick<
+type KeysOptions = Pick<
   DatabaseSourceOptions,
   'name' | 'scope' | 'onProgress' | 'checksHash'
 >;

@@ -11,7 +11,7 @@ import { needsUnpacking } from './source-kind.js';
 const MAX_OLDER_BACKUPS = 30;
 
 /** A source, and the revisions to read from it. */
-export interface SourcePart {
+interface SourcePart {
   /** Undefined for the cluster that the caller is connected to. */
   readonly source: SourceRequest | undefined;
   readonly from: number;

@@ -44,7 +44,7 @@ export interface CopiedData {
 }
 
 /** Thrown if the source does not have the revision {@link CopyDataOptions.atRevision}. */
-export class RevisionMissingError extends Error {
+class RevisionMissingError extends Error {
   override readonly name = 'RevisionMissingError';
 }
 

@@ -120,7 +120,7 @@ export interface SourceDamage {
   readonly reason: string;
 }
 
-export type SourceKind = 'cluster' | 'database';
+type SourceKind = 'cluster' | 'database';
 
 /**
  * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a

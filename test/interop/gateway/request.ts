@@ -27,7 +27,7 @@ export interface GatewayRequest {
 }
 
 /** Plain HTTP, or TLS with a client certificate that either lacks or has a common name. */
-export type Listener = 'http' | 'https' | 'https with a common name';
+type Listener = 'http' | 'https' | 'https with a common name';
 
 type Details = Partial<Omit<GatewayRequest, 'title' | 'path' | 'body'>>;
 

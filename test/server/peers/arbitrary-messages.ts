@@ -12,7 +12,7 @@ const id = fc.bigInt({ min: 0n, max: (1n << 64n) - 1n });
 const bytes = (max: number) => fc.uint8Array({ maxLength: max }).map((array) => Buffer.from(array));
 const ids = fc.array(id, { maxLength: 3 });
 
-export const entries: fc.Arbitrary<Entry> = fc.record({
+const entries: fc.Arbitrary<Entry> = fc.record({
   type: fc.constantFrom(EntryType.Normal, EntryType.ConfChange, EntryType.ConfChangeV2),
   term: number,
   index: number,

@@ -37,7 +37,7 @@ export interface RunningMember {
 }
 
 /** Returns the command that starts a server, or undefined if that release is not installed. */
-export function programOf(server: AgedServer): readonly [string, ...string[]] | undefined {
+function programOf(server: AgedServer): readonly [string, ...string[]] | undefined {
   if (server === 'etcdkit') return [process.execPath, binaryPath('etcd')];
   const release = realRelease(Number(server.at(-1)) as RealMinor);
   return release && [release.etcd];

@@ -10,7 +10,7 @@ import { DatabaseRowError } from './row-error.js';
 const META_PAGES = 2;
 
 /** Size of a bucket. */
-export interface BucketSummary {
+interface BucketSummary {
   readonly name: string;
   readonly rows: number;
   /** Total length of keys and values. */

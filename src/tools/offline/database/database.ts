@@ -48,7 +48,7 @@ export class DatabaseChangedError extends Error {
  */
 export type PageVisit = (firstPage: number, count: number, kind?: 'page' | 'value') => void;
 
-export interface DatabaseWalkOptions {
+interface DatabaseWalkOptions {
   /** Called with the pages that are read, before their content is checked. */
   readonly visit?: PageVisit | undefined;
   /** Whether to iterate from the highest key to the lowest. Default: false. */

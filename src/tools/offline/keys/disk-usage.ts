@@ -14,7 +14,7 @@ const META_PAGES = 2;
 const MAX_PREFIXES = 100_000;
 
 /** Number of rows in the bucket `key`, and the total length of their keys and values. */
-export interface Amount {
+interface Amount {
   readonly rows: number;
   readonly bytes: number;
 }

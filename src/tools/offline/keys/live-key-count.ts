@@ -15,7 +15,7 @@ export interface LiveKeyLimits {
 }
 
 /** The default limits, which add up to about 340 MiB. */
-export const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 128 * 1024 * 1024, keys: 8_000_000 };
+const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 128 * 1024 * 1024, keys: 8_000_000 };
 
 /**
  * A subset of the keys. A key belongs to it if the lowest `bits` bits of its hash equal `value`.

@@ -86,7 +86,7 @@ export function openLog(fs: Fs, choice: LogChoice, options?: LogReaderOptions): 
 }
 
 /** Leaves out the files that end before an entry. */
-export function filesFrom(log: LogFiles, index: number): LogFiles {
+function filesFrom(log: LogFiles, index: number): LogFiles {
   const first = log.files.findLastIndex((file) => (file.index ?? index + 1) <= index);
   return { ...log, files: log.files.slice(Math.max(0, first)) };
 }

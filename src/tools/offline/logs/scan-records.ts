@@ -60,7 +60,7 @@ export interface LogDamage {
   readonly reason: string;
 }
 
-export interface SegmentFacts {
+interface SegmentFacts {
   readonly name: string;
   readonly path: string;
   readonly bytes: number;

@@ -155,7 +155,7 @@ function storedVersion(target: TargetVersion): string | undefined {
   return isStored ? `${versionText(target)}.0` : undefined;
 }
 
-export function versionText({ major, minor }: TargetVersion): string {
+function versionText({ major, minor }: TargetVersion): string {
   return `${major}.${minor}`;
 }
 

@@ -7,7 +7,7 @@ import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revisio
 import { userKeyOf } from '../keys/key-rows.js';
 
 /** An initial member of the restored cluster. */
-export interface RestoredMember {
+interface RestoredMember {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
   /** The member as JSON, used as the value of its row and as the context of its log entry. */

@@ -12,7 +12,7 @@ export const keyValue: fc.Arbitrary<KeyValue> = fc.record({
   lease: fc.oneof(fc.constant(0n), int64),
 });
 
-export const event: fc.Arbitrary<Event> = fc.record({
+const event: fc.Arbitrary<Event> = fc.record({
   type: fc.constantFrom(0, 1),
   kv: keyValue,
   prevKv: fc.option(keyValue, { nil: undefined }),

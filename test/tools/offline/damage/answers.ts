@@ -34,7 +34,7 @@ export class DatabaseDamageFound extends Error {
 }
 
 /** Time limit of an operation on these small files, in milliseconds. */
-export const MOST_MILLIS = 5000;
+const MOST_MILLIS = 5000;
 
 /** Runs an operation and returns its result. Succeeding after more than `most` ms is a fault. */
 export async function answerOf(work: () => Promise<unknown>, most = MOST_MILLIS): Promise<Answer> {

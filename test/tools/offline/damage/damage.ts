@@ -56,8 +56,8 @@ const MAKERS = {
     Buffer.concat([bytes, Buffer.alloc(1 + random.integer(2 * PAGE_BYTES))]),
 } satisfies Record<string, (bytes: Buffer, random: Random) => Buffer>;
 
-export type DamageKind = keyof typeof MAKERS;
-export const DAMAGE_KINDS = Object.keys(MAKERS) as DamageKind[];
+type DamageKind = keyof typeof MAKERS;
+const DAMAGE_KINDS = Object.keys(MAKERS) as DamageKind[];
 
 /** These kinds are chosen more often, because there are more ways to apply them. */
 const OFTEN: readonly DamageKind[] = ['flipped bit', 'flipped bit', 'wrong number', 'prefix'];

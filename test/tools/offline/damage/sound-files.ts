@@ -66,7 +66,7 @@ function highWaterBytes(bytes: Buffer): number {
  * Returns rows for four buckets. The `key` bucket has enough rows for several tree levels,
  * including large values and deletions.
  */
-export function someRows(): Readonly<Partial<Record<Bucket, readonly Row[]>>> {
+function someRows(): Readonly<Partial<Record<Bucket, readonly Row[]>>> {
   const key: Row[] = [];
   for (let main = 2; main < 140; main++) {
     const name = `/registry/${main % 3 === 0 ? 'pods' : 'nodes'}/${main % 40}`;
