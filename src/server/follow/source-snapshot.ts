@@ -3,8 +3,8 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import { HASH_BYTES, SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
-import { latestRevision } from '../../tools/offline/restore/restored-rows.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 
@@ -133,7 +133,14 @@ function snapshotOf(file: BboltFile): SourceSnapshot {
         yield elements.map(({ key, value }): Row => [key, value]);
       }
     },
-    lastRevision: () => latestRevision(file),
+    async lastRevision() {
+      const bucket = await file.bucket('key');
+      if (bucket === undefined) return 0;
+      for await (const [last] of file.walk(bucket, { reverse: true })) {
+        if (last !== undefined) return mainRevisionOf(last.key);
+      }
+      return 0;
+    },
     async get(name, key) {
       const bucket = await file.bucket(name);
       return bucket && file.get(bucket, Buffer.from(key));
