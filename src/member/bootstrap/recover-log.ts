@@ -55,7 +55,7 @@ export async function recoverLog(
     knownUrls,
     identity: remains.identity,
     identify: (list) => identify(options, remains, list),
-    lastResort: `stop this member, ${salvage}`,
+    lastResort: `stop all members, and follow the advice of "etcdkit pick-survivor" for the data directories that are left. If only this one is left, ${salvage}`,
     removedError: () => new MemberRemovedError(),
   }).run();
   const keptIn = keptDirectoryName(clock.wallMillis());

@@ -74,6 +74,26 @@ it('a member with a hole in its log does not elect one that lacks the writes', a
   await write(damaged, 'later', 1);
 });
 
+it('a member that waits for a lost majority points to the survivor with the most', async () => {
+  const cluster = await testCluster({ kinds: 'ooo' });
+  const [survivor, lost, damaged] = cluster.members as Three;
+  await cluster.moveLeader(survivor);
+  await write(damaged, 'early', 30);
+  await damaged.end();
+  await write(survivor, 'paid', 5);
+  await lost.end();
+  makeHole(logOf(damaged));
+  damaged.start();
+  await damaged.until('gives advice', () => damaged.log.includes('etcdkit pick-survivor'));
+
+  await Promise.all([damaged.end(), survivor.end('SIGTERM')]);
+  const picked = await runBinary('etcdkit', ['pick-survivor', damaged.dataDir, survivor.dataDir]);
+  expect(String(picked.stdout)).toContain(`--data-dir ${survivor.dataDir} --force-new-cluster`);
+  survivor.start(['--force-new-cluster']);
+  await survivor.untilServing();
+  expect(await countOf(survivor, 'paid')).toBe(5);
+});
+
 it('a member whose directory was rolled back recovers when its leader shows that', async () => {
   const cluster = await testCluster({ kinds: 'ooo' });
   const [leader, , member] = cluster.members as Three;
