@@ -132,3 +132,7 @@ export function dataViewOf(bytes: Uint8Array): DataView {
 }
 
 export const EMPTY_BYTES: Buffer = Buffer.alloc(0);
+
+export function startsWith(bytes: Buffer, start: Buffer): boolean {
+  return bytes.subarray(0, start.length).equals(start);
+}

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { startsWith } from './bytes.js';
 
 /**
  * Decodes text files in the forms in which editors and shells save them: UTF-8 with or without a
@@ -91,11 +92,16 @@ class Transcoder {
         : Buffer.concat([this.#held, chunk]);
     this.#held = NO_BYTES;
     if (this.#encoding === undefined) {
-      if (!isLast && MARKS.some(([, mark]) => mark.length > bytes.length && begins(mark, bytes))) {
+      if (
+        !isLast &&
+        MARKS.some(([, mark]) => mark.length > bytes.length && startsWith(mark, bytes))
+      ) {
         this.#held = bytes;
         return NO_BYTES;
       }
-      const [encoding, mark] = MARKS.find(([, each]) => begins(bytes, each)) ?? [unmarked(bytes)];
+      const [encoding, mark] = MARKS.find(([, each]) => startsWith(bytes, each)) ?? [
+        unmarked(bytes),
+      ];
       this.#encoding = encoding;
       bytes = bytes.subarray(mark?.length ?? 0);
     }
@@ -127,10 +133,6 @@ function unmarked(bytes: Buffer): Encoding {
   const zeros = [...bytes.subarray(0, 4)].map((byte) => (byte === 0 ? '0' : 'x')).join('');
   if (zeros === 'x0x0') return 'UTF-16LE';
   return zeros === '0x0x' ? 'UTF-16BE' : 'UTF-8';
-}
-
-function begins(bytes: Buffer, start: Buffer): boolean {
-  return bytes.subarray(0, start.length).equals(start);
 }
 
 /** Returns the length of the bytes without a last character that the next chunk may continue. */

@@ -32,3 +32,13 @@ export const silentLogger: Logger = {
   named: () => silentLogger,
   at: () => silentLogger,
 };
+
+export const SEVERITY: Readonly<Record<LogLevel, number>> = {
+  debug: 0,
+  info: 1,
+  warn: 2,
+  error: 3,
+  dpanic: 4,
+  panic: 5,
+  fatal: 6,
+};

@@ -24,3 +24,8 @@ export function plainText(bytes: Buffer): string | undefined {
   const text = bytes.toString();
   return isPrintable(text.replaceAll(/[\n\t]/g, '')) ? text : undefined;
 }
+
+/** Escapes text from a server or a file so that a terminal cannot interpret it. */
+export function shownText(text: string): string {
+  return shownKey(Buffer.from(text));
+}

@@ -1,6 +1,6 @@
 import { crc32c } from '../base/crc32c.js';
 import { FROM_KEY_END } from '../base/key-range.js';
-import { isEtcdError } from '../protocol/proto/errors.js';
+import { isEtcdError, unlessCompacted } from '../protocol/proto/errors.js';
 import type {
   RangeRequest,
   RangeResponse,
@@ -161,10 +161,7 @@ function checksumOf({ value, version }: KeyValue): number {
 }
 
 /** Returns false if the cluster certainly has not made this change. */
-async function hasChange(
-  read: ReadRange,
-  { key, revision, checksum }: Change,
-): Promise<boolean> {
+async function hasChange(read: ReadRange, { key, revision, checksum }: Change): Promise<boolean> {
   const then = await unlessCompacted(read({ key, revision }));
   if (then === undefined) {
     // After a compaction, only a key that has not changed since can contradict the change.
@@ -177,13 +174,4 @@ async function hasChange(
   const [kv] = then.kvs;
   if (checksum === undefined) return kv === undefined;
   return kv?.modRevision === revision && checksumOf(kv) === checksum;
-}
-
-async function unlessCompacted(read: Promise<RangeResponse>): Promise<RangeResponse | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (isEtcdError(error, 'Compacted')) return undefined;
-    throw error;
-  }
 }

@@ -1,5 +1,5 @@
 import { isError } from '../base/errors.js';
-import { resolveServices } from '../base/platform/network/dns-services.js';
+import { resolveServices, withoutDot } from '../base/platform/network/dns-services.js';
 
 /** An address from an SRV record. */
 interface SrvRecord {
@@ -63,10 +63,6 @@ export async function discoverRecords(
     throw new DiscoveryError(`dns lookup errors: ${failures.join(' and ')}`);
   }
   return outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []));
-}
-
-function withoutDot(name: string): string {
-  return name.endsWith('.') ? name.slice(0, -1) : name;
 }
 
 function failureText(service: string, suffix: string, domain: string, reason: unknown): string {

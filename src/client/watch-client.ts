@@ -1,13 +1,17 @@
 import type { Timer } from '../base/platform/time/clock.js';
+import { pause } from '../base/platform/time/pause.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import type { WatchRequest, WatchResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../protocol/proto/services.js';
 import type { RpcCaller, StreamCall } from './caller.js';
 import { MAX_REFUSALS } from './credentials.js';
-import { errorFromReason } from './errors.js';
+import { errorFromReason, RollbackError } from './errors.js';
 import { isHaltError } from './halt.js';
-import { checkHistory } from './history-check.js';
 import { type HistoryCheck, type WatchBounds, Watcher, type WatchOptions } from './watcher.js';
+
+/** Time limit of a read. The next attempt may go to another member. */
+const READ_MILLIS = 15_000;
+const RETRY_MILLIS = 500;
 
 const REOPEN_MIN_MILLIS = 1;
 const REOPEN_FACTOR = 1.25;
@@ -331,3 +335,30 @@ class WatchStream {
 
 /** Watch id of a progress response that concerns all watches of the stream. */
 const PROGRESS_FOR_ALL = -1n;
+
+/**
+ * Checks that a cluster continues the history that a watch has seen. Like the watch itself, the
+ * check waits for an unavailable cluster until it is aborted.
+ * @throws RollbackError; RpcError if there is a doubt and the cluster refuses to resolve it
+ */
+async function checkHistory(
+  caller: RpcCaller,
+  { seen, header, isReconnect, signal }: HistoryCheck,
+): Promise<void> {
+  const options = { signal, timeoutMillis: READ_MILLIS, expected: 'any' } as const;
+  while (!signal.aborted) {
+    try {
+      return await seen.check(header, isReconnect, (request) =>
+        caller.call(SERVICES.kv.range, request, options),
+      );
+    } catch (error) {
+      if (error instanceof RollbackError || !(error instanceof RpcError)) throw error;
+      if (isHaltError(error) && error.code !== GrpcCode.DeadlineExceeded) {
+        // A server that refuses these reads may still serve the watch.
+        if (seen.isDoubtful(header)) throw error;
+        return;
+      }
+    }
+    await pause(RETRY_MILLIS, { clock: caller.clock, signal });
+  }
+}

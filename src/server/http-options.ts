@@ -1,14 +1,25 @@
 import type { Logger } from '../base/logger.js';
+import { commandLine } from '../base/platform/process/command-line.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { LocalMember } from '../member/local-member.js';
+import { formatId } from '../member/membership/member.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
+import { AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { ServerConfig } from './config/server-config.js';
-import { debugVariables } from './debug-variables.js';
-import { healthSource } from './health-source.js';
+import { notCopied } from './follow/follow-errors.js';
+import type { HealthSource } from './http/health.js';
 import type { HttpHandlerOptions } from './http/http-handler.js';
 import { refreshGauges } from './metrics/part-metrics.js';
 import { refreshProcessMetrics } from './metrics/process-metrics.js';
 import type { ServerMetrics } from './metrics/server-metrics.js';
+
+/** The names that Go's Raft library gives to the roles, indexed by role number. */
+const ROLE_NAMES = ['StateFollower', 'StateCandidate', 'StateLeader', 'StatePreCandidate'];
+
+const ALARM_NAMES: ReadonlyMap<AlarmType, string> = new Map([
+  [AlarmType.NOSPACE, 'NOSPACE'],
+  [AlarmType.CORRUPT, 'CORRUPT'],
+]);
 
 /**
  * Returns the versions that a member reports.
@@ -49,5 +60,58 @@ export function httpOptions(
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
     debugVariables: () => debugVariables(member, descriptorLimit),
+  };
+}
+
+/**
+ * Returns the functions through which the health endpoints access a member.
+ * @param follows whether the member runs with `--follow`
+ */
+function healthSource(member: LocalMember, follows = false): HealthSource {
+  return {
+    activeAlarms: () =>
+      member.alarms.list(AlarmType.NONE).map(({ alarm }) => ALARM_NAMES.get(alarm) ?? 'UNKNOWN'),
+    hasLeader: () => member.leaderId !== 0n,
+    isLearner: () => member.cluster.self?.isLearner === true,
+    async linearizableRead() {
+      await member.linearizableRead();
+      if (follows && !member.following.hasCopy) throw notCopied();
+    },
+    async serializableRead() {
+      member.store.reader.resolveRevision(0);
+    },
+  };
+}
+
+/** Returns the variables of `/debug/vars` under etcd's names. */
+function debugVariables(
+  member: LocalMember,
+  descriptorLimit: number | undefined,
+): Readonly<Record<string, unknown>> {
+  const { heapUsed, heapTotal, rss } = process.memoryUsage();
+  return {
+    cmdline: commandLine(),
+    file_descriptor_limit: descriptorLimit ?? 0,
+    memstats: { Alloc: heapUsed, Sys: rss, HeapAlloc: heapUsed, HeapSys: heapTotal },
+    'raft.status': raftVariables(member),
+  };
+}
+
+function raftVariables(member: LocalMember) {
+  const status = member.raftStatus();
+  const progress = [...status.progress].map(([id, { match, next, text }]) => {
+    const [state] = text.split(' ');
+    return [formatId(id), { match, next, state }];
+  });
+  return {
+    id: formatId(status.id),
+    term: status.term,
+    vote: formatId(status.vote),
+    commit: status.commit,
+    lead: formatId(status.lead),
+    raftState: ROLE_NAMES[status.role],
+    applied: status.applied,
+    progress: Object.fromEntries(progress),
+    leadtransferee: formatId(status.leadTransferee),
   };
 }

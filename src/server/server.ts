@@ -1,5 +1,7 @@
 import { errorMessage } from '../base/errors.js';
+import { humanizeBytes } from '../base/go-format.js';
 import type { Logger } from '../base/logger.js';
+import type { Clock, Timer } from '../base/platform/time/clock.js';
 import { ETCD_VERSION } from '../base/version.js';
 import { MembershipAdmin } from '../member/admin/membership-admin.js';
 import { plainPasswordHasher } from '../member/auth/plain-password.js';
@@ -15,6 +17,8 @@ import { type OpenedMember, openMember } from '../member/bootstrap/open-member.j
 import type { ConnectDiscovery } from '../member/bootstrap/v3-discovery.js';
 import { CorruptionChecker } from '../member/corruption/corruption-checker.js';
 import type { LocalMember } from '../member/local-member.js';
+import { formatId } from '../member/membership/member.js';
+import type { PeerCalls } from '../member/ports/peer-calls.js';
 import { publish } from '../member/publish.js';
 import { VersionMonitor } from '../member/version-monitor.js';
 import type { WatchHub } from '../member/watch/watch-hub.js';
@@ -25,7 +29,7 @@ import {
 } from '../protocol/grpc/create-transport.js';
 import { etcdError } from '../protocol/proto/errors.js';
 import { ExpiryWatch } from '../protocol/tls/server/expiry-watch.js';
-import { damageIn } from '../storage/backend/backend.js';
+import { type Backend, damageIn } from '../storage/backend/backend.js';
 import { type AuditLog, openAuditLog } from './audit/open-audit-log.js';
 import { backgroundJobs } from './background-jobs.js';
 import type { LeaderBackups } from './backup/leader-backups.js';
@@ -43,7 +47,6 @@ import { monitorEventLoop } from './metrics/event-loop-monitor.js';
 import { partMetrics, promotionMetrics } from './metrics/part-metrics.js';
 import { refreshProcessMetrics } from './metrics/process-metrics.js';
 import { createServerMetrics, type ServerMetrics } from './metrics/server-metrics.js';
-import { openServerBackend } from './open-backend.js';
 import { openLimits } from './open-limits.js';
 import { PeerSide } from './peer-side.js';
 import { nodePlatform, type ServerPlatform } from './platform.js';
@@ -56,8 +59,15 @@ import { newCallers } from './services/services.js';
 import { Shutdown } from './shutdown.js';
 import { startFields } from './start-fields.js';
 import { startFollowing } from './start-following.js';
-import { reportWaiting } from './start-report.js';
 import type { Tracing } from './tracing/tracing.js';
+
+/** Time until the first report, and between the later ones, in ms. */
+const FIRST_REPORT_MILLIS = 10_000;
+const REPORT_MILLIS = 30_000;
+/** Time in which this member must answer at its own peer URL, in ms. */
+const PROBE_MILLIS = 3000;
+
+const BYTES_PER_MEGABYTE = 1024 * 1024;
 
 export interface StartServerOptions {
   readonly config: ServerConfig;
@@ -433,5 +443,109 @@ async function checkKeys(member: LocalMember, logger: Logger): Promise<void> {
   } catch (error) {
     logger.error('checkInitialHashKV failed', { error: errorMessage(error) });
     throw error;
+  }
+}
+
+interface OpenBackendOptions {
+  readonly config: ServerConfig;
+  readonly platform: ServerPlatform;
+  readonly logger: Logger;
+  readonly metrics: ServerMetrics;
+  /** The directory of the database file. */
+  readonly directory: string;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** Opens the database, and defragments it if that frees enough space. */
+async function openServerBackend(options: OpenBackendOptions): Promise<Backend> {
+  const { config, platform, logger, metrics, directory, onFatal } = options;
+  const backend = await platform.openBackend({
+    ...config,
+    directory,
+    batchIntervalMillis: config.backendBatchMillis,
+    busyBatchIntervalMillis: config.backendBusyBatchMillis,
+    batchLimit: config.backendBatchLimit,
+    locksMemory: config.memoryMlock,
+    metrics: metrics.backend,
+    logger,
+    onFatal,
+  });
+  const thresholdBytes = config.bootstrapDefragThresholdMegabytes * BYTES_PER_MEGABYTE;
+  if (thresholdBytes > 0) await defragmentIfWorthwhile(backend, thresholdBytes, logger);
+  return backend;
+}
+
+async function defragmentIfWorthwhile(
+  backend: Backend,
+  thresholdBytes: number,
+  logger: Logger,
+): Promise<void> {
+  const { allocated, inUse } = backend.size();
+  const fields = {
+    'current-db-size-bytes': allocated,
+    'current-db-size': humanizeBytes(allocated),
+    'current-db-size-in-use-bytes': inUse,
+    'current-db-size-in-use': humanizeBytes(inUse),
+    'bootstrap-defrag-threshold-bytes': thresholdBytes,
+    'bootstrap-defrag-threshold': humanizeBytes(thresholdBytes),
+  };
+  if (allocated - inUse < thresholdBytes) {
+    logger.info('Skipping defragmentation', fields);
+    return;
+  }
+  logger.info('defragmenting', fields);
+  try {
+    await backend.defragment();
+    const after = humanizeBytes(backend.size().allocated);
+    logger.info('finished defragmenting directory', { 'current-db-size': after });
+  } catch (error) {
+    // The defragmented copy may not fit on the disk. The old file is still complete, so keep using
+    // it.
+    logger.error('failed to defragment the database', { error: errorMessage(error) });
+  }
+}
+
+interface StartReportOptions {
+  readonly config: Pick<ServerConfig, 'advertisePeerUrls'>;
+  readonly member: Pick<LocalMember, 'leaderId' | 'appliedIndex' | 'cluster'>;
+  readonly calls: Pick<PeerCalls, 'members'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Logs from time to time what a member that does not serve yet waits for, until `start` ends. */
+async function reportWaiting(options: StartReportOptions, start: Promise<void>): Promise<void> {
+  const { member, clock, logger } = options;
+  let isWaiting = true;
+  const report = async (): Promise<void> => {
+    const reason = await reasonToWait(options);
+    if (!isWaiting) return;
+    logger.warn('this member is still waiting for its cluster', {
+      'local-member-id': formatId(member.cluster.localMemberId),
+      'applied-index': member.appliedIndex,
+      reason,
+    });
+    timer = clock.setTimer(REPORT_MILLIS, report);
+  };
+  let timer: Timer = clock.setTimer(FIRST_REPORT_MILLIS, report);
+  try {
+    await start;
+  } finally {
+    isWaiting = false;
+    timer.cancel();
+  }
+}
+
+async function reasonToWait({ config, member, calls }: StartReportOptions): Promise<string> {
+  const urls = config.advertisePeerUrls.map(({ text }) => text);
+  const state =
+    member.leaderId === 0n
+      ? `it has heard from no leader; a majority must run, and reach this member at ${urls.join()}`
+      : `it is not up to date with the leader, which sends the data to ${urls.join()}`;
+  try {
+    await calls.members(urls, PROBE_MILLIS);
+    return state;
+  } catch (error) {
+    return `${state}. This member cannot reach itself there (${errorMessage(error)}); check --initial-advertise-peer-urls, --listen-peer-urls and the firewall`;
   }
 }

@@ -68,11 +68,6 @@ export function realRelease(minor: RealMinor): RealRelease | undefined {
   return installed.find((release) => release.minor === minor);
 }
 
-/** Returns those of the given releases that are installed, for `describe.each`. */
-function realReleases(...minors: readonly RealMinor[]): RealRelease[] {
-  return minors.flatMap((minor) => realRelease(minor) ?? []);
-}
-
 /** The releases that are not installed. Their tests are skipped. */
 export const missingMinors: readonly RealMinor[] = REAL_MINORS.filter(
   (minor) => realRelease(minor) === undefined,

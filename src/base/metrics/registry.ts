@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client';
 import {
   HistogramInstrument,
   LabelledFamily,
@@ -6,8 +7,10 @@ import {
   NumberInstrument,
   type Sample,
 } from './instruments.js';
-import { processFamilies } from './process-families.js';
 import { metricsText } from './text-format.js';
+
+/** Process metrics, such as memory and CPU time. All servers in the process share them. */
+let processRegistry: Promise<Registry> | undefined;
 
 /** Name and help text of a metric. */
 type Definition = readonly [name: string, help: string];
@@ -108,4 +111,29 @@ export class MetricRegistry {
   #add([name, help]: Definition, type: MetricType, samples: () => Sample[]): void {
     this.#metrics.push({ name, help, type, samples });
   }
+}
+
+async function openRegistry(): Promise<Registry> {
+  const { collectDefaultMetrics, Registry } = (await import('prom-client')).default;
+  const register = new Registry();
+  collectDefaultMetrics({ register });
+  return register;
+}
+
+/** Returns the process metrics that the prom-client library collects. */
+async function processFamilies(): Promise<MetricFamily[]> {
+  processRegistry ??= openRegistry();
+  const metrics = await (await processRegistry).getMetricsAsJSON();
+  return metrics.map(({ name, help, type, values }) => ({
+    name,
+    help,
+    type: type as unknown as MetricType,
+    samples: values.map((sample) => ({
+      suffix: ('metricName' in sample ? String(sample.metricName) : name).slice(name.length),
+      labels: Object.fromEntries(
+        Object.entries(sample.labels).map(([label, value]) => [label, String(value)]),
+      ),
+      value: sample.value,
+    })),
+  }));
 }

@@ -1,4 +1,5 @@
 import type { PlainObject } from '../../base/plain-value.js';
+import { shownText } from '../../base/shown-key.js';
 import { addTo } from '../../tools/kubernetes/restore/object-set.js';
 import type { RestoreResult } from '../../tools/kubernetes/restore/object-writer.js';
 import { isComplete, unmetDependencies } from '../../tools/kubernetes/restore/restore-objects.js';
@@ -14,7 +15,6 @@ import {
   NAMESPACES,
   type StoredObject,
   shownObject,
-  shownText,
   summaryOf,
 } from '../../tools/kubernetes/restore/stored-object.js';
 

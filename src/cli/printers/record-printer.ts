@@ -8,11 +8,13 @@ import {
   AlarmType,
   type LeaseLeasesResponse,
   type LeaseTimeToLiveResponse,
+  type Member,
   type MemberListResponse,
   type RangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { ByteOptions } from './encoding-flags.js';
+import { followRecord } from './follow-text.js';
 import type { JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';
 import { JsonPrinter } from './json-printer.js';
@@ -25,8 +27,12 @@ import type {
   SplitOutput,
 } from './printer.js';
 import { type FieldOptions, keyValueFields, readableResult } from './record-fields.js';
-import { hashKvRecord, healthRecord, memberRecord, statusRecord } from './records.js';
 import { shownKey } from './shown-value.js';
+
+/*
+ * Converts list items to records for the formats csv, jsonl and yaml. All records of a list have
+ * the same fields, and ids are hexadecimal, the form that commands accept.
+ */
 
 /**
  * Prints results as records. A list of keys, events, leases, members, endpoints or alarms becomes
@@ -202,4 +208,47 @@ export class CsvPrinter extends RecordPrinter {
   #heading(): Buffer {
     return Buffer.from(this.#columns === undefined ? '' : csvLine(this.#columns));
   }
+}
+
+function memberRecord({ ID, name, peerURLs, clientURLs, isLearner }: Member): PlainObject {
+  return {
+    id: hexId(ID),
+    name,
+    peer_urls: peerURLs,
+    client_urls: clientURLs,
+    is_learner: isLearner,
+  };
+}
+
+function healthRecord({ endpoint, health, took, error }: EndpointHealth): PlainObject {
+  return { endpoint, health, took, error };
+}
+
+function statusRecord({ endpoint, status }: EndpointStatus): PlainObject {
+  const { header, downgradeInfo } = status;
+  return {
+    endpoint,
+    cluster_id: hexId(header?.clusterId ?? 0n),
+    member_id: hexId(header?.memberId ?? 0n),
+    version: status.version,
+    storage_version: status.storageVersion,
+    revision: header?.revision ?? 0,
+    db_size: status.dbSize,
+    db_size_in_use: status.dbSizeInUse,
+    db_size_quota: status.dbSizeQuota,
+    leader: hexId(status.leader),
+    is_learner: status.isLearner,
+    raft_term: status.raftTerm,
+    raft_index: status.raftIndex,
+    raft_applied_index: status.raftAppliedIndex,
+    errors: status.errors,
+    downgrade_target_version: downgradeInfo?.targetVersion ?? '',
+    downgrade_enabled: downgradeInfo?.enabled ?? false,
+    ...(status.follow === undefined ? {} : { follow: followRecord(status.follow) }),
+  };
+}
+
+function hashKvRecord({ endpoint, hashKv }: EndpointHashKv): PlainObject {
+  const { hash, hashRevision, compactRevision } = hashKv;
+  return { endpoint, hash, hash_revision: hashRevision, compact_revision: compactRevision };
 }

@@ -1,5 +1,6 @@
+import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import type { WatchUpdate } from '../../client/watcher.js';
-import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
+import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import {
   type AlarmResponse,
   AlarmType,
@@ -24,7 +25,8 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
-import { accessText } from './access-text.js';
+import type { Reason, Rule } from '../auth/access.js';
+import { rangeText } from '../auth/range-text.js';
 import { enumName, hexBytes, hexId, leaseId, lines, paddedHexId } from './go-text.js';
 import {
   type AccessAnswer,
@@ -37,8 +39,22 @@ import {
   Printer,
   type SplitOutput,
 } from './printer.js';
-import { revokedPermissionText, rolePermissionLines } from './role-text.js';
 import { hashKvRow, memberRow, snapshotRow, statusRow } from './rows.js';
+
+const ROOT_ROLE = 'root';
+
+type KeyRange = Pick<Permission, 'key' | 'rangeEnd'>;
+
+/** Text before each permission, depending on the reason. */
+const TITLES: Readonly<Record<Reason, string>> = {
+  root: '',
+  granted: '',
+  'no-roles': '',
+  'no-permissions': '',
+  'other-access': 'nearest: ',
+  partly: 'only a part: ',
+  elsewhere: 'nearest: ',
+};
 
 type HasHeader = { readonly header: ResponseHeader | undefined };
 
@@ -319,4 +335,86 @@ export class SimplePrinter extends Printer {
 
 function memberSentence(id: bigint, what: string, { header }: HasHeader): string {
   return `Member ${paddedHexId(id)} ${what} cluster ${paddedHexId(header?.clusterId ?? 0n)}`;
+}
+
+/**
+ * Formats the answer of `auth can-i`: `yes` or `no`, then the reason, with one line per permission.
+ */
+function accessText({ user, verdict }: AccessAnswer): Buffer {
+  const { allowed, reason, rules } = verdict;
+  return lines([
+    allowed ? 'yes' : 'no',
+    ...withoutRules(reason, user),
+    ...rules.map((rule) => TITLES[reason] + ruleText(rule)),
+  ]);
+}
+
+function withoutRules(reason: Reason, user: string): string[] {
+  switch (reason) {
+    case 'root':
+      return [`user ${user} has the role root, which may do everything`];
+    case 'no-roles':
+      return [`user ${user} has no roles`];
+    case 'no-permissions':
+      return [`the roles of user ${user} have no permissions`];
+    default:
+      return [];
+  }
+}
+
+function ruleText({ role, permission }: Rule): string {
+  const type = enumName(Permission_Type, permission.permType).toLowerCase();
+  return `role ${role} grants ${type} on ${rangeText(permission)}`;
+}
+
+/** Formats the permissions of a role for `role get`. */
+function rolePermissionLines(role: string, permissions: readonly Permission[]): Buffer {
+  const { READ, WRITE, READWRITE } = Permission_Type;
+  const unlimited = role === ROOT_ROLE && permissions.length === 0;
+  const section = (title: string, types: readonly number[]): Buffer[] => [
+    lines([title]),
+    ...(unlimited
+      ? [lines(['\t[, <open ended>'])]
+      : permissions
+          .filter((permission) => types.includes(permission.permType))
+          .map(permissionLine)),
+  ];
+  return Buffer.concat([
+    lines([`Role ${role}`]),
+    ...section('KV Read:', [READ, READWRITE]),
+    ...section('KV Write:', [WRITE, READWRITE]),
+  ]);
+}
+
+function permissionLine({ key, rangeEnd }: KeyRange): Buffer {
+  const tab = Buffer.from('\t');
+  if (rangeEnd.length === 0) return Buffer.concat([tab, key, Buffer.from('\n')]);
+  const prefix = isPrefixRange(key, rangeEnd)
+    ? [Buffer.from(' (prefix '), key, Buffer.from(')')]
+    : [];
+  return Buffer.concat([tab, interval(key, rangeEnd), ...prefix, Buffer.from('\n')]);
+}
+
+/** Formats an interval: `[k, e)`. For an open end etcdctl prints no closing bracket. */
+function interval(key: Buffer, rangeEnd: Buffer): Buffer {
+  return rangeEnd.equals(FROM_KEY_END)
+    ? Buffer.concat([Buffer.from('['), key, Buffer.from(', <open ended>')])
+    : Buffer.concat([Buffer.from('['), key, Buffer.from(', '), rangeEnd, Buffer.from(')')]);
+}
+
+function isPrefixRange(key: Buffer, rangeEnd: Buffer): boolean {
+  return key.length > 0 && rangeEnd.equals(prefixEnd(key));
+}
+
+/** Formats the message of `role revoke-permission`. */
+function revokedPermissionText(role: string, { key, rangeEnd }: KeyRange): Buffer {
+  const what =
+    rangeEnd.length === 0
+      ? Buffer.concat([Buffer.from('key '), key])
+      : Buffer.concat([Buffer.from('range '), interval(key, rangeEnd)]);
+  return Buffer.concat([
+    Buffer.from('Permission of '),
+    what,
+    Buffer.from(` is revoked from role ${role}\n`),
+  ]);
 }

@@ -1,15 +1,5 @@
-import type { LogFields, Logger, LogLevel } from '../../base/logger.js';
+import { type LogFields, type Logger, type LogLevel, SEVERITY } from '../../base/logger.js';
 import type { Terminal } from './terminal.js';
-
-const SEVERITY: Readonly<Record<LogLevel, number>> = {
-  debug: 0,
-  info: 1,
-  warn: 2,
-  error: 3,
-  dpanic: 4,
-  panic: 5,
-  fatal: 6,
-};
 
 /** Returns whether a text names a log level. */
 export function isLogLevel(text: string): text is LogLevel {

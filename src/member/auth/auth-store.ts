@@ -14,11 +14,11 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { AuthRows } from './auth-rows.js';
-import { AuthUser } from './auth-user.js';
 import { ANONYMOUS, type Caller, ROOT } from './caller.js';
-import { storedPassword } from './stored-password.js';
 import type { TokenProvider } from './token-provider.js';
-import { isGrantableRange, mergePermissions } from './user-permissions.js';
+import { isGrantableRange, mergePermissions, type UserPermissions } from './user-permissions.js';
+
+const STANDARD_BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/;
 
 /** The revision of a new store. */
 const FIRST_REVISION = 1;
@@ -346,4 +346,57 @@ function withPermission(permissions: readonly Permission[], added: Permission): 
 /** Sorts names by their UTF-8 bytes. JavaScript's default string order is different. */
 function sortedByBytes(names: Iterable<string>): string[] {
   return [...names].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+}
+
+/** The auth store's in-memory record of a user, with the permissions of the user's roles. */
+class AuthUser {
+  readonly row: User;
+  /**
+   * Whether the user has the root role, which allows everything. The user's name does not matter.
+   */
+  readonly isAdmin: boolean;
+  readonly #merge: (roles: readonly string[]) => UserPermissions;
+  #permissions: UserPermissions | undefined;
+
+  constructor(row: User, merge: (roles: readonly string[]) => UserPermissions) {
+    this.row = row;
+    this.isAdmin = row.roles.includes(ROOT);
+    this.#merge = merge;
+  }
+
+  /** False for a user who logs in by certificate only. */
+  get hasPassword(): boolean {
+    return this.row.options?.noPassword !== true;
+  }
+
+  /**
+   * The permissions of all roles of the user. Computed when they are first needed after a change.
+   */
+  get permissions(): UserPermissions {
+    this.#permissions ??= this.#merge(this.row.roles);
+    return this.#permissions;
+  }
+
+  forgetPermissions(): void {
+    this.#permissions = undefined;
+  }
+}
+
+/**
+ * Returns the password hash for a user's row. Usually the member that received the request has
+ * hashed the password. Log entries from etcd 3.4 hold the plain-text password, which is hashed
+ * here.
+ * @throws EtcdError NoPasswordUser if the hash is not base64, as in etcd
+ */
+function storedPassword(
+  { name, password, hashedPassword }: { name: string; password: string; hashedPassword: string },
+  hashPlainPassword: (username: string, password: string) => string,
+): Buffer {
+  if (password !== '' && hashedPassword === '') {
+    return Buffer.from(hashPlainPassword(name, password));
+  }
+  // Go's decoder ignores line breaks.
+  const text = hashedPassword.replaceAll(/[\r\n]/g, '');
+  if (!STANDARD_BASE64.test(text)) throw etcdError('NoPasswordUser');
+  return Buffer.from(text, 'base64');
 }

@@ -2,7 +2,6 @@ import { MinHeap } from '../../base/min-heap.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { type Lease, refreshSeconds } from './lease.js';
-import { spreadExpiries } from './spread-expiries.js';
 
 /** A due checkpoint: a lease and its remaining time in whole seconds, rounded up. */
 export interface DueCheckpoint {
@@ -285,4 +284,44 @@ function endWaits(lease: Lease): void {
   const waiters = [...lease.endWaiters];
   lease.endWaiters.clear();
   for (const wake of waiters) wake();
+}
+
+/**
+ * Spreads the expiry times of leases after an election. The new leader refreshes all leases, so
+ * many may expire at the same time. This function delays some leases, so that revoking the leases
+ * that expire in any one second needs at most three quarters of the revoke rate. The last quarter
+ * is left for other leases.
+ *
+ * @param leases all leases, already refreshed
+ * @param now monotonic ms
+ * @param revokeRate revocations per second that the server can carry out
+ * @param extendMillis time that each lease gets in addition to its remaining TTL
+ */
+function spreadExpiries(
+  leases: Iterable<Lease>,
+  now: number,
+  revokeRate: number,
+  extendMillis: number,
+): void {
+  const byExpiry = [...leases].sort((a, b) => a.expiryMillis - b.expiryMillis);
+  const first = byExpiry[0];
+  if (first === undefined || byExpiry.length < revokeRate) return;
+  const perSecond = Math.floor((3 * revokeRate) / 4);
+  let windowBase = first.expiryMillis - now;
+  let windowEnd = windowBase + 1000;
+  let inWindow = 0;
+  for (const lease of byExpiry) {
+    const remaining = lease.expiryMillis - now;
+    if (remaining > windowEnd) {
+      windowBase = remaining;
+      windowEnd = windowBase + 1000;
+      inWindow = 1;
+      continue;
+    }
+    inWindow++;
+    if (inWindow <= perSecond) continue;
+    const delay = 1000 * (inWindow / perSecond) - (remaining - windowBase);
+    windowEnd = windowBase + delay;
+    lease.expiryMillis = now + refreshSeconds(lease) * 1000 + delay + extendMillis;
+  }
 }

@@ -10,7 +10,6 @@ import type { StorageAppend } from '../../raft/ready.js';
 import { type Message, MessageType, NONE, Role, type SoftState } from '../../raft/types.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import { type Proposal, ProposalQueue, type RequestRegistry } from '../proposals/proposal-queue.js';
-import { withoutOutdated } from './acknowledgements.js';
 import { AppendQueue } from './append-queue.js';
 import { ApplyQueue } from './apply-queue.js';
 import { CommitNotices } from './commit-notices.js';
@@ -481,4 +480,31 @@ export class RaftLoop {
     // Process the input that arrived during the write.
     this.#turn();
   }
+}
+
+/**
+ * Drops an acknowledgement if the next message makes it redundant. Acknowledging an entry also
+ * acknowledges all entries before it.
+ */
+function withoutOutdated(messages: readonly Message[]): readonly Message[] {
+  if (messages.length < 2) return messages;
+  const kept: Message[] = [];
+  for (const message of messages) {
+    const previous = kept.at(-1);
+    if (previous !== undefined && isIncluded(previous, message)) kept.pop();
+    kept.push(message);
+  }
+  return kept;
+}
+
+function isIncluded(earlier: Message, later: Message): boolean {
+  return (
+    earlier.type === MessageType.AppResp &&
+    later.type === MessageType.AppResp &&
+    !earlier.reject &&
+    !later.reject &&
+    earlier.to === later.to &&
+    earlier.term === later.term &&
+    earlier.index <= later.index
+  );
 }

@@ -3,6 +3,21 @@ import { SERVICES } from '../proto/services.js';
 
 const { kv, lease, cluster, maintenance, auth, lock, election } = SERVICES;
 
+/** Methods that change users, roles, or whether they are checked. */
+export const USER_CHANGES = [
+  auth.authEnable,
+  auth.authDisable,
+  auth.userAdd,
+  auth.userDelete,
+  auth.userChangePassword,
+  auth.userGrantRole,
+  auth.userRevokeRole,
+  auth.roleAdd,
+  auth.roleDelete,
+  auth.roleGrantPermission,
+  auth.roleRevokePermission,
+];
+
 /**
  * Methods that change state through an entry in the Raft log. `Lock` and `Campaign` are left out,
  * because they wait for other clients most of the time, and a repeated call has no further effect.
@@ -21,17 +36,7 @@ const LOGGED: ReadonlySet<string> = new Set(
     cluster.memberPromote,
     maintenance.alarm,
     maintenance.downgrade,
-    auth.authEnable,
-    auth.authDisable,
-    auth.userAdd,
-    auth.userDelete,
-    auth.userChangePassword,
-    auth.userGrantRole,
-    auth.userRevokeRole,
-    auth.roleAdd,
-    auth.roleDelete,
-    auth.roleGrantPermission,
-    auth.roleRevokePermission,
+    ...USER_CHANGES,
     lock.unlock,
     election.proclaim,
     election.resign,

@@ -78,3 +78,13 @@ export function etcdErrorByMessage(message: string): EtcdError | undefined {
   const name = NAME_BY_MESSAGE.get(message);
   return name === undefined ? undefined : new EtcdError(name);
 }
+
+/** Returns the result of a read, or undefined if its revision has been compacted. */
+export async function unlessCompacted<Result>(read: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (isEtcdError(error, 'Compacted')) return undefined;
+    throw error;
+  }
+}

@@ -1,3 +1,4 @@
+import { decodeText } from '../../base/decode-text.js';
 import { errorMessage, isError } from '../../base/errors.js';
 import type { Flag } from '../../base/flags/declaration.js';
 import { NANOS_PER_MILLI, parseFlagValue } from '../../base/flags/flag-values.js';
@@ -9,7 +10,10 @@ import { tolerateRetired } from './retired-flags.js';
 import type { Settings } from './settings.js';
 import { INT64, MAX_UINT32, ORIGINS, UINT32, UINT64, UNIQUE_LIST, URLS } from './value-types.js';
 import { parseYamlDocument, type YamlDocument, type YamlValue } from './yaml-document.js';
-import { decodeYaml } from './yaml-text.js';
+
+/** Characters that YAML does not allow. */
+const NOT_PRINTABLE =
+  /[^\t\n\x20-\x7e\u{a0}-\u{d7ff}\u{e000}-\u{fefe}\u{ff00}-\u{fffd}\u{10000}-\u{10ffff}]/u;
 
 const PEER_SECTION = 'peer-transport-security';
 
@@ -166,4 +170,23 @@ function mismatch(key: FileKey, value: YamlValue, type: string, hint: string): E
     value,
     hint,
   );
+}
+
+/**
+ * Decodes a YAML file in UTF-8, or in UTF-16. All line breaks of YAML 1.1
+ * become newlines.
+ * @throws Error with the line number if the text is invalid
+ */
+function decodeYaml(file: string | Uint8Array): string {
+  const decoded = typeof file === 'string' ? file : decodeText(file);
+  const text = decoded.replace(/^\ufeff/, '').replace(/\r\n|[\r\x85\u2028\u2029]/g, '\n');
+  const position = text.search(NOT_PRINTABLE);
+  if (position >= 0) {
+    throw new Error(`line ${lineAt(text, position)}: control characters are not allowed`);
+  }
+  return text;
+}
+
+function lineAt(text: string, position: number): number {
+  return text.slice(0, position).split(/\r\n|[\r\n]/).length;
 }

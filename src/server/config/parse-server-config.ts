@@ -1,20 +1,32 @@
+import { isDeepStrictEqual } from 'node:util';
 import { errorMessage, isError } from '../../base/errors.js';
+import type { Flag } from '../../base/flags/declaration.js';
 import { GoFlagError, GoHelpRequested } from '../../base/go-flags.js';
 import { quoteGo } from '../../base/go-format.js';
 import { defaultHost } from '../../base/platform/network/default-host.js';
 import { withoutPasswords } from '../../base/platform/process/command-line.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import { advertiseDefaultHost } from './advertised-host.js';
-import { checkBesideFile } from './beside-config-file.js';
+import { joinHostPort, splitHostPort } from '../../protocol/net/address.js';
+import { parseUrlList } from '../../protocol/net/urls.js';
 import { applyConfigFile, ConfigFileFatal } from './config-file.js';
 import { ConfigFileError } from './config-file-error.js';
 import type { DeferredLog } from './deferred-log.js';
-import { applyEnvironment, EnvironmentConflict } from './environment.js';
+import { applyEnvironment, EnvironmentConflict, environmentName } from './environment.js';
 import { translateRetiredFlags } from './retired-flags.js';
 import { buildServerConfig, type ServerConfig } from './server-config.js';
-import { Settings } from './settings.js';
+import { type FlagName, Settings } from './settings.js';
 import { flagHelp, USAGE } from './usage.js';
 import { MissingAdvertiseClientUrls, validate } from './validation.js';
+
+/** The flags for listening and advertised URLs, for peers and for clients. */
+const URL_FLAGS = [
+  ['listen-peer-urls', 'initial-advertise-peer-urls'],
+  ['listen-client-urls', 'advertise-client-urls'],
+] as const;
+
+/** Without these, the member would form a cluster of its own and accept writes. */
+const DECISIVE: ReadonlySet<string> = new Set(['follow', 'join', 'replace']);
+const NOT_SETTINGS: ReadonlySet<string> = new Set(['config-file', 'version']);
 
 /**
  * The result of reading the command line, the environment and the configuration file: either a
@@ -212,4 +224,92 @@ function versionText(build: BuildInfo): string {
     `Go OS/Arch: ${build.platform}`,
     '',
   ].join('\n');
+}
+
+/**
+ * As in etcd, a configuration file replaces all flags and variables. Warns of those that would have
+ * changed a setting. Their values are not logged, because they may be secret.
+ * @param file the settings of the file
+ * @throws Error for those that decide which cluster the member belongs to
+ */
+function checkBesideFile(
+  file: Settings,
+  commandLine: Settings,
+  environment: Readonly<Record<string, string | undefined>>,
+  logs: DeferredLog[],
+): void {
+  const ignored: string[] = [];
+  const decisive: string[] = [];
+  const variables = new Settings();
+  for (const [name, flag] of Object.entries<Flag>(file.declared)) {
+    if (NOT_SETTINGS.has(name)) continue;
+    const list = DECISIVE.has(name) ? decisive : ignored;
+    const differs = ({ values }: Settings) => !isDeepStrictEqual(values[name], file.values[name]);
+    if (commandLine.given.has(name) && differs(commandLine)) list.push(`--${name}`);
+    const text = environment[environmentName(name)] ?? '';
+    if (text === '') continue;
+    try {
+      variables.set({ name, spelling: name, flag }, text);
+      if (differs(variables)) list.push(environmentName(name));
+    } catch {
+      // A value that cannot be read is not that of the file either.
+      list.push(environmentName(name));
+    }
+  }
+  if (decisive.length > 0) {
+    throw new Error(
+      `${decisive.join(', ')} would be ignored, because a configuration file replaces all flags and variables; move the setting into the file`,
+    );
+  }
+  if (ignored.length === 0) return;
+  logs.push({
+    level: 'warn',
+    message: 'these flags and variables are ignored, because there is a configuration file',
+    fields: { ignored },
+  });
+}
+
+/**
+ * Advertises the address of this machine instead of `localhost` if a server listens on 0.0.0.0 and
+ * its advertised URL is still the default.
+ * @param detectHost returns the address; throws if it finds none
+ */
+function advertiseDefaultHost(
+  settings: Settings,
+  detectHost: () => string,
+  logs: DeferredLog[],
+): void {
+  const wrong = URL_FLAGS.filter(([listen, advertise]) => {
+    const [listened] = settings.urls(listen);
+    return listened?.host.startsWith('0.0.0.0:') === true && hasDefaultUrls(settings, advertise);
+  });
+  if (wrong.length === 0) return;
+  let host: string;
+  try {
+    host = detectHost();
+  } catch (error) {
+    const fields = { error: errorMessage(error) };
+    logs.push({ level: 'info', message: 'failed to detect default host', fields });
+    return;
+  }
+  // If the member does not have the default name, the initial cluster is derived from the
+  // advertised URLs later, so it needs no update here.
+  const isCluster =
+    settings.get('name') === 'default' &&
+    settings.get('initial-cluster') === settings.declared['initial-cluster'].defaultText;
+  for (const [listen, advertise] of wrong) {
+    const port = splitHostPort(settings.urls(listen)[0]?.host ?? '').port;
+    const scheme = settings.urls(advertise)[0]?.scheme ?? 'http';
+    const url = `${scheme}://${joinHostPort(host, port)}`;
+    settings.values[advertise] = url;
+    if (isCluster && advertise === 'initial-advertise-peer-urls') {
+      settings.values['initial-cluster'] = `default=${url}`;
+    }
+  }
+  logs.push({ level: 'info', message: 'detected default host for advertise', fields: { host } });
+}
+
+function hasDefaultUrls(settings: Settings, name: FlagName<'string'>): boolean {
+  const defaults = parseUrlList(settings.declared[name].defaultText);
+  return JSON.stringify(settings.urls(name)) === JSON.stringify(defaults);
 }

@@ -6,12 +6,11 @@ import type { OpenMemberSettings } from '../../member/bootstrap/open-member-opti
 import type { PurgeSettings } from '../../member/file-purger.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
 import { parseInitialCluster } from '../../protocol/net/urls.js';
-import type { TlsConfig } from '../../protocol/tls/server/tls-config.js';
+import type { TlsConfig, TlsVersion } from '../../protocol/tls/server/tls-config.js';
 import type { ServiceSettings } from '../services/services.js';
 import { type AuditConfig, parseAudit } from './audit-config.js';
 import { type BackupConfig, parseBackup } from './backup-config.js';
 import type { DeferredLog } from './deferred-log.js';
-import { discovery } from './discovery-settings.js';
 import {
   type FeatureName,
   type FeatureSettings,
@@ -23,7 +22,6 @@ import { type JoinConfig, parseJoin } from './join-config.js';
 import { type LogRotation, parseLogRotation } from './log-rotation.js';
 import { discoveryRefusal } from './retired-flags.js';
 import type { FlagName, Settings } from './settings.js';
-import { clientTls, peerTls } from './tls-settings.js';
 import { parseTracing, type TracingConfig } from './tracing-config.js';
 import { ANY_ORIGIN } from './value-types.js';
 
@@ -425,4 +423,78 @@ function logLevel(text: string): LogLevel {
   const level = LOG_LEVELS.find((name) => name === (lower === 'warning' ? 'warn' : lower));
   if (level === undefined) throw new TypeError(`unrecognized level: ${quoteGo(text)}`);
   return level;
+}
+
+/** Returns the discovery settings; undefined if no discovery is configured. */
+function discovery(settings: Settings): ClusterDiscovery | undefined {
+  const domain = settings.get('discovery-srv');
+  if (domain !== '') {
+    return { kind: 'dns', domain, serviceName: settings.get('discovery-srv-name') };
+  }
+  const endpoints = settings.get('discovery-endpoints');
+  if (endpoints.length === 0) return undefined;
+  return {
+    kind: 'service',
+    token: settings.get('discovery-token'),
+    endpoints,
+    dialTimeoutMillis: settings.get('discovery-dial-timeout'),
+    requestTimeoutMillis: settings.get('discovery-request-timeout'),
+    keepAliveMillis: settings.get('discovery-keepalive-time'),
+    keepAliveTimeoutMillis: settings.get('discovery-keepalive-timeout'),
+    isInsecure: settings.get('discovery-insecure-transport'),
+    skipsVerification: settings.get('discovery-insecure-skip-tls-verify'),
+    certFile: settings.get('discovery-cert'),
+    keyFile: settings.get('discovery-key'),
+    caFile: settings.get('discovery-cacert'),
+    user: settings.get('discovery-user'),
+    password: settings.get('discovery-password'),
+  };
+}
+
+function clientTls(settings: Settings): TlsConfig {
+  return {
+    certFile: settings.get('cert-file'),
+    keyFile: settings.get('key-file'),
+    clientCertFile: settings.get('client-cert-file'),
+    clientKeyFile: settings.get('client-key-file'),
+    trustedCaFile: settings.get('trusted-ca-file'),
+    clientCertAuth: settings.get('client-cert-auth'),
+    crlFile: settings.get('client-crl-file'),
+    allowedCommonNames: [],
+    allowedHostnames: settings.get('client-cert-allowed-hostname'),
+    isAutomatic: settings.get('auto-tls'),
+    skipClientSanVerification: false,
+    ...shared(settings),
+  };
+}
+
+function peerTls(settings: Settings): TlsConfig {
+  return {
+    certFile: settings.get('peer-cert-file'),
+    keyFile: settings.get('peer-key-file'),
+    clientCertFile: settings.get('peer-client-cert-file'),
+    clientKeyFile: settings.get('peer-client-key-file'),
+    trustedCaFile: settings.get('peer-trusted-ca-file'),
+    clientCertAuth: settings.get('peer-client-cert-auth'),
+    crlFile: settings.get('peer-crl-file'),
+    allowedCommonNames: settings.get('peer-cert-allowed-cn'),
+    allowedHostnames: settings.get('peer-cert-allowed-hostname'),
+    isAutomatic: settings.get('peer-auto-tls'),
+    skipClientSanVerification: settings.get('peer-skip-client-san-verification'),
+    ...shared(settings),
+  };
+}
+
+function shared(settings: Settings) {
+  return {
+    selfSignedYears: settings.number('self-signed-cert-validity'),
+    cipherSuites: settings.get('cipher-suites'),
+    minVersion: version(settings.get('tls-min-version'), 'TLSv1.2'),
+    maxVersion: version(settings.get('tls-max-version'), 'TLSv1.3'),
+  };
+}
+
+function version(text: string, unset: TlsVersion): TlsVersion {
+  if (text === '') return unset;
+  return text === 'TLS1.3' ? 'TLSv1.3' : 'TLSv1.2';
 }

@@ -1,4 +1,4 @@
-import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { type KeyText, keyBytes, keyText, startsWith } from '../../base/bytes.js';
 import { FROM_KEY, ONE_KEY, prefixRange } from '../../base/key-range.js';
 import { type KeyRange, KeyRangeSet } from '../../base/key-range-set.js';
 import { shownKey } from '../../base/shown-key.js';
@@ -65,10 +65,6 @@ export function prefixesText(prefixes: readonly Buffer[]): string {
 /** Returns the fields of a request for a range. */
 export function rangeFields({ key, rangeEnd }: KeyRange): { key: Buffer; rangeEnd: Buffer } {
   return { key: keyBytes(key), rangeEnd: keyBytes(rangeEnd) };
-}
-
-function startsWith(key: Buffer, prefix: Buffer): boolean {
-  return key.subarray(0, prefix.length).equals(prefix);
 }
 
 function rangeOf(prefix: Buffer): KeyRange {

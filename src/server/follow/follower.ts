@@ -4,14 +4,17 @@ import type { Timer } from '../../base/platform/time/clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import type { RpcCaller } from '../../client/caller.js';
 import type { BackgroundJob } from '../../member/background-job.js';
+import type { FollowStore } from '../../member/follow/follow-store.js';
 import type { CallContext, RpcMethod } from '../../protocol/grpc/transport.js';
 import { FOLLOW_METHODS } from '../../protocol/proto/follow-methods.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from '../services/callers.js';
 import type { Following } from '../services/following.js';
 import { unaryMethod } from '../services/methods.js';
 import { copyCompaction, keepCopy } from './copier.js';
 import { deleteAtSource } from './delete-at-source.js';
+import { notCopied } from './follow-errors.js';
 import { FollowLog } from './follow-log.js';
 import type { FollowParts } from './follow-parts.js';
 import { FollowedKeys } from './followed-keys.js';
@@ -25,8 +28,14 @@ import { SavedCopies } from './saved-copies.js';
 import { Source } from './source.js';
 import { removeSourceSnapshots } from './source-snapshot.js';
 import { copyUsers } from './source-users.js';
-import { guardUntilUsers } from './users-guard.js';
 import { WriteGate } from './write-gate.js';
+
+const { auth, health, maintenance } = SERVICES;
+
+/** The status says why there is no copy, and a client with a password logs in before it asks. */
+const ALWAYS_SERVED: ReadonlySet<string> = new Set(
+  [maintenance.status, auth.authenticate, health.check, health.watch].map(({ path }) => path),
+);
 
 /** Interval at which a member checks whether it has become the leader, in ms. */
 const ROLE_MILLIS = 50;
@@ -227,4 +236,26 @@ export class Follower implements BackgroundJob, Following {
     const task = run().finally(() => this.#tasks.delete(task));
     this.#tasks.add(task);
   }
+}
+
+/** Makes methods refuse their calls until it is known which users the source has, if any. */
+function guardUntilUsers(methods: readonly RpcMethod[], following: FollowStore): RpcMethod[] {
+  const requireUsers = (): void => {
+    if (!following.hasUsers) throw notCopied();
+  };
+  return methods.map((method): RpcMethod => {
+    if (ALWAYS_SERVED.has(method.path)) return method;
+    if (method.kind === 'unary') {
+      const handle: typeof method.handle = (request, context) => {
+        requireUsers();
+        return method.handle(request, context);
+      };
+      return { ...method, handle };
+    }
+    const handle: typeof method.handle = (stream) => {
+      requireUsers();
+      method.handle(stream);
+    };
+    return { ...method, handle };
+  });
 }

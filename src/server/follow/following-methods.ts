@@ -1,6 +1,9 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { shownKey } from '../../base/shown-key.js';
 import { keepAliveOnce } from '../../client/lease-keep-alive.js';
 import { isReadOnlyTxn, isSerializableTxn } from '../../member/apply/kv/is-read-only.js';
 import type { Caller } from '../../member/auth/caller.js';
+import { USER_CHANGES } from '../../protocol/grpc/late-error.js';
 import {
   type CallContext,
   LargeMessage,
@@ -14,7 +17,9 @@ import {
   LeaseKeepAliveResponse,
   type LeaseStatus,
   RangeRequest,
+  type RequestOp,
   type ResponseHeader,
+  type TxnRequest,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type RpcDefinition, SERVICES } from '../../protocol/proto/services.js';
 import type { Callers } from '../services/callers.js';
@@ -23,24 +28,11 @@ import { OpenStreams } from '../services/open-streams.js';
 import { txnWrites } from './copied-write.js';
 import { notCopied, refusal } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
-import { partsOf, requireFollowed } from './forwarded-keys.js';
+import { type FollowedKeys, prefixesText } from './followed-keys.js';
 import type { ForwardedCall, Forwarder } from './forwarder.js';
 
-const { auth, kv, lease, maintenance, watch } = SERVICES;
+const { kv, lease, maintenance, watch } = SERVICES;
 
-const USER_CHANGES = [
-  auth.authEnable,
-  auth.authDisable,
-  auth.userAdd,
-  auth.userDelete,
-  auth.userChangePassword,
-  auth.userGrantRole,
-  auth.userRevokeRole,
-  auth.roleAdd,
-  auth.roleDelete,
-  auth.roleGrantPermission,
-  auth.roleRevokePermission,
-];
 const STREAMS_OF_KEYS: ReadonlySet<string> = new Set(
   [watch.watch, kv.rangeStream, maintenance.snapshot].map(({ path }) => path),
 );
@@ -317,5 +309,30 @@ export class FollowingMethods {
       onDrain: (listener) => stream.onDrain(listener),
       end: (error) => stream.end(error),
     };
+  }
+}
+
+interface NamedKeys {
+  readonly key: Buffer;
+  readonly rangeEnd?: Buffer;
+  readonly lease?: bigint;
+}
+
+/** Returns the comparisons and operations of a transaction, nested ones included. */
+function partsOf({ compare, success, failure }: TxnRequest): NamedKeys[] {
+  const ofOperation = ({ request }: RequestOp): NamedKeys[] => {
+    if (request === undefined) return [];
+    return request.$case === 'requestTxn' ? partsOf(request.value) : [request.value];
+  };
+  return [...compare, ...success.flatMap(ofOperation), ...failure.flatMap(ofOperation)];
+}
+
+/** A write of other keys would be acknowledged, and then be missing from this cluster. */
+function requireFollowed(keys: FollowedKeys, named: readonly NamedKeys[]): void {
+  for (const { key, rangeEnd = EMPTY_BYTES } of named) {
+    // The source refuses an empty key with the usual error.
+    if (key.length === 0 || keys.isWritable(key, rangeEnd)) continue;
+    const followed = prefixesText(keys.prefixes);
+    throw refusal(`this cluster follows ${followed}, and cannot write ${shownKey(key)} yet`);
   }
 }

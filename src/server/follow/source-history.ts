@@ -1,4 +1,4 @@
-import { isEtcdError, type RpcError } from '../../protocol/proto/errors.js';
+import { isEtcdError, type RpcError, unlessCompacted } from '../../protocol/proto/errors.js';
 import type { FollowState, SourceChange } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../protocol/proto/services.js';
@@ -136,13 +136,4 @@ async function findChange(
   const { revision, checksum } = sourceChange(kv, false);
   const isSame = !change.isDelete && revision === change.revision && checksum === change.checksum;
   return isSame ? 'confirmed' : 'contradicted';
-}
-
-async function unlessCompacted<Result>(read: Promise<Result>): Promise<Result | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (isEtcdError(error, 'Compacted')) return undefined;
-    throw error;
-  }
 }

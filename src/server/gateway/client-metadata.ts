@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { UNIT_MILLIS } from '../../protocol/grpc/http2/timeout.js';
 import type { CallMetadata } from '../../protocol/grpc/transport.js';
 import { splitHostPort } from '../../protocol/net/address.js';
 import { GrpcCode, RpcError } from '../../protocol/proto/errors.js';
@@ -38,15 +39,6 @@ const STANDARD_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
-
-const UNIT_MILLIS: ReadonlyMap<string, number> = new Map([
-  ['H', 3_600_000],
-  ['M', 60_000],
-  ['S', 1000],
-  ['m', 1],
-  ['u', 1e-3],
-  ['n', 1e-6],
-]);
 
 /**
  * Returns the metadata that a call gets from the headers of its HTTP request.

@@ -4,15 +4,36 @@ import { asBuffer } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
 import { LargeMessage } from '../../protocol/grpc/transport.js';
-import { GrpcCode, RpcError, statusOf } from '../../protocol/proto/errors.js';
+import { GrpcCode, RpcError, type RpcStatus, statusOf } from '../../protocol/proto/errors.js';
 import { jsonSteps } from '../../protocol/proto/json/to-json.js';
 import type { LocalStream } from '../services/local-stream.js';
 import type { LocalClient, LocalTransport } from '../services/local-transport.js';
 import { clientMetadata, clientTimeout } from './client-metadata.js';
-import { errorJson, httpStatus, JSON_HEADERS, sendError } from './error-answer.js';
 import type { GatewayReply } from './reply.js';
 import { RequestMessages } from './request-messages.js';
 import { ROUTES, type Route } from './routes.js';
+
+const JSON_HEADERS: OutgoingHttpHeaders = { 'Content-Type': 'application/json' };
+
+const HTTP_STATUS: Readonly<Record<GrpcCode, number>> = {
+  [GrpcCode.OK]: 200,
+  [GrpcCode.Canceled]: 499,
+  [GrpcCode.Unknown]: 500,
+  [GrpcCode.InvalidArgument]: 400,
+  [GrpcCode.DeadlineExceeded]: 504,
+  [GrpcCode.NotFound]: 404,
+  [GrpcCode.AlreadyExists]: 409,
+  [GrpcCode.PermissionDenied]: 403,
+  [GrpcCode.ResourceExhausted]: 429,
+  [GrpcCode.FailedPrecondition]: 400,
+  [GrpcCode.Aborted]: 409,
+  [GrpcCode.OutOfRange]: 400,
+  [GrpcCode.Unimplemented]: 501,
+  [GrpcCode.Internal]: 500,
+  [GrpcCode.Unavailable]: 503,
+  [GrpcCode.DataLoss]: 500,
+  [GrpcCode.Unauthenticated]: 401,
+};
 
 /** How long the conversion of a response may block the event loop, ms. */
 const TURN_MILLIS = 5;
@@ -180,4 +201,24 @@ function* resultSteps(steps: Iterable<string>): Generator<string> {
     text += next;
   }
   yield `${text}}\n`;
+}
+
+/** Returns the HTTP status for a gRPC code. */
+function httpStatus(code: GrpcCode): number {
+  return HTTP_STATUS[code];
+}
+
+/** Answers a request with the status of an error. */
+function sendError(reply: GatewayReply, error: unknown): void {
+  const status = statusOf(error);
+  const { code, message } = status;
+  const headers =
+    code === GrpcCode.Unauthenticated
+      ? { ...JSON_HEADERS, 'WWW-Authenticate': message }
+      : JSON_HEADERS;
+  reply.send(httpStatus(code), headers, errorJson(status));
+}
+
+function errorJson({ code, message }: RpcStatus): string {
+  return JSON.stringify({ code, message });
 }

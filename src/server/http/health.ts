@@ -85,22 +85,11 @@ export class HealthEndpoints {
     return true;
   }
 
-  async #serveHealth(request: IncomingMessage, url: URL, response: ServerResponse): Promise<void> {
-    if (!allowOnlyGet(request.method, response)) return;
-    const { metrics, logger } = this.#options;
-    const reason = await this.#unhealthyReason(
-      new Set(url.searchParams.getAll('exclude')),
-      url.searchParams.get('serializable') === 'true',
-    );
-    const output = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
-    if (reason === '') {
-      metrics.successes.inc();
-      reply(response, 200, output, { 'Content-Type': 'text/plain; charset=utf-8' });
-      return;
-    }
-    metrics.failures.inc();
-    logger.warn('/health error', { output, 'status-code': 503 });
-    replyError(response, 503, output);
+  #serveHealth(request: IncomingMessage, url: URL, response: ServerResponse): Promise<void> {
+    const excluded = new Set(url.searchParams.getAll('exclude'));
+    const serializable = url.searchParams.get('serializable') === 'true';
+    const check = () => this.#unhealthyReason(excluded, serializable);
+    return serveHealth(check, this.#options, request, response);
   }
 
   /** Returns the first problem found, or an empty string if the member is healthy. */
@@ -173,4 +162,27 @@ export class HealthEndpoints {
     metrics.checks.with(probe, name, ok ? 'success' : 'error').inc();
     return failure;
   }
+}
+
+/** Returns why a check has failed; empty if it succeeded. */
+export type HealthCheck = () => Promise<string>;
+
+/** Serves `/health` of a member, and `/health` and `/proxy/health` of a proxy. */
+export async function serveHealth(
+  check: HealthCheck,
+  { logger, metrics }: Pick<HealthOptions, 'logger' | 'metrics'>,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  if (!allowOnlyGet(request.method, response)) return;
+  const reason = await check();
+  const output = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
+  if (reason === '') {
+    metrics.successes.inc();
+    reply(response, 200, output, { 'Content-Type': 'text/plain; charset=utf-8' });
+    return;
+  }
+  metrics.failures.inc();
+  logger.warn('/health error', { output, 'status-code': 503 });
+  replyError(response, 503, output);
 }

@@ -1,4 +1,4 @@
-import type { LogFields, Logger, LogLevel } from '../../base/logger.js';
+import { type LogFields, type Logger, type LogLevel, SEVERITY } from '../../base/logger.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { Journal } from '../../base/platform/process/journal.js';
 import type { Clock } from '../../base/platform/time/clock.js';
@@ -35,16 +35,6 @@ export interface ServerLog {
 
 /** Default of the field `caller`, which must never be empty. */
 const DEFAULT_CALLER = 'server/server.ts';
-
-const SEVERITY: Readonly<Record<LogLevel, number>> = {
-  debug: 0,
-  info: 1,
-  warn: 2,
-  error: 3,
-  dpanic: 4,
-  panic: 5,
-  fatal: 6,
-};
 
 /**
  * Opens the configured log outputs.

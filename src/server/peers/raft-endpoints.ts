@@ -16,9 +16,10 @@ import type { Delivery } from './delivery.js';
 import { decodeMessage } from './message-codec.js';
 import type { Peer } from './peer.js';
 import type { PeerContext } from './peer-context.js';
+import { REFUSALS } from './peer-errors.js';
 import { SNAPSHOT_PATHS } from './peer-paths.js';
+import { areCompatible, MIN_CLUSTER_VERSION, parseVersion } from './peer-version.js';
 import { answerPosted } from './posted-answers.js';
-import { headerOf, parseId, refusalOf } from './request-checks.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { STREAM_KINDS } from './stream-codec.js';
 
@@ -263,4 +264,54 @@ async function readWhole(context: PeerContext, request: IncomingMessage): Promis
     chunks.push(chunk);
   }
   return chunks.length === 1 && chunks[0] !== undefined ? chunks[0] : Buffer.concat(chunks, bytes);
+}
+
+/** Returns the first value of a header, or an empty string if the header is missing. */
+function headerOf(request: IncomingMessage, name: string): string {
+  const value = request.headers[name];
+  return (Array.isArray(value) ? value[0] : value) ?? '';
+}
+
+/**
+ * Checks the version and the cluster id in the headers of a peer's request.
+ * @returns undefined if both are accepted, else the body of the 412 response
+ */
+function refusalOf(context: PeerContext, request: IncomingMessage): string | undefined {
+  const { serverVersion, clusterId, localId, logger } = context;
+  const remoteVersion = headerOf(request, 'x-server-version');
+  const remoteMinCluster = headerOf(request, 'x-min-cluster-version');
+  const remoteClusterId = headerOf(request, 'x-etcd-cluster-id');
+  const facts = {
+    'local-member-id': localId,
+    'local-member-cluster-id': clusterId,
+    'local-member-server-version': serverVersion,
+    'local-member-server-minimum-cluster-version': MIN_CLUSTER_VERSION,
+    'remote-peer-server-name': headerOf(request, 'x-server-from'),
+    'remote-peer-server-version': remoteVersion,
+    'remote-peer-server-minimum-cluster-version': remoteMinCluster,
+  };
+  const local = parseVersion(serverVersion);
+  const remote = parseVersion(remoteVersion);
+  const minCluster = parseVersion(remoteMinCluster);
+  if (
+    local === undefined ||
+    remote === undefined ||
+    minCluster === undefined ||
+    !areCompatible(local, remote, minCluster)
+  ) {
+    logger.warn('failed version compatibility check', facts);
+    return REFUSALS.incompatibleVersion;
+  }
+  // Like etcd, compare the cluster ids as text.
+  if (remoteClusterId === clusterId) return undefined;
+  logger.warn('request cluster ID mismatch', {
+    ...facts,
+    'remote-peer-cluster-id': remoteClusterId,
+  });
+  return REFUSALS.clusterIdMismatch;
+}
+
+/** Parses a member id in hexadecimal; returns undefined if it is invalid. */
+function parseId(text: string): bigint | undefined {
+  return /^[0-9a-fA-F]{1,16}$/.test(text) ? BigInt(`0x${text}`) : undefined;
 }

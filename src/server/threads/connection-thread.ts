@@ -1,5 +1,6 @@
+import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { Worker } from 'node:worker_threads';
+import { type MessagePort, Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/logger.js';
 import type { Clients } from '../../protocol/grpc/clients/clients.js';
 import type { ServedMethod } from '../../protocol/grpc/http2/http2-call.js';
@@ -8,10 +9,11 @@ import { RecordWriter } from '../../protocol/grpc/threads/records.js';
 import type { RpcTransportOptions } from '../../protocol/grpc/transport-options.js';
 import { remoteAddressOf } from '../../protocol/net/address.js';
 import type { ConnectionRoom } from '../http/connection-room.js';
-import { HttpConnection } from './http-connection.js';
+import { PortStream } from './port-stream.js';
 import type {
   ConnectionThreadSettings,
   FromConnectionThread,
+  HttpClient,
   ToConnectionThread,
 } from './thread-messages.js';
 
@@ -135,5 +137,33 @@ export class ConnectionThread {
       case 'closed':
         this.#onClosed();
     }
+  }
+}
+
+/**
+ * A client's HTTP connection whose TLS is terminated by another thread. This class implements the
+ * members of `TLSSocket` that the HTTP handlers use.
+ */
+class HttpConnection extends PortStream {
+  readonly encrypted = true;
+  readonly authorized: boolean;
+  readonly remoteAddress: string | undefined;
+  readonly remotePort: number | undefined;
+  readonly #certificate: Uint8Array | undefined;
+
+  constructor(port: MessagePort, { remoteAddress, remotePort, certificate }: HttpClient) {
+    super(port);
+    this.authorized = certificate !== undefined;
+    this.remoteAddress = remoteAddress;
+    this.remotePort = remotePort;
+    this.#certificate = certificate;
+  }
+
+  getPeerX509Certificate(): X509Certificate | undefined {
+    return this.#certificate && new X509Certificate(this.#certificate);
+  }
+
+  asSocket(): Socket {
+    return this as unknown as Socket;
   }
 }

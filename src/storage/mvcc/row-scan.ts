@@ -1,6 +1,6 @@
-import type { KeyText } from '../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText } from '../../base/bytes.js';
+import { rangeKeyValueSize, writeRangeKeyValue } from '../../protocol/proto/hot/range.js';
 import { MAX_BORROWED_BYTES } from '../backend/backend.js';
-import { FetchedRows } from './fetched-rows.js';
 import { VisibleRevision } from './key-history.js';
 import type { RowFetcher } from './key-index.js';
 import { exclusiveEnd, ONE_KEY, type RangeEnd } from './key-range.js';
@@ -8,6 +8,10 @@ import { isNewestVisible, type KeyRecord, lookUp } from './key-record.js';
 import type { TreeLeaf } from './key-tree-nodes.js';
 import type { RowCache } from './row-cache.js';
 import type { MvccState } from './state.js';
+
+/** Each buffer is this many times as large as the last one, up to the maximum. */
+const GROWTH = 4;
+const MAX_BUFFER_BYTES = 128 * 1024;
 
 /** Receives the rows of a {@link RowScan} in key order. */
 export interface RowSink {
@@ -249,5 +253,47 @@ export class RowScan {
     this.#runStart = 0;
     this.#runEnd = 0;
     this.#runRows = 0;
+  }
+}
+
+/**
+ * Encodes short rows that are not cached as fields of a RangeResponse, next to each other. A long
+ * response then refers to these runs, as it does to those of the cache, instead of copying them.
+ */
+class FetchedRows {
+  readonly #onRun: (fields: Buffer, count: number) => void;
+  #buffer = EMPTY_BYTES;
+  /** The current run is `#buffer[#start, #end)`. */
+  #start = 0;
+  #end = 0;
+  #count = 0;
+
+  /** @param onRun may keep the fields */
+  constructor(onRun: (fields: Buffer, count: number) => void) {
+    this.#onRun = onRun;
+  }
+
+  /**
+   * Copies an encoded KeyValue.
+   * @param expected the number of rows that are known to come, including this one
+   */
+  add(keyValue: Buffer, expected: number): void {
+    const size = rangeKeyValueSize(keyValue.length);
+    if (this.#end + size > this.#buffer.length) {
+      this.endRun();
+      const wanted = Math.max(expected * size, GROWTH * this.#buffer.length);
+      this.#buffer = Buffer.allocUnsafe(Math.max(size, Math.min(wanted, MAX_BUFFER_BYTES)));
+      this.#start = 0;
+      this.#end = 0;
+    }
+    this.#end = writeRangeKeyValue(this.#buffer, this.#end, keyValue);
+    this.#count++;
+  }
+
+  endRun(): void {
+    if (this.#count === 0) return;
+    this.#onRun(this.#buffer.subarray(this.#start, this.#end), this.#count);
+    this.#start = this.#end;
+    this.#count = 0;
   }
 }

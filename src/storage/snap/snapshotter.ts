@@ -119,18 +119,6 @@ export class Snapshotter {
   }
 
   /**
-   * Removes the temporary files left by interrupted work, such as transfers and defragmentations.
-   */
-  async removeTemporaries(): Promise<void> {
-    for (const name of await this.#fs.readDirectory(this.#directory)) {
-      if (!name.startsWith('tmp') && !name.startsWith('db.tmp')) continue;
-      const path = join(this.#directory, name);
-      await this.#fs.remove(path);
-      this.#logger.info('found temporary file; removed', { path });
-    }
-  }
-
-  /**
    * Returns the path of the database that belongs to the snapshot at `index`.
    *
    * @throws {SnapError} database-not-found

@@ -64,11 +64,6 @@ export interface WalReadOptions {
 }
 
 export interface WalContentsOptions extends WalReadOptions {
-  /**
-   * Whether to reject a log that has no record of the start snapshot. The default is false, because
-   * etcd accepts such a log when a member starts. Read-only tools should set this option.
-   */
-  readonly requireSnapshot?: boolean;
   /** Entries up to this index are returned without their data, to save memory. Default 0. */
   readonly dataAfter?: number;
 }
@@ -96,36 +91,7 @@ export async function readWal(
     SEGMENT_START,
     true,
   );
-  const contents = collector.contents(segments, end);
-  if (options.requireSnapshot && !contents.snapshotFound) throw snapshotNotFound(directory);
-  return contents;
-}
-
-/** The result of {@link verifyWal}. */
-export interface WalSummary {
-  readonly hardState: HardState | undefined;
-}
-
-/**
- * Checks CRCs, metadata, record types and the start snapshot without keeping the entries. A partly
- * written last record is allowed.
- *
- * @throws {WalError} any other fault, including snapshot-not-found
- */
-export async function verifyWal(
-  fs: Fs,
-  directory: string,
-  start: WalStart = WAL_BEGINNING,
-  options: WalReadOptions = {},
-): Promise<WalSummary> {
-  const all = await listSegments(fs, directory, options.logger ?? silentLogger);
-  const segments = segmentsFrom(all, start.index);
-  const state = new WalState(start);
-  await readRecords(fs, directory, segments, (record, position) => {
-    if (record.type !== RecordType.Entry) state.take(record, position);
-  });
-  if (!state.snapshotFound) throw snapshotNotFound(directory);
-  return { hardState: state.hardState };
+  return collector.contents(segments, end);
 }
 
 /**
@@ -205,10 +171,6 @@ async function readSnapshots(
   };
   await readRecords(fs, directory, segments, visit, SEGMENT_START, true);
   return { snapshots, commit };
-}
-
-function snapshotNotFound(directory: string): WalError {
-  return new WalError('snapshot-not-found', 'wal: snapshot not found', { file: directory });
 }
 
 /**

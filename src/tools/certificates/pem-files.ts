@@ -6,7 +6,7 @@ import { toUtf8 } from '../../base/decode-text.js';
 import { errorMessage } from '../../base/errors.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { shownKey } from '../../base/shown-key.js';
+import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { type Certificate, parseCertificate } from '../../protocol/tls/x509/certificate.js';
 import { pemBlocks, pemText } from '../../protocol/tls/x509/pem.js';
@@ -34,16 +34,12 @@ export interface PemFile {
   readonly certificates: readonly Certificate[];
 }
 
-export function shownPath(path: string): string {
-  return shownKey(Buffer.from(path));
-}
-
 /** @throws ToolError that names the file, if `work` fails */
 async function opening<Result>(path: string, work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (cause) {
-    throw new ToolError('failed', fileErrorText('open', shownPath(path), cause), {
+    throw new ToolError('failed', fileErrorText('open', shownText(path), cause), {
       cause,
     });
   }
@@ -51,7 +47,7 @@ async function opening<Result>(path: string, work: Promise<Result>): Promise<Res
 
 /** @throws ToolError if the file cannot be read or a certificate in it is damaged */
 export async function readPemFile(path: string): Promise<PemFile> {
-  const name = shownPath(path);
+  const name = shownText(path);
   const stats = await opening(path, stat(path));
   const refusal = (problem: string): ToolError => new ToolError('failed', `${name}: ${problem}`);
   if (!stats.isFile()) throw refusal('not a regular file');
@@ -115,7 +111,7 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
   for (const path of paths) {
     if (await isDirectory(path)) await visit(path);
     else if (pemBlocks((await add(path)).pem).length === 0) {
-      const message = `${shownPath(path)}: no certificate or key in PEM format`;
+      const message = `${shownText(path)}: no certificate or key in PEM format`;
       throw new ToolError('failed', message);
     }
   }

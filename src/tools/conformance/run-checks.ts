@@ -2,8 +2,18 @@ import { errorMessage } from '../../base/errors.js';
 import type { CallOptions } from '../../client/caller.js';
 import { CallError } from '../../client/errors.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import { AREAS } from './areas.js';
+import { COMPACTION } from './areas/compaction.js';
+import { GATEWAY } from './areas/gateway.js';
+import { KEYS } from './areas/keys.js';
+import { LEASES } from './areas/leases.js';
+import { LOCKS } from './areas/locks.js';
+import { MAINTENANCE } from './areas/maintenance.js';
+import { RANGES } from './areas/ranges.js';
+import { TRANSACTIONS } from './areas/transactions.js';
+import { USERS } from './areas/users.js';
+import { WATCHES } from './areas/watches.js';
 import {
+  type Area,
   type AreaName,
   type Check,
   isInconclusive,
@@ -14,6 +24,20 @@ import {
 } from './check.js';
 import { type CheckResult, type Finding, type Report, safeText } from './report.js';
 import { type Subject, Trial } from './trial.js';
+
+/** All checks, in the order of the report. */
+const AREAS: readonly Area[] = [
+  KEYS,
+  RANGES,
+  TRANSACTIONS,
+  COMPACTION,
+  WATCHES,
+  LEASES,
+  LOCKS,
+  MAINTENANCE,
+  USERS,
+  GATEWAY,
+];
 
 /** Number of checks that run at the same time. */
 const CONCURRENCY = 32;

@@ -1,3 +1,4 @@
+import { startsWith } from '../../base/bytes.js';
 import { readJson } from '../../base/json-value.js';
 import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-value.js';
 import { CBOR_MAGIC, readCbor } from './cbor-value.js';
@@ -86,10 +87,6 @@ function decode(
   if (startsWith(value, PROTOBUF_MAGIC)) return decodeEnvelope(value, options);
   if (startsWith(value, CBOR_MAGIC)) return decodeCbor(value, hasSecretKey);
   return value[0] === OPENING_BRACE ? decodeJson(value, hasSecretKey) : undefined;
-}
-
-function startsWith(value: Buffer, magic: Buffer): boolean {
-  return value.subarray(0, magic.length).equals(magic);
 }
 
 /** Decodes `runtime.Unknown`, the message that wraps every object that is stored as protobuf. */

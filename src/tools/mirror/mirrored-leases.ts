@@ -1,9 +1,16 @@
 import { keyText } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import type { CallOptions, RpcCaller, StreamCall } from '../../client/caller.js';
+import { CallError } from '../../client/errors.js';
+import { GrpcCode, type RpcError } from '../../protocol/proto/errors.js';
+import type {
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { SERVICES } from '../../protocol/proto/services.js';
 import { keyAt } from '../sources/source.js';
 import { isRefusal, MirrorError } from './errors.js';
-import { renewLeases } from './renew-leases.js';
 import { eachOf } from './side.js';
 import { grantLease, revokeLease, type Sides } from './sides.js';
 
@@ -233,4 +240,39 @@ async function unlessDenied<T>(call: Promise<T>): Promise<T | 'denied'> {
 
 function* slices<Item>(items: readonly Item[], size: number): Generator<Item[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
+}
+
+/**
+ * Renews leases once, all on one stream, because every stream costs a login. Returns their TTLs in
+ * seconds; 0 for a lease that does not exist.
+ * @param ids without repetitions
+ * @throws RpcError
+ */
+function renewLeases(
+  caller: RpcCaller,
+  ids: readonly bigint[],
+  options: CallOptions,
+): Promise<Map<bigint, number>> {
+  const seconds = new Map<bigint, number>();
+  if (ids.length === 0) return Promise.resolve(seconds);
+  return new Promise((resolve, reject) => {
+    let call: StreamCall<LeaseKeepAliveRequest> | undefined;
+    const listener = {
+      onMessage: ({ ID, TTL }: LeaseKeepAliveResponse) => {
+        seconds.set(ID, Math.max(0, TTL));
+        if (seconds.size < ids.length) return;
+        resolve(seconds);
+        call?.cancel();
+      },
+      onClose: (error: RpcError | undefined) =>
+        reject(error ?? new CallError(GrpcCode.Unavailable, 'the stream of renewals has ended')),
+    };
+    caller
+      .bidiStream(SERVICES.lease.leaseKeepAlive, { ...options, requireLeader: true }, listener)
+      .then((opened) => {
+        call = opened;
+        for (const ID of ids) opened.send({ ID });
+      })
+      .catch(reject);
+  });
 }

@@ -54,10 +54,7 @@ export interface SourceRequest extends SourceOptions {
   readonly location: string | ConnectedCluster | StoredState;
 }
 
-type KeysOptions = Pick<
-  DatabaseSourceOptions,
-  'name' | 'scope' | 'onProgress' | 'checksHash'
->;
+type KeysOptions = Pick<DatabaseSourceOptions, 'name' | 'scope' | 'onProgress' | 'checksHash'>;
 
 /** An open source. Files may belong to a running server, and are never changed. */
 export interface Source {

@@ -2,8 +2,8 @@ import { mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import { shownPath } from '../certificates/pem-files.js';
 
 /** Holds the files until all are written. Creating it also keeps out a second command. */
 const STAGING = 'incomplete';
@@ -31,7 +31,7 @@ export async function writeNewDirectory(path: string, files: readonly NewFile[])
     await nodeFs.syncDirectory(dirname(resolve(path)));
   } catch (cause) {
     if (cause instanceof ToolError) throw cause;
-    const message = fileErrorText('write', shownPath(path), cause);
+    const message = fileErrorText('write', shownText(path), cause);
     throw new ToolError('failed', message, { cause });
   }
 }
@@ -41,7 +41,7 @@ function requireEmpty(path: string, names: readonly string[]): void {
   const hint = names.includes(STAGING)
     ? 'An earlier run did not finish. Remove the directory, and run the command again.'
     : 'Nothing is overwritten. Name a new directory with --to.';
-  throw new ToolError('failed', `${shownPath(path)} is not empty`, { hint });
+  throw new ToolError('failed', `${shownText(path)} is not empty`, { hint });
 }
 
 async function fill(path: string, files: readonly NewFile[]): Promise<void> {

@@ -8,6 +8,7 @@ import {
   DatabaseChangedError,
   databasePath,
   isDatabaseDamage,
+  isStillReadableAndChanged,
   openDatabase,
   type Row,
 } from '../offline/database/database.js';
@@ -199,7 +200,7 @@ export class ReadableDatabase {
     if (this.#replaced.length > 1) throw failure ?? new DatabaseChangedError(database.path);
     const directory = join(this.#temporary, `database-${this.#replaced.length}`);
     await this.#fs.makeDirectory(directory, { mode: 0o700 });
-    const isChanged = failure === undefined || (await isChangedNow(database));
+    const isChanged = failure === undefined || (await isStillReadableAndChanged(database));
     const path = isChanged
       ? await copySettled(this.#fs, database, directory)
       : await salvageDatabase(this.#fs, database.path, directory, (damage) =>
@@ -212,15 +213,6 @@ export class ReadableDatabase {
 
   async close(): Promise<void> {
     for (const database of [...this.#replaced, this.#database]) await database.close();
-  }
-}
-
-async function isChangedNow(database: Database): Promise<boolean> {
-  try {
-    return await database.isChanged();
-  } catch (error) {
-    if (isDatabaseDamage(error)) return false;
-    throw error;
   }
 }
 

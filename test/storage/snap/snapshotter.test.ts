@@ -137,8 +137,6 @@ describe('Snapshotter', () => {
     }
     await snapshotter.names();
     expect(await fs.readDirectory(SNAP)).toEqual([snapshotDatabaseName(9), 'db', 'tmp456']);
-    await snapshotter.removeTemporaries();
-    expect(await fs.readDirectory(SNAP)).toEqual([snapshotDatabaseName(9), 'db']);
     expect(await snapshotter.databasePath(9)).toBe(`${SNAP}/${snapshotDatabaseName(9)}`);
     await expect(snapshotter.databasePath(8)).rejects.toThrow("snap: snapshot file doesn't exist");
   });

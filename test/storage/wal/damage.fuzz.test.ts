@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import {
-  readWal,
-  validSnapshots,
-  verifyWal,
-  WAL_BEGINNING,
-} from '../../../src/storage/wal/reader.js';
+import { readWal, validSnapshots, WAL_BEGINNING } from '../../../src/storage/wal/reader.js';
 import { repairWal } from '../../../src/storage/wal/repair.js';
 import { WalError } from '../../../src/storage/wal/wal-error.js';
 import { readWalWithRepair } from '../../support/repaired-log.js';
@@ -151,7 +146,6 @@ describe('a damaged log', () => {
     const fs = await diskWith(torn);
     const before = await readWal(fs, WAL);
     expect(before.torn).toMatchObject({ fault: 'unexpected-eof', file: NAME });
-    await expect(verifyWal(fs, WAL)).resolves.toBeDefined();
     expect(await validSnapshots(fs, WAL)).toHaveLength(2);
     expect(await repairWal(fs, WAL)).toBe(true);
     expect(await fileBytes(fs, `${PATH}.broken`)).toEqual(torn);

@@ -6,12 +6,7 @@ import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { Snapshotter } from '../../../src/storage/snap/snapshotter.js';
 import { decodeV2Store } from '../../../src/storage/snap/v2-store-json.js';
-import {
-  readWal,
-  validSnapshots,
-  verifyWal,
-  WAL_BEGINNING,
-} from '../../../src/storage/wal/reader.js';
+import { readWal, validSnapshots, WAL_BEGINNING } from '../../../src/storage/wal/reader.js';
 import { decodeWalIdentity } from '../../../src/storage/wal/record-types.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
 import { fixturePath } from '../../support/fixtures.js';
@@ -44,7 +39,6 @@ describe.each(VERSIONS)('the log of a member of etcd %s', (version) => {
     expect(contents.entries[0]?.type).toBe(1);
     expect(contents.entries.length).toBeGreaterThan(201);
     expect(contents.hardState?.commit).toBeLessThanOrEqual(contents.entries.length);
-    expect((await verifyWal(nodeFs, wal)).hardState).toEqual(contents.hardState);
     expect(decodeWalIdentity(contents.metadata).memberId).not.toBe(0n);
   });
 

@@ -1,20 +1,14 @@
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { LogFields } from '../../../src/base/logger.js';
-import { silentLogger } from '../../../src/base/logger.js';
+import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { silentGauge } from '../../../src/base/metrics.js';
 import { type FsOperation, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
-import {
-  readWal,
-  validSnapshots,
-  verifyWal,
-  WAL_BEGINNING,
-} from '../../../src/storage/wal/reader.js';
+import { readWal, validSnapshots, WAL_BEGINNING } from '../../../src/storage/wal/reader.js';
 import { SEGMENT_BYTES, WalWriter } from '../../../src/storage/wal/writer.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {
@@ -85,7 +79,6 @@ describe('the write-ahead log', () => {
     expect(contents.hardState).toEqual({ term: 2, vote: 0n, commit: 4 });
     expect(contents.metadata.equals(METADATA)).toBe(true);
     expect(contents).toMatchObject({ snapshotFound: true, torn: undefined });
-    expect(await verifyWal(fs, WAL)).toEqual({ hardState: contents.hardState });
   });
 
   it('replaces entries with the same index', async () => {
@@ -210,11 +203,6 @@ describe('the write-ahead log', () => {
       snapshotFound: false,
       hardState: { term: 1 },
     });
-    const missing = 'wal: snapshot not found';
-    await expect(verifyWal(fs, WAL, { index: index - 1, term: 1 })).rejects.toThrow(missing);
-    await expect(
-      readWal(fs, WAL, { index: index - 1, term: 1 }, { requireSnapshot: true }),
-    ).rejects.toThrow(missing);
   });
 
   it('continues the running CRC across restarts and segments', async () => {

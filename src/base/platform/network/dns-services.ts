@@ -86,6 +86,6 @@ async function systemSearch(): Promise<NameSearch> {
   return parseNameSearch(text, hostname());
 }
 
-function withoutDot(name: string): string {
+export function withoutDot(name: string): string {
   return name.endsWith('.') ? name.slice(0, -1) : name;
 }

@@ -1,3 +1,4 @@
+import { shownText } from '../../../base/shown-key.js';
 import type { Activity, ClusterState, MemberState } from '../../../tools/monitor/cluster-state.js';
 import { shownKey } from '../../printers/shown-value.js';
 import { type Line, padded, type Size, type Span, spread, textWidth } from './line.js';
@@ -36,7 +37,7 @@ const COLUMNS: readonly Column[] = [
   { heading: 'IN/S', cell: ({ figures }) => bytesText(figures.receivedPerSecond) },
   { heading: 'OUT/S', cell: ({ figures }) => bytesText(figures.sentPerSecond) },
   { heading: 'MEMORY', cell: ({ figures }) => bytesText(figures.memoryBytes) },
-  { heading: 'ENDPOINT', isText: true, cell: ({ endpoint }) => printable(endpoint) },
+  { heading: 'ENDPOINT', isText: true, cell: ({ endpoint }) => shownText(endpoint) },
 ];
 /** Space between two columns. */
 const GAP = 2;
@@ -110,9 +111,9 @@ function problemLines({ members, failure }: ClusterState): Line[] {
   const problems = members.flatMap((member) =>
     [member.failure, ...member.problems]
       .filter((problem) => problem !== undefined)
-      .map((problem) => `${memberName(member)}: ${printable(problem)}`),
+      .map((problem) => `${memberName(member)}: ${shownText(problem)}`),
   );
-  if (failure !== undefined) problems.push(printable(failure));
+  if (failure !== undefined) problems.push(shownText(failure));
   return problems.map((text): Line => [{ text, style: 'bad' }]);
 }
 
@@ -120,7 +121,7 @@ function problemLines({ members, failure }: ClusterState): Line[] {
 export function activityHeading({ prefixesFailure }: ClusterState): Span {
   return prefixesFailure === undefined
     ? { text: 'CHANGES/S     SIZE/S  BUSIEST PREFIXES', style: 'dim' }
-    : { text: `busiest prefixes: ${printable(prefixesFailure)}`, style: 'bad' };
+    : { text: `busiest prefixes: ${shownText(prefixesFailure)}`, style: 'bad' };
 }
 
 export function activityText(activity: Activity): string {
@@ -148,10 +149,5 @@ function activityLine(
 }
 
 function memberName({ name, id }: MemberState): string {
-  return padded(name === '' ? id.toString(16) : printable(name), MAX_NAME).trimEnd();
-}
-
-/** Escapes text from a server so that a terminal cannot interpret it. */
-function printable(text: string): string {
-  return shownKey(Buffer.from(text));
+  return padded(name === '' ? id.toString(16) : shownText(name), MAX_NAME).trimEnd();
 }

@@ -1,6 +1,6 @@
 import { quoteGo } from '../../../base/go-format.js';
 
-const UNIT_MILLIS: ReadonlyMap<string, number> = new Map([
+export const UNIT_MILLIS: ReadonlyMap<string, number> = new Map([
   ['H', 3_600_000],
   ['M', 60_000],
   ['S', 1000],

@@ -1,38 +1,12 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Logger } from '../../../base/logger.js';
 import type { Client } from '../../../client/client.js';
 import { errorText } from '../../../client/errors.js';
-import { allowOnlyGet, reply, replyError } from '../../../protocol/net/responses.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
-import type { ServerMetrics } from '../../metrics/server-metrics.js';
+import type { HealthCheck } from '../../http/health.js';
 
 /** The key that the checks read and watch. It need not exist. */
 const KEY = Buffer.from('a');
 const READ_MILLIS = 1000;
 const WATCH_MILLIS = 3000;
-
-/** Returns why a check has failed; empty if it succeeded. */
-export type HealthCheck = () => Promise<string>;
-
-/** Serves `/health` and `/proxy/health` in the format of a member's `/health`. */
-export async function serveHealth(
-  check: HealthCheck,
-  { logger, metrics }: { readonly logger: Logger; readonly metrics: ServerMetrics['health'] },
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  if (!allowOnlyGet(request.method, response)) return;
-  const reason = await check();
-  const output = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
-  if (reason === '') {
-    metrics.successes.inc();
-    reply(response, 200, output, { 'Content-Type': 'text/plain; charset=utf-8' });
-    return;
-  }
-  metrics.failures.inc();
-  logger.warn('/health error', { output, 'status-code': 503 });
-  replyError(response, 503, output);
-}
 
 /**
  * Checks that a key can be read through a client. PermissionDenied counts as success, because the

@@ -2,12 +2,12 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { errorMessage } from '../../../base/errors.js';
 import type { Logger } from '../../../base/logger.js';
 import { replyError, replyNotFound } from '../../../protocol/net/responses.js';
+import { type HealthCheck, serveHealth } from '../../http/health.js';
 import { serveMetrics } from '../../http/metrics-endpoint.js';
 import { refreshProcessMetrics } from '../../metrics/process-metrics.js';
 import type { ServerMetrics } from '../../metrics/server-metrics.js';
 import type { PprofEndpoints } from '../../profiling/pprof-endpoints.js';
 import type { ClusterMetrics } from './cluster-metrics.js';
-import { type HealthCheck, serveHealth } from './health.js';
 
 export interface ProxyHandlerOptions {
   readonly clusterMetrics: ClusterMetrics;

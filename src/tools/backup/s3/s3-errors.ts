@@ -1,7 +1,14 @@
 import { errorMessage, isError } from '../../../base/errors.js';
 import { StoreError } from '../store.js';
 import type { S3Location } from './s3-location.js';
-import { elementText } from './xml.js';
+
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: '&',
+  lt: '<',
+  gt: '>',
+  quot: '"',
+  apos: "'",
+};
 
 /** Error messages from the service are truncated to this length. */
 const MAX_MESSAGE = 300;
@@ -165,4 +172,14 @@ const CONNECTION_TEXTS: Readonly<Record<string, string>> = {
  */
 export function oneLine(text: string): string {
   return text.replace(/[^\x20-\x7e]+/g, ' ').slice(0, MAX_MESSAGE);
+}
+
+/** Returns the text of the first element of this name, or an empty string if there is none. */
+function elementText(xml: string, name: string): string {
+  const [, content = ''] = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml) ?? [];
+  return content.replace(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (entity, decimal, hex, word) => {
+    const code = decimal === undefined ? Number.parseInt(hex ?? '', 16) : Number(decimal);
+    if (Number.isNaN(code)) return ENTITIES[word] ?? entity;
+    return code <= 0x10ffff ? String.fromCodePoint(code) : entity;
+  });
 }

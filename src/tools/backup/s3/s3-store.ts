@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream';
 import {
   ABANDONED_MILLIS,
   type ClaimFiles,
@@ -13,11 +14,15 @@ import {
   type UnpublishedFile,
 } from '../store.js';
 import type { S3Client } from './s3-client.js';
-import { download } from './s3-download.js';
 import { S3Error, unlessMissing } from './s3-errors.js';
-import { listObjects, nearbyPrefixes } from './s3-listing.js';
 import type { S3Location } from './s3-location.js';
 import { bodyOf, S3Upload } from './s3-upload.js';
+
+/** How many levels {@link nearbyPrefixes} goes up. */
+const MAX_PARENTS = 4;
+
+/** A read fails after this many consecutive attempts to resume it have received no data. */
+const MAX_RESUMES = 3;
 
 /** The statuses with which services say that a file exists, or that someone else is creating it. */
 const TAKEN_STATUS = [409, 412];
@@ -178,4 +183,92 @@ function encoded(text: string): string {
     /[!'()*]/g,
     (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
   );
+}
+
+/**
+ * Yields the content of an object, and resumes after a lost or stalled connection.
+ * @throws StoreError
+ */
+async function* download(
+  client: S3Client,
+  object: { readonly Bucket: string; readonly Key: string },
+): AsyncGenerator<Uint8Array> {
+  const { Bucket: bucket, Key: key } = object;
+  const lost = (cause: unknown) =>
+    new StoreError(`s3://${bucket}/${key}: the connection was lost`, cause);
+  let answer = await client.request({ key }, (sdk) => sdk.getObject(object));
+  const { ETag: tag, ContentLength: length } = answer;
+  let at = 0;
+  for (let failures = 0; ; failures++) {
+    let problem: unknown;
+    try {
+      for await (const chunk of answer.Body as Readable) {
+        at += chunk.length;
+        failures = 0;
+        yield chunk;
+      }
+    } catch (error) {
+      problem = error;
+    }
+    // Without a length, an answer that was cut off can look complete.
+    const size = length ?? (await client.sizeOf({ key }));
+    if (size !== undefined && at >= size && (problem === undefined || size > 0)) return;
+    if (tag === undefined || failures === MAX_RESUMES) throw lost(problem);
+    await client.pause(failures);
+    // The ETag ensures that the remaining bytes come from the same version of the object.
+    const rest = { ...object, IfMatch: tag, ...(at > 0 && { Range: `bytes=${at}-` }) };
+    answer = await client.request({ key }, (sdk) => sdk.getObject(rest));
+    if (at > 0 && !answer.ContentRange?.startsWith(`bytes ${at}-`)) {
+      (answer.Body as Readable).destroy();
+      throw lost(problem);
+    }
+  }
+}
+
+/**
+ * Returns all objects directly below the prefix.
+ * @throws StoreError, also if the listing is incomplete
+ */
+async function listObjects(
+  client: S3Client,
+  { bucket, prefix }: S3Location,
+): Promise<readonly StoreEntry[]> {
+  const entries: StoreEntry[] = [];
+  const tokens = new Set<string>();
+  for (let token: string | undefined; ; ) {
+    const page = await listPage(client, bucket, prefix, token);
+    for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+      const name = Key.slice(prefix.length);
+      if (name === '' || name.includes('/')) continue;
+      entries.push({ name, bytes: Size, ageMillis: client.ageMillis(LastModified) });
+    }
+    token = page.NextContinuationToken || undefined;
+    if (token === undefined && page.IsTruncated !== true) return entries;
+    if (token === undefined || tokens.has(token)) {
+      const reason = 'the service lists only some of the files, and not how to get the others';
+      throw new StoreError(`s3://${bucket}/${prefix}: ${reason}`, undefined);
+    }
+    tokens.add(token);
+  }
+}
+
+/** Returns the URLs of the prefixes in this prefix, or else in the closest parent that has some. */
+async function nearbyPrefixes(
+  client: S3Client,
+  { bucket, prefix }: S3Location,
+): Promise<readonly string[]> {
+  for (let parent = prefix, level = 0; level <= MAX_PARENTS; level++) {
+    const { CommonPrefixes = [] } = await listPage(client, bucket, parent, undefined);
+    const others = CommonPrefixes.flatMap(({ Prefix = prefix }) =>
+      Prefix === prefix ? [] : [`s3://${bucket}/${Prefix.slice(0, -1)}`],
+    );
+    if (others.length > 0 || parent === '') return others;
+    parent = parent.replace(/[^/]*\/$/, '');
+  }
+  return [];
+}
+
+function listPage(client: S3Client, Bucket: string, Prefix: string, token: string | undefined) {
+  const input = { Bucket, Prefix, Delimiter: '/', ContinuationToken: token };
+  return client.request({}, (sdk) => sdk.listObjectsV2(input));
 }

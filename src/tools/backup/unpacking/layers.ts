@@ -6,9 +6,13 @@ import { decompressed } from '../compression.js';
 import { BackupDamage } from '../damage.js';
 import { decrypted } from '../encryption.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
-import { unarmored } from './armor.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
 import { UnpackRefusal } from './refusal.js';
+
+const BEGIN = '-----BEGIN AGE ENCRYPTED FILE-----';
+const END = '-----END AGE ENCRYPTED FILE-----';
+/** A line has 64 characters and a line break. */
+const MAX_LINE_CHARACTERS = 1024;
 
 /** Maximum number of formats around a snapshot. The text form of age counts as two. */
 const MAX_LAYERS = 4;
@@ -97,5 +101,22 @@ async function* limited(chunks: Chunks, { maxBytes, signal }: LayerOptions): Chu
       throw new UnpackRefusal(message, '--max-unpacked-bytes raises the limit');
     }
     yield chunk;
+  }
+}
+
+/**
+ * Decodes the text form of age (`age --armor`) as a stream. The decryption that follows finds any
+ * changed or missing line.
+ * @throws BackupDamage, and the errors of `chunks`
+ */
+async function* unarmored(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let unfinished = '';
+  for await (const chunk of chunks) {
+    const lines = (unfinished + Buffer.from(chunk).toString('latin1')).split(/\r?\n/);
+    unfinished = lines.pop() ?? '';
+    if (unfinished.length > MAX_LINE_CHARACTERS) {
+      throw new BackupDamage('it cannot be decrypted: its text form has a line that is too long');
+    }
+    yield Buffer.from(lines.filter((line) => line !== BEGIN && line !== END).join(''), 'base64');
   }
 }

@@ -1,17 +1,25 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { CallOptions } from '../../../client/caller.js';
 import { errorText } from '../../../client/errors.js';
 import { serverCertificates } from '../../../client/server-certificates.js';
 import { isUnanswered } from '../../../client/unanswered.js';
+import { formatId } from '../../../member/membership/member.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { Facts, HashFacts, MemberFacts, PeerFacts, ServerFacts } from '../facts.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
 import { formerlySlowSeconds } from '../rules/disk.js';
 import { isLeaderless } from '../rules/quorum.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
-import { differ, hashesOf, MAX_HASHED_BYTES } from './compare-hashes.js';
-import { type ClusterAccess, ExaminedServer, hex } from './examined-server.js';
+import { type ClusterAccess, ExaminedServer } from './examined-server.js';
 import type { Omissions } from './omissions.js';
 import { membersIn } from './status-from-metrics.js';
+
+/**
+ * Larger databases are not hashed, because etcd blocks writes while it computes the hash: about a
+ * second for each gigabyte.
+ */
+const MAX_HASHED_BYTES = 256 * 1024 * 1024;
 
 /** Time between the two samples of the metrics. */
 const WINDOW_MILLIS = 1000;
@@ -205,7 +213,7 @@ async function listMembers(
       const answer = await client?.cluster.memberList(false, callOptions());
       if (answer === undefined) continue;
       return answer.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => {
-        return { id: hex(ID), name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
+        return { id: formatId(ID), name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
       });
     } catch (error) {
       refusals.push(error);
@@ -243,4 +251,38 @@ async function compare(
 
 function sleep(millis: number): Promise<void> {
   return new Promise((resolve) => nodeClock.setTimer(millis, resolve));
+}
+
+/**
+ * Asks each member in turn for the hash of its keys, using the newest revision that all members
+ * have reached. Returns undefined if that revision has been compacted in the meantime.
+ */
+async function hashesOf(
+  servers: readonly ExaminedServer[],
+  callOptions: () => CallOptions,
+): Promise<readonly HashFacts[] | undefined> {
+  const revisions = servers.flatMap(({ status }) => (status === undefined ? [] : status.revision));
+  const revision = Math.min(...revisions);
+  const hashes: HashFacts[] = [];
+  for (const { client, status } of servers) {
+    if (client === undefined || status === undefined) continue;
+    try {
+      const answer = await client.maintenance.hashKv(revision, callOptions());
+      const { hash, compactRevision } = answer;
+      hashes.push({ memberId: status.memberId, hash, revision, compactRevision });
+    } catch (error) {
+      if (isEtcdError(error, 'Compacted')) return undefined;
+      throw error;
+    }
+  }
+  return hashes;
+}
+
+/** Whether members that were compacted to the same revision have different keys. */
+function differ(hashes: readonly HashFacts[]): boolean {
+  return hashes.some((one) =>
+    hashes.some(
+      (other) => one.compactRevision === other.compactRevision && one.hash !== other.hash,
+    ),
+  );
 }

@@ -1,5 +1,5 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
-import type { Member } from '../../../member/membership/member.js';
+import { formatId, type Member } from '../../../member/membership/member.js';
 import { MAX_REPAIRS, recentRepairs } from '../../../member/repair/damaged-file.js';
 import type { Progress } from '../../examination/examine-database.js';
 import { examineMember } from '../../examination/examine-member.js';
@@ -8,7 +8,6 @@ import { isRemoved } from '../../examination/judge-evidence.js';
 import { endOf } from '../../examination/log-coverage.js';
 import { type MemberPlace, memberFiles } from '../../examination/member-files.js';
 import type { DirectoryFacts, MemberFacts } from '../facts.js';
-import { hex } from './examined-server.js';
 
 /** Examines the data directory of a stopped member. Changes nothing. */
 export async function examineDirectory(
@@ -39,8 +38,8 @@ export async function examineDirectory(
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
   return {
     ...base,
-    memberId: memberId === 0n ? '' : hex(memberId),
-    clusterId: clusterId === 0n ? '' : hex(clusterId),
+    memberId: memberId === 0n ? '' : formatId(memberId),
+    clusterId: clusterId === 0n ? '' : formatId(clusterId),
     self: self && memberFacts(self),
     members: members.map(memberFacts),
     isRemoved: isRemoved(examination),
@@ -56,5 +55,5 @@ export async function examineDirectory(
 }
 
 function memberFacts({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberFacts {
-  return { id: hex(id), name, peerUrls, clientUrls, isLearner };
+  return { id: formatId(id), name, peerUrls, clientUrls, isLearner };
 }

@@ -16,6 +16,7 @@ import { serverCertificates } from '../../../client/server-certificates.js';
 import { MetricsTimeoutError, readMetricsPage } from '../../../client/server-metrics.js';
 import type { ClientTlsOptions } from '../../../client/transport/connection-options.js';
 import { isUnanswered } from '../../../client/unanswered.js';
+import { formatId } from '../../../member/membership/member.js';
 import { REPAIR_NOTICES } from '../../../protocol/net/repair-notice.js';
 import type { StatusResponse } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
@@ -295,9 +296,9 @@ const ALARM = /^memberID:(\d+) +alarm:(NOSPACE|CORRUPT)/;
 function statusOf(response: StatusResponse): ServerStatus {
   const { header, leader, follow } = response;
   return {
-    memberId: hex(header?.memberId ?? 0n),
-    clusterId: hex(header?.clusterId ?? 0n),
-    leaderId: leader === 0n ? '' : hex(leader),
+    memberId: formatId(header?.memberId ?? 0n),
+    clusterId: formatId(header?.clusterId ?? 0n),
+    leaderId: leader === 0n ? '' : formatId(leader),
     version: response.version,
     revision: header?.revision ?? 0,
     committedIndex: response.raftIndex,
@@ -307,7 +308,7 @@ function statusOf(response: StatusResponse): ServerStatus {
     quotaBytes: response.dbSizeQuota,
     alarms: response.errors.flatMap((text) => {
       const [, member = '', kind = ''] = ALARM.exec(text) ?? [];
-      return kind === '' ? [] : [{ memberId: hex(BigInt(member)), kind: kind as AlarmKind }];
+      return kind === '' ? [] : [{ memberId: formatId(BigInt(member)), kind: kind as AlarmKind }];
     }),
     ...(follow && {
       follow: {
@@ -321,8 +322,4 @@ function statusOf(response: StatusResponse): ServerStatus {
       },
     }),
   };
-}
-
-export function hex(id: bigint): string {
-  return id.toString(16);
 }

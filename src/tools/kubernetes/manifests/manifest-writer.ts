@@ -3,6 +3,7 @@ import { shownKey } from '../../../base/shown-key.js';
 import { toYaml } from '../../../base/yaml.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../decode-value.js';
+import { DEFINITIONS_DIRECTORY } from '../definitions.js';
 import { listAt, objectAt, textAt, valueAt } from '../object-fields.js';
 import { directoryOf, type ObjectKey, parseObjectKey, resourceAt } from '../object-key.js';
 import type { ObjectSelector } from '../object-selector.js';
@@ -19,8 +20,14 @@ import {
   ownerCycles,
 } from './left-out.js';
 import { DEFINITIONS_FOLDER, manifestPath } from './manifest-paths.js';
-import { definitionKeyOf, neededKeys } from './needed-objects.js';
 import { portableObject } from './portable-object.js';
+
+/** Where the workloads have the specification of their pods. */
+const POD_SPECS = [
+  ['spec'],
+  ['spec', 'template', 'spec'],
+  ['spec', 'jobTemplate', 'spec', 'template', 'spec'],
+];
 
 /** `kubectl apply` copies an object into an annotation, and all annotations may have 256 KiB. */
 const MAX_CLIENT_SIDE_BYTES = 255 * 1024;
@@ -244,4 +251,33 @@ export class ManifestWriter {
 
 function count(counts: Map<string, number>, resource: string): void {
   counts.set(resource, (counts.get(resource) ?? 0) + 1);
+}
+
+/** Returns the key, below the registry prefix, of a custom resource's definition. */
+function definitionKeyOf({ directory, resource }: ObjectKey): string | undefined {
+  const isCustom = directory.includes('.') && builtInAt(directory) === undefined;
+  return isCustom ? `${DEFINITIONS_DIRECTORY}/${resource}` : undefined;
+}
+
+/**
+ * Returns the keys, below the registry prefix, of the cluster-wide objects without which an object
+ * is refused or does not work.
+ */
+function neededKeys(key: ObjectKey, object: PlainObject): string[] {
+  const definition = definitionKeyOf(key);
+  const names: [directory: string, name: string | undefined][] = [['namespaces', key.namespace]];
+  if (key.resource === 'persistentvolumeclaims') {
+    names.push(['persistentvolumes', textAt(object, 'spec', 'volumeName')]);
+  }
+  if (definition === undefined) {
+    if (valueAt(object, 'roleRef', 'kind') === 'ClusterRole') {
+      names.push(['clusterroles', textAt(object, 'roleRef', 'name')]);
+    }
+    for (const path of POD_SPECS) {
+      names.push(['priorityclasses', textAt(object, ...path, 'priorityClassName')]);
+      names.push(['runtimeclasses', textAt(object, ...path, 'runtimeClassName')]);
+    }
+  }
+  const keys = names.flatMap(([directory, name]) => (name ? [`${directory}/${name}`] : []));
+  return definition === undefined ? keys : [definition, ...keys];
 }

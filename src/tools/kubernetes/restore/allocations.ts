@@ -1,11 +1,12 @@
 import { plainJson } from '../../../base/plain-value.js';
+import { shownText } from '../../../base/shown-key.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { keyAt } from '../../sources/source.js';
 import { decodeValue } from '../decode-value.js';
 import { objectAt } from '../object-fields.js';
 import { AllocationBitmap, BITMAPS, PORT_BITMAP } from './allocation-bitmap.js';
 import type { Registry } from './registry.js';
-import { ADDRESSES, SERVICES, type StoredObject, shownObject, shownText } from './stored-object.js';
+import { ADDRESSES, SERVICES, type StoredObject, shownObject } from './stored-object.js';
 
 /** A node port or a cluster IP. */
 type Item = number | string;

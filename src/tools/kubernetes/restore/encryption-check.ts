@@ -1,8 +1,9 @@
+import { shownText } from '../../../base/shown-key.js';
 import { prefixRange } from '../../sources/source.js';
 import { type Encryption, encryptionOf, keyText } from '../encrypted-value.js';
 import type { Verdict } from './harm-check.js';
 import type { Registry } from './registry.js';
-import { type StoredObject, shownText } from './stored-object.js';
+import type { StoredObject } from './stored-object.js';
 
 /** Maximum number of the cluster's values that are looked up in the source. */
 const MAX_COMPARED_VALUES = 32;

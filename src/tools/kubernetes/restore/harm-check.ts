@@ -1,4 +1,5 @@
 import { shellWord } from '../../../base/shell-word.js';
+import { shownText } from '../../../base/shown-key.js';
 import { DEFINITIONS_DIRECTORY } from '../definitions.js';
 import { addTo } from './object-set.js';
 import { EVERYTHING, reachOf } from './past-objects.js';
@@ -10,7 +11,6 @@ import {
   isSameObject,
   type StoredObject,
   shownObject,
-  shownText,
   summaryOf,
   VOLUMES,
 } from './stored-object.js';

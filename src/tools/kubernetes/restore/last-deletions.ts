@@ -1,10 +1,11 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { shownText } from '../../../base/shown-key.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import { prefixRange, type SourceRange } from '../../sources/source.js';
 import type { Selection } from '../object-selector.js';
 import type { Registry } from './registry.js';
-import { NAMESPACES, type StoredObject, shownObject, shownText } from './stored-object.js';
+import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
 
 /** A source does not have the state from before a deletion. An older backup may have it. */
 export class StateNotFoundError extends Error {

@@ -1,6 +1,6 @@
 import type { CallOptions } from '../../../client/caller.js';
 import type { KvClient } from '../../../client/kv-client.js';
-import { exceededLimit, Packer } from '../../../client/packer.js';
+import { exceededLimit, Packer, USUAL_LIMITS } from '../../../client/packer.js';
 import { compare, operation } from '../../../client/transactions.js';
 import type { ConditionalPut } from './allocations.js';
 import { type Finding, REPLACED, type RestorePlan } from './restore-plan.js';
@@ -12,8 +12,17 @@ import {
   type StoredObject,
   shownObject,
 } from './stored-object.js';
-import { type Transaction, transactionsOf } from './transactions.js';
-import type { Step } from './write-order.js';
+import type { Family, Step } from './write-order.js';
+
+const MAX_CONCURRENT_TRANSACTIONS = 16;
+
+/**
+ * Objects that are written at one revision. No two are of the same resource: a watch of Kubernetes
+ * that breaks between them resumes after that revision, and never learns of the second.
+ */
+type Transaction = readonly StoredObject[];
+
+type Predecessors = ReadonlyMap<StoredObject, readonly StoredObject[]>;
 
 /** How often a transaction is tried while API servers keep changing the bitmaps. */
 const MAX_ATTEMPTS = 20;
@@ -206,4 +215,55 @@ function lossOf(object: StoredObject, current: StoredObject | undefined): string
   const isUpdate = object.uid === '' && current.keyValue.version > 1;
   if (isUpdate || isSameObject(object, current)) return undefined;
   return 'it was written, but another object has taken its place';
+}
+
+/** Yields the transactions of a step, in groups that may be sent at the same time. */
+function* transactionsOf(step: Step, predecessors: Predecessors): Generator<Transaction[]> {
+  let group: Transaction[] = [];
+  for (const family of step) {
+    for (const transaction of split(family, predecessors)) {
+      if (group.length > 0 && !mayJoin(group, transaction, predecessors)) {
+        yield group;
+        group = [];
+      }
+      group.push(transaction);
+    }
+  }
+  if (group.length > 0) yield group;
+}
+
+/** The owner shares its transaction with the first dependent of each resource. */
+function split(family: Family, predecessors: Predecessors): Transaction[] {
+  const together: StoredObject[] = [];
+  const alone = new Set<StoredObject>();
+  let bytes = 0;
+  for (const object of family) {
+    const size = object.keyValue.value.length;
+    const fits =
+      bytes + size <= USUAL_LIMITS.bytes &&
+      !together.some(({ directory }) => directory === object.directory) &&
+      !predecessors.get(object)?.some((predecessor) => alone.has(predecessor));
+    if (fits || together.length === 0) {
+      together.push(object);
+      bytes += size;
+    } else {
+      alone.add(object);
+    }
+  }
+  return together.length === 0 ? [] : [together, ...[...alone].map((object) => [object])];
+}
+
+function mayJoin(
+  group: readonly Transaction[],
+  transaction: Transaction,
+  predecessors: Predecessors,
+): boolean {
+  const sent = group.flat();
+  return (
+    group.length < MAX_CONCURRENT_TRANSACTIONS &&
+    sent[0]?.directory === transaction[0]?.directory &&
+    // Services compete for the bitmaps.
+    !transaction.some(({ directory }) => directory === SERVICES) &&
+    !transaction.some((object) => predecessors.get(object)?.some((one) => sent.includes(one)))
+  );
 }

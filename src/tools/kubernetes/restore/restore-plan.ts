@@ -1,3 +1,4 @@
+import { shownText } from '../../../base/shown-key.js';
 import { Allocations } from './allocations.js';
 import { EncryptionCheck } from './encryption-check.js';
 import { HarmCheck, retainAdvice } from './harm-check.js';
@@ -23,7 +24,6 @@ import {
   SLICES,
   type StoredObject,
   shownObject,
-  shownText,
   VOLUMES,
 } from './stored-object.js';
 import { namesOf, SubjectIndex } from './subject-index.js';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
-import { shownKey } from '../../../base/shown-key.js';
+import { shownText } from '../../../base/shown-key.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decode-value.js';
 import { DEFINITIONS_DIRECTORY } from '../definitions.js';
@@ -229,10 +229,6 @@ export function countsOf(objects: readonly ObjectKey[]): string {
   const counts = new Map<string, number>();
   for (const { resource } of objects) counts.set(resource, (counts.get(resource) ?? 0) + 1);
   return [...counts].map(([resource, count]) => `${shownText(resource)} (${count})`).join(', ');
-}
-
-export function shownText(text: string): string {
-  return shownKey(Buffer.from(text));
 }
 
 function faultOf(decoded: DecodedValue | undefined, options: DecodeOptions): string | undefined {

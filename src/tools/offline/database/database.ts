@@ -192,7 +192,7 @@ export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
   }
 }
 
-async function isStillReadableAndChanged(database: Database): Promise<boolean> {
+export async function isStillReadableAndChanged(database: Database): Promise<boolean> {
   try {
     return await database.isChanged();
   } catch (error) {

@@ -18,8 +18,6 @@ export interface WrittenKeys {
   readonly end: Buffer | undefined;
   /** The new value; empty for a deletion. */
   readonly value: Buffer;
-  /** Whether a put keeps the key's current value. */
-  readonly keepsValue: boolean;
 }
 
 /**
@@ -69,8 +67,7 @@ function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {
   const key = bytesOf(message, 'key');
   const rangeEnd = isDelete ? bytesOf(message, 'range_end') : Buffer.alloc(0);
   const value = isDelete ? Buffer.alloc(0) : bytesOf(message, 'value');
-  const keepsValue = message.values.get('ignore_value')?.[0] === true;
-  const shared = { isDelete, key, value, keepsValue };
+  const shared = { isDelete, key, value };
   if (rangeEnd.length === 0) return { ...shared, end: Buffer.concat([key, FIRST_BYTE]) };
   return { ...shared, end: rangeEnd.equals(FIRST_BYTE) ? undefined : rangeEnd };
 }

@@ -4,6 +4,7 @@ import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
+import { ConfChange, ConfChangeType, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import { BackendOpenError, type Row } from '../../../storage/backend/backend.js';
 import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
 import { checkLmdbFile } from '../../../storage/backend/lmdb-file-check.js';
@@ -11,6 +12,7 @@ import { LmdbFileError } from '../../../storage/backend/lmdb-page.js';
 import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
+import type { ConfState } from '../../../storage/conf-state.js';
 import { fileChunks } from '../../../storage/file-chunks.js';
 import {
   HASH_BYTES,
@@ -19,18 +21,22 @@ import {
   verifyHash,
   verifyTrailingHash,
 } from '../../../storage/snap/snapshot-checksum.js';
+import { Snapshotter } from '../../../storage/snap/snapshotter.js';
+import { encodeV2Store } from '../../../storage/snap/v2-store-json.js';
+import { encodeWalIdentity } from '../../../storage/wal/record-types.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
+import { WalWriter } from '../../../storage/wal/writer.js';
 import { DatabaseNotFoundError } from '../database/database.js';
 import { userKeyOf } from '../keys/key-rows.js';
 import { restoreMemberDatabase } from './member-database.js';
 import { type RestoreSource, restoreSource } from './restore-source.js';
 import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-target.js';
-import { writeRestoredLog } from './restored-log.js';
 import {
   followedRevision,
   latestRevision,
   metaRows,
   planChanges,
+  RESTORED_TERM,
   type RestoredCluster,
   type RowChanges,
   restoredRows,
@@ -323,4 +329,60 @@ function plan(meta: readonly Row[], stored: number, options: SnapshotRestoreOpti
   const changes = planChanges(meta, cluster, Number(bumped));
   logger.info('marking revision compacted', { revision: Number(bumped) });
   return changes;
+}
+
+interface RestoredLogOptions {
+  readonly fs: Fs;
+  readonly clock: Clock;
+  readonly walDirectory: string;
+  readonly snapDirectory: string;
+}
+
+/**
+ * Writes the log of a restored member: one entry for each initial member of the cluster, then a
+ * snapshot whose file lists the members for etcd up to 3.6. All members of a restored cluster get
+ * the same entries.
+ */
+async function writeRestoredLog(
+  { fs, clock, walDirectory, snapDirectory }: RestoredLogOptions,
+  { memberId, clusterId, peers }: RestoredCluster,
+): Promise<void> {
+  const index = peers.length;
+  const confState: ConfState = {
+    voters: peers.map(({ id }) => id),
+    learners: [],
+    votersOutgoing: [],
+    learnersNext: [],
+    autoLeave: false,
+  };
+  const members = peers.map(({ id, peerUrls }) => {
+    return { id, peerUrls, isLearner: false, name: '', clientUrls: [] };
+  });
+  const data = encodeV2Store({ members, removed: [], clusterVersion: undefined });
+  const metadata = encodeWalIdentity({ memberId, clusterId });
+  const wal = await WalWriter.create(fs, walDirectory, metadata, { clock });
+  try {
+    const vote = peers[0]?.id ?? 0n;
+    await wal.save({ term: RESTORED_TERM, vote, commit: index }, entriesOf(peers));
+    // Write the snapshot file first, because the snapshot record in the log implies that it exists.
+    const snapshotter = new Snapshotter(fs, snapDirectory, { clock });
+    await snapshotter.save({ index, term: RESTORED_TERM, confState, data });
+    await wal.saveSnapshot({ index, term: RESTORED_TERM, confState });
+  } finally {
+    await wal.close();
+  }
+}
+
+function entriesOf(peers: RestoredCluster['peers']) {
+  return peers.map(({ id, context }, position) => ({
+    type: EntryType.EntryConfChange,
+    term: RESTORED_TERM,
+    index: position + 1,
+    data: ConfChange.encode({
+      id: 0n,
+      type: ConfChangeType.ConfChangeAddNode,
+      nodeId: id,
+      context,
+    }).finish(),
+  }));
 }

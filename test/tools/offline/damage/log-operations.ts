@@ -4,7 +4,6 @@ import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import {
   readWal,
   validSnapshots,
-  verifyWal,
   WAL_BEGINNING,
   type WalContents,
 } from '../../../../src/storage/wal/reader.js';
@@ -26,7 +25,6 @@ export type LogOperation = (fs: Fs) => Promise<unknown>;
 /** Operations that change nothing. */
 export const READING_OPERATIONS: Readonly<Record<string, LogOperation>> = {
   'read log': async (fs) => textOf(await readWal(fs, WAL_DIRECTORY)),
-  'check log': async (fs) => (await verifyWal(fs, WAL_DIRECTORY)).hardState,
   'dump-logs': dump,
   'wal verify': inspect,
   'newest snapshot': async (fs) => (await validSnapshots(fs, WAL_DIRECTORY)).at(-1) ?? null,
