@@ -1,4 +1,5 @@
 import { decodeMember, type Member } from '../../member/membership/member.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { ClusterMemberAttrSetRequest } from '../../protocol/proto/gen/membershippb/membership.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import { decodeConfChange } from '../../raft/confchange/codec.js';
@@ -50,7 +51,6 @@ export function startingList(
   return reached >= database.index && reached > 0 ? snapshot : database;
 }
 
-/** @throws DecodeError, SyntaxError */
 export function knownMembers(
   start: MemberList | undefined,
   entries: readonly EntryFields[],
@@ -58,8 +58,13 @@ export function knownMembers(
   const known = new Map<bigint, Member>();
   const removed = new Set<bigint>();
   const learn = (entry: EntryFields): void => {
-    if (entry.type === EntryType.Normal) learnAttributes(known, entry);
-    else learnChange(known, removed, decodeConfChange(entry));
+    try {
+      if (entry.type === EntryType.Normal) learnAttributes(known, entry);
+      else learnChange(known, removed, decodeConfChange(entry));
+    } catch (error) {
+      // The record is sound, but describes no member: Raft itself needs no description.
+      if (!(error instanceof SyntaxError || error instanceof DecodeError)) throw error;
+    }
   };
   const { index: upTo = 0, members = [] } = start ?? {};
   for (const entry of entries) if (entry.index <= upTo) learn(entry);
