@@ -142,7 +142,7 @@ export const nodePlatform: ServerPlatform = {
 export function memoryPlatform(): ServerPlatform {
   const disk = new MemoryDisk();
   return {
-    fs: new MemoryFs({ tracked: false }),
+    fs: new MemoryFs(),
     clock: nodeClock,
     random: nodeRandom,
     passwordHasher: bcryptPasswordHasher,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../src/base/platform/time/manual-clock.js';
 import { queueLimits } from '../../src/base/queue-limits.js';
 import { PendingRequests } from '../../src/member/proposals/pending-requests.js';
+import { ManualClock } from '../support/manual-clock.js';
 
 const MEBIBYTE = 2 ** 20;
 

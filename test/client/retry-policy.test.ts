@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { CallError, errorFromStatus, errorText } from '../../src/client/errors.js';
 import { backoffMillis, isSafeRetry } from '../../src/client/retry-policy.js';
 import { etcdError, GrpcCode, RpcError } from '../../src/protocol/proto/errors.js';
 import { SERVICES } from '../../src/protocol/proto/services.js';
+import { seededRandom } from '../support/seeded-random.js';
 
 const range = SERVICES.kv.range.path;
 const put = SERVICES.kv.put.path;

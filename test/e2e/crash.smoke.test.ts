@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Random } from '../../src/base/platform/random/random.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import { clientDestination, clientInspection } from '../support/client-server.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { type EtcdProcess, spawnEtcd } from '../support/etcd-process.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const ROUNDS = Number(process.env.ETCDKIT_CRASH_ROUNDS ?? 10);

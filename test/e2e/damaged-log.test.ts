@@ -1,7 +1,6 @@
 import { open, readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import {
   isEndMark,
@@ -16,6 +15,7 @@ import {
   spawnEtcd,
   startEtcdProcess,
 } from '../support/etcd-process.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const WRITES = 30;

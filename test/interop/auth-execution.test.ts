@@ -1,11 +1,11 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import type { Permission } from '../../src/protocol/proto/gen/authpb/auth.js';
 import { type RpcDefinition, type RpcKind, SERVICES } from '../../src/protocol/proto/services.js';
 import { startEtcd } from '../../src/testing.js';
 import { AuthCalls, errorName } from '../support/auth-calls.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { seededRandom } from '../support/seeded-random.js';
 
 const { auth, kv } = SERVICES;
 /** Number of random requests to each server. */

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Random } from '../../src/base/platform/random/random.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../src/client/client.js';
 import { errorText } from '../../src/client/errors.js';
 import {
@@ -12,6 +11,7 @@ import {
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { type KeyValueRequest, RequestGenerator } from './random-requests.js';
 
 const OPERATIONS = 5000;

@@ -1,6 +1,5 @@
 import { credentials, Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../src/base/steps.js';
 import { applyDeleteRange } from '../../src/member/apply/kv/delete-range.js';
 import { encodeTxnResult } from '../../src/member/apply/kv/encode-txn.js';
@@ -32,6 +31,7 @@ import { encodeRangeResponse } from '../../src/protocol/proto/hot/range.js';
 import type { MvccStore } from '../../src/storage/mvcc/store.js';
 import { openTestStore, TestLeases, type TestStore } from '../storage/mvcc/support.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { type KeyValueRequest, RequestGenerator } from './random-requests.js';
 
 const SEEDS = [1, 2, 3];

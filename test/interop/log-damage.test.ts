@@ -2,7 +2,6 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { appliedIndexOf } from '../../src/tools/offline/database/applied-index.js';
 import { AcknowledgedLoad, clientWriter } from '../support/acknowledged-load.js';
 import type { ClusterMember } from '../support/cluster-processes.js';
@@ -10,6 +9,7 @@ import { testCluster, untilWritten } from '../support/cluster-test.js';
 import { databaseOf, RECOVERED, timesLogged } from '../support/damaged-member.js';
 import { damageLog, LOG_DAMAGES } from '../support/log-damage.js';
 import { hasRealEtcd, MAIN_RELEASE, realRelease } from '../support/real-programs.js';
+import { seededRandom } from '../support/seeded-random.js';
 
 /** Number of damages in all clusters together. */
 const DAMAGES = Number(process.env.ETCDKIT_DAMAGED_LOGS ?? 12);

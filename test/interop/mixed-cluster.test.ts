@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { clientWriter, etcdctlWriter, writeMany } from '../support/acknowledged-load.js';
 import { clientDestination, clientInspection } from '../support/client-server.js';
 import type { ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
 import { finishLoad, testCluster, testLoad, untilWritten } from '../support/cluster-test.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
+import { seededRandom } from '../support/seeded-random.js';
 import type { Destination } from '../support/workload.js';
 
 const TEST_MILLIS = 120_000;

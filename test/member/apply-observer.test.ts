@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../src/base/logger.js';
-import { ManualClock } from '../../src/base/platform/time/manual-clock.js';
 import type { AppliedKind, RequestOf, ResultOf } from '../../src/member/apply/requests.js';
 import { ApplyObserver } from '../../src/member/apply-observer.js';
 import type { MemberSettings } from '../../src/member/member-parts.js';
@@ -9,6 +8,7 @@ import {
   PutRequest,
   TxnRequest,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { ManualClock } from '../support/manual-clock.js';
 
 const key = Buffer.from('k');
 const entry = Buffer.alloc(0);

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
-import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { FilePurger } from '../../src/member/file-purger.js';
 import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
+import { SimulatedFs } from '../support/simulated-fs.js';
 
 it('keeps only the databases of snapshots that are not installed yet', async () => {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   await fs.makeDirectory('/snap');
   await fs.makeDirectory('/wal');
   for (const index of [80, 90, 110, 120]) {

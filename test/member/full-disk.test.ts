@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.js';
-import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import { memoryPlatform, type ServerPlatform } from '../../src/server/platform.js';
 import { type EtcdServer, startServer } from '../../src/server/server.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
+import { SimulatedFs } from '../support/simulated-fs.js';
 
 const ANY_PORT = 'http://127.0.0.1:0';
 const VALUE_BYTES = 10_000;
@@ -55,7 +55,7 @@ function start(
 }
 
 it('a member stops with one clear error when the disk is full, and keeps all acknowledged writes', async () => {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   const disk = new MemoryDisk();
   const platform: ServerPlatform = {
     ...memoryPlatform(),

@@ -1,9 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../src/base/logger.js';
-import { type CrashMode, MemoryFs } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import type { OpenedMember } from '../../src/member/bootstrap/open-member.js';
 import { publish } from '../../src/member/publish.js';
@@ -12,6 +10,9 @@ import { isWalFault } from '../../src/storage/wal/wal-error.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { openInMemory } from '../support/in-memory-member.js';
 import { memberDestination, memberInspection } from '../support/member-inspection.js';
+import { seededRandom } from '../support/seeded-random.js';
+import type { CrashMode } from '../support/simulated-file.js';
+import { SimulatedFs } from '../support/simulated-fs.js';
 
 const SEEDS = [1, 2];
 const LOSSES = 50;
@@ -41,8 +42,8 @@ class Machine {
   readonly #random: Random;
   readonly #mode: CrashMode;
   readonly #disk = new MemoryDisk();
-  #fs: MemoryFs;
-  #survivor: MemoryFs | undefined;
+  #fs: SimulatedFs;
+  #survivor: SimulatedFs | undefined;
   #backend: MemoryBackend | undefined;
   #operationsLeft = Number.POSITIVE_INFINITY;
   #onFailure: (error: unknown) => void = () => {};
@@ -51,7 +52,7 @@ class Machine {
   constructor(random: Random, mode: CrashMode) {
     this.#random = random;
     this.#mode = mode;
-    this.#fs = new MemoryFs({ pace: () => this.#pace() });
+    this.#fs = new SimulatedFs({ pace: () => this.#pace() });
   }
 
   get member() {

@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../src/base/platform/time/manual-clock.js';
 import { versionEntry } from '../../src/member/membership/entry-form.js';
 import { UNKNOWN_MEMBERS_MILLIS, VersionMonitor } from '../../src/member/version-monitor.js';
 import { etcdError } from '../../src/protocol/proto/errors.js';
 import { decodeInternalRaftRequest } from '../../src/protocol/proto/hot/internal-request.js';
 import { lonelyCalls } from '../support/lonely-peers.js';
+import { ManualClock } from '../support/manual-clock.js';
 import { RecordingLogger } from '../support/peer-member.js';
 import { clusterOf, member } from './membership/support.js';
 

@@ -1,14 +1,12 @@
-import {
-  type CrashMode,
-  type FsOperation,
-  MemoryFs,
-} from '../../src/base/platform/files/memory-fs.js';
+import type { FsOperation } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
 import { storedIndexOf } from '../../src/member/apply/consistent-index.js';
 import { BackendDamageError, type RowSource } from '../../src/storage/backend/backend.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import { damageLog, LOG_DAMAGES } from '../support/log-damage.js';
+import type { CrashMode } from '../support/simulated-file.js';
+import { SimulatedFs } from '../support/simulated-fs.js';
 import type { SimulatedProcess } from './process.js';
 
 /** The behavior of a disk; may be changed during a run. */
@@ -62,7 +60,7 @@ export type Hang = 'all' | 'database';
 
 /** The contents of a member's disks at an earlier time. */
 export interface DiskImage {
-  readonly fs: MemoryFs;
+  readonly fs: SimulatedFs;
   readonly backend: Commit;
 }
 
@@ -161,15 +159,15 @@ export class SimulatedDisk {
   #forgetsRepairs = false;
   /** Makes the open backend report that it has found damage. */
   #reportDamage: (() => void) | undefined;
-  #fs: MemoryFs;
+  #fs: SimulatedFs;
   #process: SimulatedProcess | undefined;
 
   constructor(random: Random) {
     this.#random = random;
-    this.#fs = new MemoryFs({ pace: (operation) => this.#pace(operation) });
+    this.#fs = new SimulatedFs({ pace: (operation) => this.#pace(operation) });
   }
 
-  get fs(): MemoryFs {
+  get fs(): SimulatedFs {
     return this.#fs;
   }
 

@@ -1,6 +1,6 @@
-import type { CrashMode } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
 import { type Message, MessageType } from '../../src/raft/types.js';
+import type { CrashMode } from '../support/simulated-file.js';
 import { GOOD_DISK } from './disk.js';
 import type { SimulatedMember } from './member.js';
 import { GOOD_NETWORK, type SimulatedNetwork } from './network.js';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Random } from '../../src/base/platform/random/random.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { KeyspaceModel, type ModelChange } from '../support/keyspace-model.js';
+import { seededRandom } from '../support/seeded-random.js';
 import type { ChronicleEntry } from './chronicle.js';
 import { checkHistory } from './history-checker.js';
 import { type Call, isLinearizable, type SequentialModel } from './linearizability.js';

@@ -1,7 +1,5 @@
 import { type Logger, silentLogger } from '../../src/base/logger.js';
-import type { CrashMode } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { noTokens } from '../../src/member/auth/no-tokens.js';
 import { memberDirectories } from '../../src/member/bootstrap/directories.js';
 import type { HostResolver } from '../../src/member/bootstrap/host-resolver.js';
@@ -24,6 +22,8 @@ import { leaseService } from '../../src/server/services/lease-service.js';
 import { ReadObserver } from '../../src/server/services/reads/read-observer.js';
 import { watchService } from '../../src/server/services/watch-service.js';
 import { damageIn } from '../../src/storage/backend/backend.js';
+import { seededRandom } from '../support/seeded-random.js';
+import type { CrashMode } from '../support/simulated-file.js';
 import { type DiskImage, SimulatedDisk } from './disk.js';
 import type { Observed } from './invariants.js';
 import type { SimulatedNetwork } from './network.js';

@@ -1,5 +1,5 @@
-import type { CrashMode } from '../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../src/base/platform/random/random.js';
+import type { CrashMode } from '../support/simulated-file.js';
 
 const FAULTS = [
   'crash',

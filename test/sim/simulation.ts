@@ -1,11 +1,11 @@
 import { silentLogger } from '../../src/base/logger.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { planCluster } from '../../src/member/bootstrap/new-member.js';
 import type { Lease } from '../../src/member/lease/lease.js';
 import type { LocalMember } from '../../src/member/local-member.js';
 import { MessageType } from '../../src/raft/types.js';
 import { MEMBER_SETTINGS } from '../support/in-memory-member.js';
 import type { KeyspaceModel } from '../support/keyspace-model.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { Chronicle } from './chronicle.js';
 import { LONG_TTL_SECONDS, SimulatedClient } from './client.js';
 import { Faults } from './faults.js';

@@ -3,12 +3,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { FileHandle, Fs } from '../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import type { EntryFields } from '../../src/protocol/proto/hot/entry.js';
 import type { Row } from '../../src/storage/backend/backend.js';
 import { streamBboltFile } from '../../src/storage/bbolt/stream-file.js';
 import { writeBboltFile } from '../../src/storage/bbolt/write-file.js';
 import { encodeSnapshotFile } from '../../src/storage/snap/snapshot-file.js';
+import { seededRandom } from '../support/seeded-random.js';
 import { sourceOf } from './bbolt/images.js';
 import { createWriter, entry, fileBytes, state, VOTERS, WAL } from './wal/support.js';
 
@@ -81,7 +81,7 @@ async function digestOf(fs: Fs, path: string): Promise<string> {
 }
 
 async function logFiles(disk: (fs: MemoryFs) => Fs): Promise<string> {
-  const memory = new MemoryFs({ tracked: false });
+  const memory = new MemoryFs();
   const writer = await createWriter(disk(memory));
   const entries = someEntries(1);
   const saves: Promise<void>[] = [];
@@ -103,14 +103,14 @@ async function logFiles(disk: (fs: MemoryFs) => Fs): Promise<string> {
 }
 
 async function imageFile(disk: (fs: MemoryFs) => Fs): Promise<string> {
-  const memory = new MemoryFs({ tracked: false });
+  const memory = new MemoryFs();
   const source = sourceOf({ alarm: [], key: UNIQUE_ROWS, meta: UNIQUE_ROWS.slice(0, 3) });
   await writeBboltFile(disk(memory), '/db', source, { storeFreelist: true });
   return digestOf(memory, '/db');
 }
 
 async function streamedFile(disk: (fs: MemoryFs) => Fs): Promise<string> {
-  const memory = new MemoryFs({ tracked: false });
+  const memory = new MemoryFs();
   async function* rows(): AsyncGenerator<readonly Row[]> {
     for (let at = 0; at < UNIQUE_ROWS.length; at += 7) yield UNIQUE_ROWS.slice(at, at + 7);
   }

@@ -1,6 +1,4 @@
 import { silentLogger } from '../../src/base/logger.js';
-import { MemoryFs } from '../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { noTokens } from '../../src/member/auth/no-tokens.js';
 import { memberDirectories } from '../../src/member/bootstrap/directories.js';
@@ -11,15 +9,17 @@ import {
 } from '../../src/member/bootstrap/open-member.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import { lonelyCalls, lonelyTransport } from './lonely-peers.js';
+import { seededRandom } from './seeded-random.js';
+import { SimulatedFs } from './simulated-fs.js';
 
 /** The disks of an in-memory member. They survive its restarts. */
 export interface MemberDisks {
-  readonly fs: MemoryFs;
+  readonly fs: SimulatedFs;
   readonly backend: MemoryDisk;
 }
 
 export function newDisks(): MemberDisks {
-  return { fs: new MemoryFs(), backend: new MemoryDisk() };
+  return { fs: new SimulatedFs(), backend: new MemoryDisk() };
 }
 
 export const MEMBER_SETTINGS: OpenMemberOptions['settings'] = {

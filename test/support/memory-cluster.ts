@@ -1,4 +1,3 @@
-import { seededRandom } from '../../src/base/platform/random/seeded-random.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { ETCD_VERSION } from '../../src/base/version.js';
@@ -12,6 +11,7 @@ import type {
 } from '../../src/member/ports/peer-transport.js';
 import { type MemberDisks, newDisks, openInMemory } from './in-memory-member.js';
 import { lonelyCalls } from './lonely-peers.js';
+import { seededRandom } from './seeded-random.js';
 
 /**
  * Connects members within this process. Messages have no delay, and are only lost if a link is cut.

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { Latencies } from '../../../src/cli/check/latencies.js';
 import { Pace } from '../../../src/cli/check/pace.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 /** Runs several clients whose writes take `writeMillis` each, and returns the number of writes. */
 async function countWrites(clients: number, writeMillis: number): Promise<number> {

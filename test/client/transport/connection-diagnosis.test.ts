@@ -1,9 +1,9 @@
 import { createServer as createTcpServer, type Server } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { ClientOptions } from '../../../src/client/client.js';
 import { diagnosesOf, errorText } from '../../../src/client/errors.js';
 import { freePort, listenOnLoopback } from '../../support/loopback.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { TEST_CERTIFICATE } from '../../support/test-certificate.js';
 import { key, newClient, ok, serve } from './support.js';
 

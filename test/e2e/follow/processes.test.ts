@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { ClusterProcesses } from '../../support/cluster-processes.js';
 import { hasRealEtcd } from '../../support/real-etcd.js';
 import { isRealSince } from '../../support/real-programs.js';
@@ -9,6 +8,7 @@ import {
   sendRegisterOperation,
   unlinearizableKeys,
 } from '../../support/register-history.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 import { clientOf, promote, untilHealthy, watched } from './scene.js';

@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   type AdministeredMember,
   MembershipAdmin,
@@ -11,6 +10,7 @@ import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import type { RaftStatus } from '../../../src/raft/status.js';
 import type { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { clusterOf, member, unstarted } from '../membership/support.js';
 
 const LEARNER = member(9n, { isLearner: true });

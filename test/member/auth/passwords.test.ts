@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { bcryptPasswordHasher } from '../../../src/base/platform/passwords/bcrypt-password-hasher.js';
 import type { PasswordHasher } from '../../../src/base/platform/passwords/password-hasher.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { type LogInOptions, logIn } from '../../../src/member/auth/log-in.js';
 import {
@@ -22,6 +21,7 @@ import {
 import { plainPasswordHasher } from '../../../src/member/auth/plain-password.js';
 import { AuthUserAddRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const TOO_MANY = 'etcdserver: too many requests';
 /** A password hasher whose hashes contain the password. It records its calls. */

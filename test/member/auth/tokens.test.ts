@@ -1,10 +1,10 @@
 import { constants, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { MAX_SIMPLE_TOKENS, SimpleTokens } from '../../../src/member/auth/simple-tokens.js';
 import { createTokenProvider } from '../../../src/member/auth/token-options.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const pem = (key: KeyObject, type: 'pkcs8' | 'spki') =>
   Buffer.from(key.export({ type, format: 'pem' }) as string);

@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { FileHandle, OpenOptions } from '../../../src/base/platform/files/fs.js';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { planCluster } from '../../../src/member/bootstrap/new-member.js';
 import { createLog } from '../../../src/member/bootstrap/open-log.js';
@@ -17,6 +16,7 @@ import {
   openInMemory,
   startMember,
 } from '../../support/in-memory-member.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 
 const running: LocalMember[] = [];
 
@@ -56,7 +56,7 @@ async function makeLog({ fs }: MemberDisks, peerUrl = 'http://127.0.0.1:2380') {
 }
 
 /** A file system that counts its open files. */
-class CountedFs extends MemoryFs {
+class CountedFs extends SimulatedFs {
   openFiles = 0;
 
   override async open(path: string, options: OpenOptions): Promise<FileHandle> {

@@ -1,7 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { type LogFields, type Logger, silentLogger } from '../../../src/base/logger.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AutoCompactor } from '../../../src/member/compactor/auto-compactor.js';
 import {
   PeriodicRetention,
@@ -9,6 +8,7 @@ import {
   RevisionRetention,
 } from '../../../src/member/compactor/retention.js';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

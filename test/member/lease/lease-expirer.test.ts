@@ -1,6 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   CONCURRENT_REVOKES,
   EXPIRY_INTERVAL_MILLIS,
@@ -8,6 +7,7 @@ import {
 } from '../../../src/member/lease/lease-expirer.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 describe('LeaseExpirer', () => {
   it('does not revoke leases that were extended while their revocation was queued', async () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { finish } from '../../../src/base/steps.js';
 import { minimumLeaseTtlSeconds } from '../../../src/member/lease/lease.js';
 import { Lessor, type LessorOptions } from '../../../src/member/lease/lessor.js';
 import { MemoryBackend, MemoryDisk } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 interface Bench {
   readonly clock: ManualClock;

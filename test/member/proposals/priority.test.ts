@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { Cluster } from '../../../src/member/membership/cluster.js';
 import { Proposals } from '../../../src/member/proposals/proposals.js';
 import { NONE } from '../../../src/raft/types.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const CALLER = { username: '', authRevision: 0 };
 const TOO_MANY = 'etcdserver: too many requests';

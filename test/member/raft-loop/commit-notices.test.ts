@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { CommitNotices } from '../../../src/member/raft-loop/commit-notices.js';
 import { EntryType, type Message, MessageType, newMessage } from '../../../src/raft/types.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 function setUp(isChanging = false) {
   const clock = new ManualClock();

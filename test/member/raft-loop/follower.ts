@@ -1,6 +1,4 @@
 import { silentLogger } from '../../../src/base/logger.js';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { RaftLoop } from '../../../src/member/raft-loop/raft-loop.js';
 import type { StateMachine } from '../../../src/member/raft-loop/state-machine.js';
@@ -17,6 +15,8 @@ import {
   type Snapshot,
 } from '../../../src/raft/types.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 
 export const LOCAL = 1n;
 export const LEADER = 2n;
@@ -98,7 +98,7 @@ export class Follower {
 
   static async start(overrides: Partial<StateMachine> = {}): Promise<Follower> {
     const options = { clock: nodeClock, segmentBytes: 4096 };
-    const wal = await WalWriter.create(new MemoryFs(), '/wal', Buffer.from('m'), options);
+    const wal = await WalWriter.create(new SimulatedFs(), '/wal', Buffer.from('m'), options);
     return new Follower(wal, overrides);
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { IndexWaits } from '../../../src/member/raft-loop/index-waits.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const LATE = { timeoutMillis: 1000, timeoutError: () => new Error('too late') };
 

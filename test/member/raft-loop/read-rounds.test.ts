@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Counter } from '../../../src/base/metrics.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { READ_RETRY_MILLIS, ReadRounds } from '../../../src/member/raft-loop/read-rounds.js';
 import { etcdError, isEtcdError } from '../../../src/protocol/proto/errors.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { RecordingLogger } from '../../support/peer-member.js';
 
 const TIMEOUT_MILLIS = 7000;

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { Ticker } from '../../../src/member/raft-loop/ticker.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 function started() {
   const [clock, onTick] = [new ManualClock(), vi.fn()];

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { OutgoingSnapshots } from '../../../src/member/snapshots/outgoing-snapshots.js';
 import { EMPTY_CONF_STATE, MessageType, newMessage } from '../../../src/raft/types.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { until } from '../raft-loop/follower.js';
 
 const LATE = 2n;

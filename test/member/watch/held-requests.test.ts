@@ -1,7 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../../src/base/bytes.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Caller } from '../../../src/member/auth/caller.js';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
@@ -17,6 +16,7 @@ import type { Callers } from '../../../src/server/services/callers.js';
 import { LocalStream } from '../../../src/server/services/local-stream.js';
 import { watchService } from '../../../src/server/services/watch-service.js';
 import { openToAll } from '../../support/callers.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const encode = (requestUnion: WatchRequest['requestUnion']) =>
   asBuffer(WatchRequest.encode({ requestUnion }).finish());

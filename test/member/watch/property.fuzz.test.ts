@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { WatchStream } from '../../../src/member/watch/watch-stream.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { eventsOf, openTestHub, showEvent, type TestHub, watch } from './support.js';
 
 const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);

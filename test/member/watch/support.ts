@@ -1,6 +1,5 @@
 import { onTestFinished } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { EventList } from '../../../src/member/watch/event-encoding.js';
 import { WatchHub, type WatchHubOptions } from '../../../src/member/watch/watch-hub.js';
 import type { WatchMessage, WatchStream } from '../../../src/member/watch/watch-stream.js';
@@ -13,6 +12,7 @@ import {
 } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import { openTestStore } from '../../storage/mvcc/support.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 export interface TestHub {
   readonly store: MvccStore;

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
 import { PAGE_SIZE } from '../../../src/base/platform/files/memory-file.js';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { openAuditFile } from '../../../src/server/audit/audit-file.js';
 import { AuditQueue } from '../../../src/server/audit/audit-queue.js';
 import { type AuditOutput, LineWriter } from '../../../src/server/audit/line-writer.js';
 import { CHUNK_BYTES, recordBytes } from '../../../src/server/audit/record-chunk.js';
 import { auditMetrics } from '../../../src/server/metrics/service-metrics.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 
 const TIMEOUT_MILLIS = 7000;
 const PATH = '/audit.log';
@@ -182,7 +182,7 @@ describe('the audit queue with a slow disk', () => {
   });
 });
 
-function openFile(fs: MemoryFs, maxSizeMegabytes = 0): Promise<AuditOutput> {
+function openFile(fs: SimulatedFs, maxSizeMegabytes = 0): Promise<AuditOutput> {
   const rotation = {
     maxSizeMegabytes,
     maxAgeDays: 0,
@@ -199,14 +199,14 @@ function openFile(fs: MemoryFs, maxSizeMegabytes = 0): Promise<AuditOutput> {
   });
 }
 
-async function contentOf(fs: MemoryFs, path: string): Promise<string> {
+async function contentOf(fs: SimulatedFs, path: string): Promise<string> {
   const file = await fs.open(path, { read: true });
   return (await file.read(0, await file.size())).toString();
 }
 
 describe('the audit queue with a full disk', () => {
   it('neither loses nor repeats a line: writing continues when there is room', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const { clock, add, count } = newQueue(await openFile(fs), LARGE_LIMIT);
     add(1, PAGE_SIZE);
     clock.advance(10);
@@ -251,7 +251,7 @@ describe('the audit queue with a full disk', () => {
   });
 
   it('counts the lines that are lost when the server stops', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const { queue, add, count } = newQueue(await openFile(fs), LARGE_LIMIT);
     fs.limitSpace(0);
     add(1);
@@ -264,7 +264,7 @@ describe('the audit queue with a full disk', () => {
 
 describe('rotation', () => {
   it('neither loses nor splits a line', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const { clock, queue, add } = newQueue(await openFile(fs, 1), LARGE_LIMIT);
     const total = 20_000;
     for (const number of upTo(total)) {
@@ -289,7 +289,7 @@ describe('rotation', () => {
   });
 
   it('writes a line that is larger than the maximum file size to a file of its own', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const { queue, add } = newQueue(await openFile(fs, 1), LARGE_LIMIT);
     add(0);
     add(1, 2 * 1024 * 1024);
@@ -302,7 +302,7 @@ describe('rotation', () => {
 });
 
 it('adds a newline after a line that was truncated by a crash', async () => {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   const before = await openFile(fs);
   await before.append(Buffer.from('whole\nhal'));
   await openFile(fs);

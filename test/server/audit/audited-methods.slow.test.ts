@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type {
   IdentifiedCall,
   RpcMethod,
@@ -17,6 +16,7 @@ import { LineWriter } from '../../../src/server/audit/line-writer.js';
 import { REQUEST_FIELDS } from '../../../src/server/audit/method-fields.js';
 import { auditMetrics } from '../../../src/server/metrics/service-metrics.js';
 import { guardedMethods } from '../../../src/server/services/checks.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const { kv } = SERVICES;
 

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { ServerStream } from '../../../src/protocol/grpc/transport.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
 import { auditedMethods } from '../../../src/server/audit/audit-log.js';
 import { AuditQueue } from '../../../src/server/audit/audit-queue.js';
 import { LineWriter } from '../../../src/server/audit/line-writer.js';
 import { auditMetrics } from '../../../src/server/metrics/service-metrics.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const { kv, lease, watch } = SERVICES;
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import type { Member } from '../../../src/member/membership/member.js';
 import { JoinRecordFile } from '../../../src/server/join/join-record.js';
 import { type Applicant, findReplaced, nextStep } from '../../../src/server/join/next-step.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { config, parse, parseFile, verifyError } from '../config/support.js';
 
 const OWN_URL = 'http://new:2380';
@@ -108,7 +108,7 @@ describe('a damaged record of a join', () => {
   it.each(['', 'null', '{}', '{"finished":true,"replace_id":"x"}'])(
     'is refused: %j',
     async (text) => {
-      const fs = new MemoryFs();
+      const fs = new SimulatedFs();
       const file = await fs.open('/join.json', { write: true, create: true });
       await file.write([Buffer.from(text)], 0);
       await file.close();

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { errorMessage } from '../../../src/base/errors.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { ANONYMOUS } from '../../../src/member/auth/caller.js';
 import type { ClientAccount } from '../../../src/protocol/grpc/clients/client-account.js';
 import { Clients } from '../../../src/protocol/grpc/clients/clients.js';
@@ -12,6 +11,7 @@ import { CLOSE_MILLIS, Limiter } from '../../../src/server/limits/limiter.js';
 import { parseLimits } from '../../../src/server/limits/parse-limits.js';
 import { MAX_QUEUED } from '../../../src/server/limits/ticket.js';
 import { LocalStream } from '../../../src/server/services/local-stream.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const TOO_MANY = 'etcdserver: too many requests';
 const STEP_MILLIS = 5;

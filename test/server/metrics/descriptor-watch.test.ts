@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../../src/base/logger.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { DescriptorWatch } from '../../../src/server/metrics/descriptor-watch.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 it('warns at startup and every ten minutes if at least 80% of the descriptors are used', async () => {
   const clock = new ManualClock();

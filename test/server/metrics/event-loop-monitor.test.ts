@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
 import type { Clock, Timer } from '../../../src/base/platform/time/clock.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   EventLoopMonitor,
   eventLoopMetrics,
 } from '../../../src/server/metrics/event-loop-monitor.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 /** A simulated event loop with one timer, which fires only between two turns. */
 class PretendedLoop extends ManualClock implements Clock {

@@ -1,7 +1,7 @@
 import http from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { listenOnLoopback } from '../../support/loopback.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { type PeerMember, startPeerMember } from '../../support/peer-member.js';
 import { until } from '../../support/until.js';
 

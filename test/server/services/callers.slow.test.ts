@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { Authorizer } from '../../../src/member/auth/authorizer.js';
 import { SimpleTokens } from '../../../src/member/auth/simple-tokens.js';
@@ -8,6 +6,8 @@ import type { CallContext } from '../../../src/protocol/grpc/transport.js';
 import { AuthUserAddRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Callers, MAX_TOKEN_WAITS } from '../../../src/server/services/callers.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const ANONYMOUS = { username: '', authRevision: 0 };
 const INVALID = 'etcdserver: invalid auth token';

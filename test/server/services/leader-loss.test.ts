@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { RpcMethod, ServerStream } from '../../../src/protocol/grpc/transport.js';
 import { isEtcdError } from '../../../src/protocol/proto/errors.js';
 import { requiresLeader } from '../../../src/server/services/checks.js';
 import { LeaderLoss } from '../../../src/server/services/leader-loss.js';
 import { OpenStreams } from '../../../src/server/services/open-streams.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const ELECTION_MILLIS = 1000;
 

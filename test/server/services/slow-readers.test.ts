@@ -1,7 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { LocalMember } from '../../../src/member/local-member.js';
 import { WatchHub } from '../../../src/member/watch/watch-hub.js';
@@ -18,6 +17,7 @@ import { OpenStreams } from '../../../src/server/services/open-streams.js';
 import { watchService } from '../../../src/server/services/watch-service.js';
 import { accountsOf } from '../../support/accounts.js';
 import { openToAll } from '../../support/callers.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 /** A stream whose client reads only when the test says so. */
 class ManualStream implements ServerStream {

@@ -7,8 +7,11 @@ import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { SnapshotResponse } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { LocalStream } from '../../../src/server/services/local-stream.js';
 import { sendSnapshot } from '../../../src/server/services/snapshot-stream.js';
-import type { Backend, BackendSnapshot } from '../../../src/storage/backend/backend.js';
-import { BUCKETS } from '../../../src/storage/backend/backend.js';
+import {
+  type Backend,
+  type BackendSnapshot,
+  BUCKETS,
+} from '../../../src/storage/backend/backend.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
@@ -48,7 +51,7 @@ function newStream(): LocalStream {
 }
 
 async function bucketsOf(image: Buffer): Promise<Record<string, number>> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await putFile(fs, '/db', image);
   const file = await BboltFile.open(fs, '/db');
   const counts: Record<string, number> = {};

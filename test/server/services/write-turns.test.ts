@@ -2,7 +2,6 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { Deferred } from '../../../src/base/deferred.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { ClientAccount } from '../../../src/protocol/grpc/clients/client-account.js';
 import { passResult } from '../../../src/protocol/grpc/transport.js';
 import {
@@ -15,6 +14,7 @@ import {
 } from '../../../src/server/services/write-turns.js';
 import { callContext } from '../../sim/connection.js';
 import { accountsOf } from '../../support/accounts.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const MIB = 2 ** 20;
 

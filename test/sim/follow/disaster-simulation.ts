@@ -1,8 +1,8 @@
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { RpcCaller } from '../../../src/client/caller.js';
 import { RpcError } from '../../../src/protocol/proto/errors.js';
 import { FOLLOW_METHODS } from '../../../src/protocol/proto/follow-methods.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { DIRECTORIES, type SimulatedMember } from '../member.js';
 import { SimulatedProcess } from '../process.js';
 import { type Profile, profileOf } from '../profile.js';

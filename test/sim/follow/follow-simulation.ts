@@ -1,4 +1,3 @@
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { RpcCaller } from '../../../src/client/caller.js';
 import { keepAliveOnce } from '../../../src/client/lease-keep-alive.js';
 import { FOLLOW_METHODS } from '../../../src/protocol/proto/follow-methods.js';
@@ -10,6 +9,7 @@ import {
   sendRegisterOperation,
   unlinearizableKeys,
 } from '../../support/register-history.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { Chronicle, type ChronicleEntry, showEvents } from '../chronicle.js';
 import type { SimulatedMember } from '../member.js';
 import { SimulatedProcess } from '../process.js';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   type BatchLimits,
   BatchTimer,
   LARGE_BATCH_BYTES,
   LASTING_BATCHES,
 } from '../../../src/storage/backend/batch-timer.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 function timed(limits: BatchLimits = { busyBatchIntervalMillis: 1000 }) {
   const clock = new ManualClock();

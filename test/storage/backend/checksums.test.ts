@@ -3,8 +3,6 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { crc32c } from '../../../src/base/crc32c.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { encodeKeyValue } from '../../../src/protocol/proto/hot/key-value.js';
 import { BackendDamageError, damageIn } from '../../../src/storage/backend/backend.js';
 import { RECORD_KEY } from '../../../src/storage/backend/format-record.js';
@@ -19,6 +17,8 @@ import { SCRUB_REST_MILLIS, SCRUB_STEP_MILLIS } from '../../../src/storage/backe
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { scanLeaves } from '../../../src/tools/offline/database/scan-keys.js';
 import { verifyFile } from '../../../src/tools/offline/database/verify-file.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { writeStoredRows } from './format-1.js';
 import { all, bytes, put } from './support.js';

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { BatchTimer } from '../../../src/storage/backend/batch-timer.js';
 import { CommitQueue } from '../../../src/storage/backend/commit-queue.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 it('writes each batch once if an empty one has waited before it', async () => {
   const written: (string | undefined)[] = [];

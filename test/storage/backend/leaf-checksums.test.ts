@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { hasSoundRows } from '../../../src/storage/backend/leaf-checksums.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { LeafCursor } from '../../../src/storage/backend/lmdb-leaf.js';
 import { LmdbFileError } from '../../../src/storage/backend/lmdb-page.js';
 import { isSoundRow } from '../../../src/storage/backend/row-checksum.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const PAGE = 4096;

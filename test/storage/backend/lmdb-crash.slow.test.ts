@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { buildChildProgram, type ChildProgram } from '../../support/child-program.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { KEPT_ROWS, rowKey } from './lmdb-child-rows.js';
 

@@ -2,13 +2,13 @@ import { readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { Row } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { LmdbFile } from '../../../src/storage/backend/lmdb-file.js';
 import { LmdbFileError } from '../../../src/storage/backend/lmdb-page.js';
 import { pinLmdbFile } from '../../../src/storage/backend/lmdb-pin.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 /** Creates a file with many pages, values of many sizes, and free pages. */

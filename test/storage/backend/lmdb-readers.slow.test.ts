@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import {
   MAX_IDLE_GROWTH_BYTES,
   PIN_IDLE_MILLIS,
@@ -18,6 +17,7 @@ import {
   openDatabase,
 } from '../../../src/tools/offline/database/database.js';
 import { buildChildProgram, type ChildProgram } from '../../support/child-program.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const MIB = 2 ** 20;

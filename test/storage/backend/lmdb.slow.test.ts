@@ -2,7 +2,6 @@ import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BackendSnapshot } from '../../../src/storage/backend/backend.js';
 import { MAX_BUFFERED_OPERATIONS } from '../../../src/storage/backend/commit-queue.js';
@@ -11,6 +10,7 @@ import { LmdbEnvironment, MAX_SNAPSHOTS } from '../../../src/storage/backend/lmd
 import { checkLmdbFile } from '../../../src/storage/backend/lmdb-file-check.js';
 import { MAX_WHOLE_ROWS, WRITTEN_AHEAD_KEY } from '../../../src/storage/backend/written-ahead.js';
 import { openDatabase } from '../../../src/tools/offline/database/database.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { makeTempDir, tempDir } from '../../support/temp-dir.js';
 import { describeBackend } from './suite.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { MemoryBackend, MemoryDisk } from '../../../src/storage/backend/memory.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { describeBackend } from './suite.js';
 
 describeBackend('MemoryBackend', async () => {

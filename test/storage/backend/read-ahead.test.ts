@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { BackendDamageError } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { LmdbRowPages } from '../../../src/storage/backend/lmdb-row-pages.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const ROWS = 20_000;

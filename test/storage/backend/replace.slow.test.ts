@@ -5,12 +5,12 @@ import { describe, expect, it } from 'vitest';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { Backend, BackendSnapshot, RowBatch } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { createLmdbDatabase } from '../../../src/storage/backend/lmdb-builder.js';
 import { MemoryBackend, MemoryDisk } from '../../../src/storage/backend/memory.js';
 import { snapshotRows } from '../../../src/storage/backend/row-source.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');

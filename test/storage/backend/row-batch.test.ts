@@ -1,13 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { BackendDamageError } from '../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { RowBatch } from '../../../src/storage/backend/row-batch.js';
 import { keyChecksum, withChecksum } from '../../../src/storage/backend/row-checksum.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { MvccStore } from '../../../src/storage/mvcc/store.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { put, storeOptions, TestLeases } from '../mvcc/support.js';
 

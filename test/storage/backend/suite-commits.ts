@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
+import type { ManualClock } from '../../support/manual-clock.js';
 import { all, bytes, get, type OpenBackend, put } from './support.js';
 
 /**

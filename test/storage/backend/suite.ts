@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/platform/time/clock.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { Backend, Bucket } from '../../../src/storage/backend/backend.js';
 import type { BatchLimits } from '../../../src/storage/backend/batch-timer.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { describeCommits } from './suite-commits.js';
 import { describeReads } from './suite-reads.js';
 import { describeSnapshots } from './suite-snapshots.js';

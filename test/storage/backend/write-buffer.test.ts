@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { MAX_ARENA_VALUE_BYTES } from '../../../src/storage/backend/value-arena.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 
 const LENGTHS = [0, 1, 255, 256, MAX_ARENA_VALUE_BYTES, MAX_ARENA_VALUE_BYTES + 1];

@@ -15,7 +15,7 @@ import { imageOf } from './images.js';
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 async function openImage(image: Buffer): Promise<BboltFile> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await putFile(fs, '/db', image);
   return BboltFile.open(fs, '/db');
 }
@@ -62,7 +62,7 @@ describe('reading a database file', () => {
 
 describe('writing a database file', () => {
   it('preserves all rows', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await fs.makeDirectory('/d');
     const backend = new MemoryBackend();
     for (let n = 0; n < 30_000; n++) {
@@ -91,7 +91,7 @@ describe('writing a database file', () => {
   });
 
   it('leaves no file if the disk fails', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await fs.makeDirectory('/d');
     const rename = fs.rename.bind(fs);
     fs.rename = async () => {

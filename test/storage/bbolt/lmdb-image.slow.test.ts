@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import type { BackendSnapshot, Bucket, Row } from '../../../src/storage/backend/backend.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
@@ -9,6 +8,7 @@ import { backendImageSource } from '../../../src/storage/bbolt/backend-image.js'
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { planImage, writeImage } from '../../../src/storage/bbolt/image.js';
 import { writeBboltFile } from '../../../src/storage/bbolt/write-file.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 /** More rows than LmdbRowPages keeps in memory. */

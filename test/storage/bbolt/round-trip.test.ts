@@ -13,7 +13,7 @@ import { type Content, imageOf, type Rows, sourceOf } from './images.js';
 
 /** Reads all rows back. Also checks the length, the use of each page, and single lookups. */
 async function readBack(image: Buffer): Promise<Content> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await putFile(fs, '/db', image);
   const file = await BboltFile.open(fs, '/db');
   expect(file.bytes).toBe(image.length);

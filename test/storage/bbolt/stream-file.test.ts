@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { Row } from '../../../src/storage/backend/backend.js';
 import { BboltFile } from '../../../src/storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../src/storage/bbolt/page-use.js';
 import { streamBboltFile } from '../../../src/storage/bbolt/stream-file.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 function bucketOf(count: number, seed: number): Row[] {
   const random = seededRandom(seed);
@@ -26,7 +26,7 @@ describe('streamBboltFile', () => {
       ['key', bucketOf(count, count)],
       ['meta', bucketOf(3, 1)],
     ]);
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const buckets = (async function* () {
       for (const [name, rows] of contents) yield { name, rows: () => batches(rows) };
     })();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
 import { KeyBatch } from '../../../src/storage/mvcc/key-batch.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 /** Checks the order in which a batch returns the positions of these keys. */
 function checkOrder(keys: readonly string[]): void {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
 import { IDLE_PASSES } from '../../../src/storage/mvcc/idle-leaves.js';
 import {
@@ -11,6 +10,7 @@ import { KeyIndex } from '../../../src/storage/mvcc/key-index.js';
 import { historyOf, type KeyRecord, weightOf } from '../../../src/storage/mvcc/key-record.js';
 import { KeyTree } from '../../../src/storage/mvcc/key-tree.js';
 import { MAX_PACKED_BYTES, packEntries } from '../../../src/storage/mvcc/packed-entries.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const keyOf = (number: number): string => `key/${String(number).padStart(6, '0')}`;
 

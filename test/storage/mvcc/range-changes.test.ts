@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
 import type { MvccStore } from '../../../src/storage/mvcc/store.js';
 import type { EventSource } from '../../../src/storage/mvcc/types.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { del, openTestStore, put } from './support.js';
 
 const keyAt = (position: number) => `k${String(position).padStart(4, '0')}`;

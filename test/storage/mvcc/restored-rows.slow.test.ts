@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { finish } from '../../../src/base/steps.js';
 import { KeyIndex } from '../../../src/storage/mvcc/key-index.js';
 import { RestoredRows } from '../../../src/storage/mvcc/restored-rows.js';
+import { seededRandom } from '../../support/seeded-random.js';
 
 const KEYS = 400;
 const CHANGES = 3000;

@@ -1,7 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { SnapError } from '../../../src/storage/snap/snap-error.js';
 import {
   decodeSnapshotFile,
@@ -11,6 +8,9 @@ import {
   snapshotFileName,
 } from '../../../src/storage/snap/snapshot-file.js';
 import { Snapshotter } from '../../../src/storage/snap/snapshotter.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { fileBytes, putFile } from '../wal/support.js';
 
 const SNAP = '/member/snap';
@@ -30,8 +30,8 @@ function snapshot(index: number, term: number): RaftSnapshot {
   };
 }
 
-async function setup(): Promise<{ fs: MemoryFs; snapshotter: Snapshotter }> {
-  const fs = new MemoryFs();
+async function setup(): Promise<{ fs: SimulatedFs; snapshotter: Snapshotter }> {
+  const fs = new SimulatedFs();
   await fs.makeDirectory(SNAP, { recursive: true });
   await fs.syncDirectory('/');
   await fs.syncDirectory('/member');

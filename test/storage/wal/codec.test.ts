@@ -61,7 +61,7 @@ describe('RecordEncoder', () => {
     await fc.assert(
       fc.asyncProperty(sizes, fc.nat(255), async (lengths, fill) => {
         const encoder = new RecordEncoder();
-        const fs = new MemoryFs({ tracked: false });
+        const fs = new MemoryFs();
         encoder.crcRecord();
         for (const [at, length] of lengths.entries()) {
           encoder.entry(entry(at + 1, Buffer.alloc(length, fill)));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../src/storage/wal/reader.js';
 import { repairWal } from '../../../src/storage/wal/repair.js';
 import { WalError } from '../../../src/storage/wal/wal-error.js';
 import { readWalWithRepair } from '../../support/repaired-log.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import {
   createWriter,
   entries,
@@ -28,7 +28,7 @@ const METADATA_END = 48;
 
 /** Returns a single-segment log without trailing zeros, and its entries. */
 async function smallLog(): Promise<{ bytes: Buffer; entries: string[] }> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   const writer = await createWriter(fs, { segmentBytes: 4096 });
   for (let at = 1; at <= 8; at++) {
     await writer.save(state(1, at - 1), [entry(at, `value ${'x'.repeat(at * 9)}`)]);
@@ -42,7 +42,7 @@ async function smallLog(): Promise<{ bytes: Buffer; entries: string[] }> {
 }
 
 async function diskWith(bytes: Uint8Array): Promise<MemoryFs> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await fs.makeDirectory(WAL, { recursive: true });
   await putFile(fs, PATH, bytes);
   return fs;
@@ -184,7 +184,7 @@ describe('a damaged log', () => {
 
 describe('a log of several segments', () => {
   async function segmented(): Promise<MemoryFs> {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs, { segmentBytes: 1 });
     for (let at = 1; at <= 4; at++) await writer.save(state(1, 0), entries(at, at));
     await writer.close();

@@ -1,19 +1,19 @@
 import { expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { requireNoLostEntries } from '../../../src/storage/wal/lost-entries.js';
 import { readWal } from '../../../src/storage/wal/reader.js';
 import { WalError } from '../../../src/storage/wal/wal-error.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
 import { damageLog } from '../../support/log-damage.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 
 const WAL = '/wal';
 const SEEDS = Array.from({ length: 150 }, (_, at) => at + 1);
 
 /** Writes a log as a leader does. Returns a function that makes one more write. */
-async function newLog(fs: MemoryFs, random: Random) {
+async function newLog(fs: SimulatedFs, random: Random) {
   const options = { clock: new ManualClock(), segmentBytes: 8192 << random.integer(4) };
   const writer = await WalWriter.create(fs, WAL, Buffer.from('member'), options);
   const log = { term: 2, lastIndex: 0 };
@@ -37,7 +37,7 @@ async function newLog(fs: MemoryFs, random: Random) {
 }
 
 /** Returns the last index of a log that a member would start from, or undefined if it is refused. */
-async function acceptedEnd(fs: MemoryFs): Promise<number | undefined> {
+async function acceptedEnd(fs: SimulatedFs): Promise<number | undefined> {
   try {
     const contents = await readWal(fs, WAL);
     await requireNoLostEntries(fs, WAL, contents);
@@ -51,7 +51,7 @@ async function acceptedEnd(fs: MemoryFs): Promise<number | undefined> {
 it('accepts every write that a power failure has torn, even if its later sectors survived', async () => {
   for (const seed of SEEDS) {
     const random = seededRandom(seed);
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const { log, write } = await newLog(fs, random);
     fs.failNext({ operation: 'sync', code: 'EIO' });
     await expect(write()).rejects.toThrow('EIO');
@@ -66,7 +66,7 @@ it.each(['zeroed block', 'garbled block', 'flipped bit'] as const)(
     let refused = 0;
     for (const seed of SEEDS) {
       const random = seededRandom(seed);
-      const fs = new MemoryFs();
+      const fs = new SimulatedFs();
       const { log } = await newLog(fs, random);
       const done = await damageLog(fs, WAL, damage, 0, random);
       const end = await acceptedEnd(fs);
@@ -78,7 +78,7 @@ it.each(['zeroed block', 'garbled block', 'flipped bit'] as const)(
 );
 
 it('refuses a last segment that is empty, and a commit index beyond the last entry', async () => {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   const options = { clock: new ManualClock(), segmentBytes: 4096 };
   const writer = await WalWriter.create(fs, WAL, Buffer.from('member'), options);
   const check = async () => requireNoLostEntries(fs, WAL, await readWal(fs, WAL));

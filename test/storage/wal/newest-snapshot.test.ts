@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { newestSnapshot, validSnapshots } from '../../../src/storage/wal/reader.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { createWriter, entry, state, VOTERS, WAL } from './support.js';
 
 it('finds the newest snapshot even when only the end of the log is read', async () => {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   const writer = await createWriter(fs, { segmentBytes: 2048 });
   const check = async (newest: number) => {
     await writer.sync();

@@ -1,14 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type CrashMode, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { HardState } from '../../../src/storage/wal/record-types.js';
 import { isWalFault } from '../../../src/storage/wal/wal-error.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import type { CrashMode } from '../../support/simulated-file.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { createWriter, entry, reopen, state, texts } from './support.js';
 
 interface Member {
-  fs: MemoryFs;
+  fs: SimulatedFs;
   /** Entries whose save has resolved, as text. */
   safe: string[];
   /** Entries that were saved or being saved when the power failed. */
@@ -65,7 +66,7 @@ async function waitTurns(count: number): Promise<void> {
 }
 
 async function newMember(): Promise<Member> {
-  const fs = new MemoryFs();
+  const fs = new SimulatedFs();
   await (await createWriter(fs, { segmentBytes: 8192 })).close();
   return { fs, safe: [], attempted: [], hardState: undefined };
 }
@@ -119,7 +120,7 @@ describe('a log after power failures', () => {
   it('is complete or missing if the power fails while it is created', async () => {
     for (let seed = 0; seed < 100; seed++) {
       const random = seededRandom(seed);
-      const fs = new MemoryFs();
+      const fs = new SimulatedFs();
       const making = createWriter(fs);
       making.catch(() => {});
       await waitTurns(random.integer(60));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { purgeOldest, removeSnapshotDatabasesBefore } from '../../../src/storage/wal/purge.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { createWriter, entries, putFile, readEntries, state, WAL } from './support.js';
 
-async function directoryWith(...names: string[]): Promise<MemoryFs> {
-  const fs = new MemoryFs();
+async function directoryWith(...names: string[]): Promise<SimulatedFs> {
+  const fs = new SimulatedFs();
   await fs.makeDirectory('/d');
   for (const name of names) await putFile(fs, `/d/${name}`, Buffer.from('x'));
   return fs;
@@ -32,7 +32,7 @@ describe('purgeOldest', () => {
   });
 
   it('never deletes a segment that a replay still needs', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs, { segmentBytes: 1 });
     for (let at = 1; at <= 6; at++) await writer.save(state(1, 0), entries(at, at));
     const options = { suffix: 'wal', max: 2, isHeld: (name: string) => writer.holds(name) };

@@ -1,10 +1,10 @@
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import type { EntryFields } from '../../../src/protocol/proto/hot/entry.js';
 import { readWal, WAL_BEGINNING, type WalContents } from '../../../src/storage/wal/reader.js';
 import { encodeWalIdentity, type HardState } from '../../../src/storage/wal/record-types.js';
 import { WalWriter, type WalWriterOptions } from '../../../src/storage/wal/writer.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { readWalWithRepair } from '../../support/repaired-log.js';
 
 export const WAL = '/member/wal';

@@ -3,13 +3,14 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../../src/base/logger.js';
 import { silentGauge } from '../../../src/base/metrics.js';
-import { type FsOperation, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import type { FsOperation } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../src/storage/wal/reader.js';
 import { SEGMENT_BYTES, WalWriter } from '../../../src/storage/wal/writer.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {
   createWriter,
@@ -29,7 +30,7 @@ const FIRST = `${WAL}/0000000000000000-0000000000000000.wal`;
 
 describe('the write-ahead log', () => {
   it('begins with one preallocated segment, and cannot be created twice', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.sync();
     expect(await fs.readDirectory('/member')).toEqual(['wal']);
@@ -55,7 +56,7 @@ describe('the write-ahead log', () => {
   });
 
   it('can be created again after a crash during its creation', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     await fs.makeDirectory(WAL, { recursive: true });
     const torn = await fs.open(`${WAL}/first.tmp`, { write: true, create: true });
     await torn.write([Buffer.alloc(100_000, 7)], 0);
@@ -68,7 +69,7 @@ describe('the write-ahead log', () => {
   });
 
   it('writes entries and the state, which can be read back', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 3));
     await writer.save(undefined, entries(4, 4));
@@ -82,7 +83,7 @@ describe('the write-ahead log', () => {
   });
 
   it('replaces entries with the same index', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 1), entries(1, 5));
     await writer.save(state(2, 1), [entry(3, 'new', 2)]);
@@ -93,7 +94,7 @@ describe('the write-ahead log', () => {
   });
 
   it('returns earlier entries without their data if only later entries are needed', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 1), entries(1, 3));
     await writer.save(state(2, 1), [entry(2, 'new', 2), entry(3, 'last', 2)]);
@@ -103,7 +104,7 @@ describe('the write-ahead log', () => {
   });
 
   it('does not return entries that were replaced by an entry before the start snapshot', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(3, 69), entries(1, 100, 3));
     await writer.save(state(5, 72), entries(70, 72, 5));
@@ -117,7 +118,7 @@ describe('the write-ahead log', () => {
   });
 
   it('lets a snapshot from the leader replace all entries, whereas a local snapshot does not', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(3, 80), entries(1, 100, 3));
     await writer.saveSnapshot({ index: 80, term: 3, confState: VOTERS });
@@ -136,7 +137,7 @@ describe('the write-ahead log', () => {
   });
 
   it('returns no old entries after a snapshot from the leader, even if no new entries follow', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(3, 60), entries(1, 100, 3));
     await writer.saveSnapshot({ index: 80, term: 5, confState: VOTERS });
@@ -149,7 +150,7 @@ describe('the write-ahead log', () => {
 
   it('syncs for entries, term and vote, but not for a commit index', async () => {
     const operations: FsOperation[] = [];
-    const fs = new MemoryFs({ pace: async (operation) => void operations.push(operation) });
+    const fs = new SimulatedFs({ pace: async (operation) => void operations.push(operation) });
     const writer = await createWriter(fs);
     const during = async (work: Promise<void>): Promise<FsOperation[]> => {
       operations.length = 0;
@@ -173,7 +174,7 @@ describe('the write-ahead log', () => {
 
   it('never syncs with the option unsafeNoFsync', async () => {
     const operations: FsOperation[] = [];
-    const fs = new MemoryFs({ pace: async (operation) => void operations.push(operation) });
+    const fs = new SimulatedFs({ pace: async (operation) => void operations.push(operation) });
     const writer = await createWriter(fs, { unsafeNoFsync: true });
     operations.length = 0;
     for (let at = 1; at < 2000; at++) await writer.save(state(1, at), entries(at, at));
@@ -183,7 +184,7 @@ describe('the write-ahead log', () => {
   });
 
   it('starts new segments that do not overlap and begin with the CRC, the metadata and the state', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs, { segmentBytes: 4096 });
     for (let at = 1; at <= 40; at++) {
       await writer.save(state(1, at - 1), [entry(at, Buffer.alloc(500, at))]);
@@ -206,7 +207,7 @@ describe('the write-ahead log', () => {
   });
 
   it('continues the running CRC across restarts and segments', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const first = await createWriter(fs, { segmentBytes: 4096 });
     await first.save(state(1, 0), entries(1, 20));
     await first.close();
@@ -222,7 +223,7 @@ describe('the write-ahead log', () => {
   });
 
   it('truncates left-over prepared segments before using them', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     await (await createWriter(fs, { segmentBytes: 2048 })).close();
     for (const name of ['0.tmp', '1.tmp']) {
       const file = await fs.open(`${WAL}/${name}`, { write: true, create: true });
@@ -236,7 +237,7 @@ describe('the write-ahead log', () => {
   });
 
   it('finds the newest snapshot, even if an older one was recorded after it', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 5), entries(1, 5));
     await writer.saveSnapshot({ index: 20, term: 1, confState: VOTERS });
@@ -253,7 +254,7 @@ describe('the write-ahead log', () => {
   });
 
   it('records snapshots, which must contain a ConfState', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 5), entries(1, 6));
     await expect(
@@ -273,7 +274,7 @@ describe('the write-ahead log', () => {
   });
 
   it('rejects every call after the first failure', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 1));
     fs.failNext({ operation: 'sync', code: 'EIO' });
@@ -292,7 +293,7 @@ describe('the write-ahead log', () => {
   });
 
   it('keeps acknowledged entries when the disk is full, and continues when there is space again', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs, { segmentBytes: 1 << 20 });
     fs.limitSpace(40_000);
     let acknowledged = 0;
@@ -317,7 +318,7 @@ describe('the write-ahead log', () => {
   });
 
   it('reports the reason when the last write fails', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 1));
     // A new commit index alone is not written immediately.
@@ -330,7 +331,7 @@ describe('the write-ahead log', () => {
   });
 
   it('rejects calls after it was closed', async () => {
-    const writer = await createWriter(new MemoryFs());
+    const writer = await createWriter(new SimulatedFs());
     const closing = writer.close();
     await expect(writer.save(state(1, 0), entries(1, 1))).rejects.toMatchObject({
       fault: 'closed',
@@ -340,7 +341,7 @@ describe('the write-ahead log', () => {
   });
 
   it('tells which segments a replay needs', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const writer = await createWriter(fs, { segmentBytes: 1 });
     for (let at = 1; at <= 5; at++) await writer.save(state(1, 0), entries(at, at));
     const sequences = (): number[] => writer.heldSegments.map((name) => Number(name.slice(0, 16)));
@@ -365,7 +366,7 @@ describe('the write-ahead log', () => {
     const observed: number[] = [];
     let written = 0;
     let records = 0;
-    const fs = new MemoryFs({
+    const fs = new SimulatedFs({
       pace: async (operation) => void (operation === 'sync' && clock.advance(1500)),
     });
     const writer = await createWriter(fs, {

@@ -1,7 +1,6 @@
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readManifest } from '../../../src/tools/backup/catalog.js';
 import { BackupDamage } from '../../../src/tools/backup/damage.js';
@@ -15,6 +14,7 @@ import { type Manifest, ManifestError, manifestFile } from '../../../src/tools/b
 import { runBackup } from '../../../src/tools/backup/run-backup.js';
 import { verifyBackup } from '../../../src/tools/backup/verify-backup.js';
 import { putFile } from '../../storage/wal/support.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { SEED } from '../offline/damage/budget.js';
 import { damage } from '../offline/damage/damage.js';
 import { snapshotImage, sourceOf } from './support.js';
@@ -27,7 +27,7 @@ const SWAPPED_ONE_IN = 5;
 const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
 const random = seededRandom(SEED);
-const fs = new MemoryFs({ tracked: false });
+const fs = new MemoryFs();
 const store = new DirectoryStore({ fs, clock: nodeClock, random, path: '/backups' });
 const backups: Manifest[] = [];
 const originals = new Map<string, Buffer>();

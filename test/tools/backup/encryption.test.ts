@@ -95,7 +95,7 @@ describe('encryption with a passphrase', () => {
 
 describe('key files', () => {
   it('are read in the format that age writes', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const text = `# created: today\n# public key: ${recipient}\n${identity}\n`;
     await putFile(fs, '/identity', Buffer.from(text));
     await putFile(fs, '/recipients', Buffer.from(`# me\n\n${recipient}\r\n`));
@@ -113,7 +113,7 @@ describe('key files', () => {
   });
 
   it('are refused with an error that reveals no secret', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await putFile(fs, '/empty', Buffer.from('\n'));
     await putFile(fs, '/recipient', Buffer.from(recipient));
     const refused = [

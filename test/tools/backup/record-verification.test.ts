@@ -11,7 +11,7 @@ import { recordVerification } from '../../../src/tools/backup/verify-backup.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 it('keeps the problem that a drill found until a later drill passes', async () => {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   const store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
   await store.prepare();
   const temporaryPath = store.temporaryPath('snapshot');

@@ -1,22 +1,23 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type FsOperation, MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import type { FsOperation } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { DirectoryStore } from '../../../src/tools/backup/directory-store.js';
 import { runBackup } from '../../../src/tools/backup/run-backup.js';
+import { SimulatedFs } from '../../support/simulated-fs.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 const OPERATIONS: readonly FsOperation[] = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
 /** A backup calls each operation fewer times than this. */
 const MAX_SKIPPED = 50;
 
-let fs: MemoryFs;
+let fs: SimulatedFs;
 let store: DirectoryStore;
 let wallMillis: number;
 
 beforeEach(async () => {
-  fs = new MemoryFs({ tracked: false });
+  fs = new SimulatedFs();
   wallMillis = Date.UTC(2026, 0, 31);
   const clock = { ...nodeClock, wallMillis: () => wallMillis };
   store = new DirectoryStore({ fs, clock, random: nodeRandom, path: '/backups' });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { runOnSchedule, Schedule } from '../../../src/tools/backup/schedule.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const START = Date.UTC(2026, 0, 1, 12);
 const MINUTE = 60_000;

@@ -23,7 +23,7 @@ let store: DirectoryStore;
 let wallMillis = Date.UTC(2026, 0, 31);
 
 beforeEach(async () => {
-  fs = new MemoryFs({ tracked: false });
+  fs = new MemoryFs();
   store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
   await store.prepare();
 });

@@ -2,7 +2,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
@@ -10,6 +9,7 @@ import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { type Client, operation } from '../../../src/index.js';
 import { type CommandResult, runCommand } from '../../support/run-command.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { server } from '../mirror/scene.js';
 

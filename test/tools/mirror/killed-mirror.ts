@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import type { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
 import { startBinary } from '../../support/run-binary.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { GaveUp, until } from '../../support/until.js';
 import { CHECKPOINT, clientOf, contentsOf, type Endpoint, makeMirror } from './scene.js';
 

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { keyText } from '../../../src/base/bytes.js';
-import { ManualClock } from '../../../src/base/platform/time/manual-clock.js';
 import { AsyncQueue } from '../../../src/client/async-queue.js';
 import type { Watcher, WatchUpdate } from '../../../src/client/watcher.js';
 import { KeyActivity } from '../../../src/tools/monitor/key-activity.js';
 import { ALL_KEYS } from '../../../src/tools/sources/source.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 /** A fake watch that receives its events from the test. */
 class FakeWatch extends AsyncQueue<WatchUpdate> {

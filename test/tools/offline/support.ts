@@ -57,7 +57,7 @@ export function bboltImage(buckets: Readonly<Record<string, readonly Row[]>>): B
 
 /** Returns an in-memory file system with one file, `/db`. */
 export async function withFile(bytes: Buffer): Promise<MemoryFs> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await putFile(fs, '/db', bytes);
   return fs;
 }

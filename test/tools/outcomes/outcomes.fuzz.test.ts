@@ -2,7 +2,6 @@ import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import { Client } from '../../../src/client/client.js';
 import { compare, operation } from '../../../src/client/transactions.js';
 import { EtcdError } from '../../../src/protocol/proto/errors.js';
@@ -19,6 +18,7 @@ import { MemberLog } from '../../../src/tools/outcomes/member-log.js';
 import type { Outcome } from '../../../src/tools/outcomes/outcome.js';
 import { ALL_KEYS, keyPages } from '../../../src/tools/sources/source.js';
 import { recutLog } from '../../support/aged/recut-log.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const LIVES = Number(process.env.ETCDKIT_LOG_LIVES ?? 3);

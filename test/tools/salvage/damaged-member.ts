@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { seededRandom } from '../../../src/base/platform/random/seeded-random.js';
 import DbVerify from '../../../src/commands/db/verify.js';
 import PickSurvivor from '../../../src/commands/pick-survivor.js';
 import Salvage from '../../../src/commands/salvage.js';
@@ -20,6 +19,7 @@ import {
   keysAt,
 } from '../../support/aged/aged-directory.js';
 import { runCommand } from '../../support/run-command.js';
+import { seededRandom } from '../../support/seeded-random.js';
 import { damageFiles, type FileDamage } from './damage-files.js';
 import { Operator } from './operator.js';
 import { differentKeys, hashOfFiles, keysIn, type SalvageJson, servedKeys } from './support.js';

@@ -82,7 +82,7 @@ it('refuses revisions that are compacted or in the future', async () => {
 });
 
 it('stores an index in a file if it does not fit into memory', async () => {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await fs.makeDirectory('/temporary');
   const rowOf = (index: number): KeyRow => ({
     key: `key ${String((index * 7919) % 3000).padStart(4, '0')}`,

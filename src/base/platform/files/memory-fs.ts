@@ -1,16 +1,10 @@
 import { posix } from 'node:path';
 import { errnoError } from '../errno.js';
-import type { Random } from '../random/random.js';
 import type { FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 import { MemoryDirectory, type MemoryNode } from './memory-directory.js';
-import { type CrashMode, MemoryFile, PAGE_SIZE } from './memory-file.js';
+import { MemoryFile } from './memory-file.js';
 
-export type { CrashMode } from './memory-file.js';
-
-/**
- * Operations that {@link MemoryFs.failNext} can make fail and that {@link MemoryFsOptions.pace} can
- * delay.
- */
+/** The operations that a simulated disk can delay or make fail. */
 export type FsOperation =
   | 'open'
   | 'read'
@@ -26,84 +20,17 @@ export type FsOperation =
   | 'stat'
   | 'syncDirectory';
 
-export interface MemoryFsOptions {
-  /**
-   * Whether to record unsynced changes. False saves memory and time, but {@link MemoryFs.crash}
-   * then loses nothing. Default true.
-   */
-  readonly tracked?: boolean;
-  /**
-   * Awaited before each operation takes effect, so that a simulator can decide how long the
-   * operation takes.
-   */
-  readonly pace?: (operation: FsOperation, path: string) => Promise<void>;
-}
-
-/** An error to inject into a later operation. */
-export interface InjectedError {
-  readonly operation: FsOperation;
-  /** The error code, such as `EIO` or `ENOSPC`. */
-  readonly code: string;
-  /** Number of matching operations that succeed first. Default 0. */
-  readonly skip?: number;
-  /** Affect only paths that contain this text. */
-  readonly pathContains?: string;
-}
-
 const DEFAULT_FILE_MODE = 0o600;
 const DEFAULT_DIRECTORY_MODE = 0o777;
 
 /**
- * An in-memory disk that can simulate a power failure. The contents of a file become durable when
- * the file is synced. The name of a file or directory becomes durable when its parent directory is
- * synced.
+ * A file system in the memory of this process.
  *
  * Paths are POSIX paths; a relative path starts at the root. Moving a file to another directory is
  * not atomic.
  */
 export class MemoryFs implements Fs {
-  readonly #options: MemoryFsOptions;
-  readonly #tracked: boolean;
-  #root: MemoryDirectory;
-  #dead = false;
-  #capacity = Number.POSITIVE_INFINITY;
-  readonly #injected: { error: InjectedError; skip: number }[] = [];
-
-  constructor(options: MemoryFsOptions = {}) {
-    this.#options = options;
-    this.#tracked = options.tracked ?? true;
-    this.#root = new MemoryDirectory(DEFAULT_DIRECTORY_MODE, this.#tracked);
-  }
-
-  /**
-   * Simulates a power failure. This file system and its open files then fail with EIO. Returns a
-   * file system with the data that survived.
-   */
-  crash(random: Random, mode: CrashMode): MemoryFs {
-    this.#dead = true;
-    const survivor = new MemoryFs(this.#options);
-    survivor.#root = this.#root.afterCrash(random, mode);
-    survivor.#capacity = this.#capacity;
-    return survivor;
-  }
-
-  /** Makes the next matching operation fail once with a system error. */
-  failNext(error: InjectedError): void {
-    this.#injected.push({ error, skip: error.skip ?? 0 });
-  }
-
-  /**
-   * Limits the free space to `bytes` from now on. A write that needs more fails with ENOSPC after
-   * writing the part that fits.
-   */
-  limitSpace(bytes: number): void {
-    this.#capacity = this.usedBytes() + bytes;
-  }
-
-  /** Memory used by file contents, in bytes. */
-  usedBytes(): number {
-    return allocatedUnder(this.#root);
-  }
+  protected root: MemoryDirectory = this.newDirectory(DEFAULT_DIRECTORY_MODE);
 
   open(path: string, options: OpenOptions): Promise<FileHandle> {
     return this.perform('open', path, () => {
@@ -113,7 +40,7 @@ export class MemoryFs implements Fs {
       if (node !== undefined && options.exclusive) throw errnoError('EEXIST', 'open', path);
       if (node === undefined) {
         if (!options.create && !options.exclusive) throw errnoError('ENOENT', 'open', path);
-        node = new MemoryFile(options.mode ?? DEFAULT_FILE_MODE, this.#tracked);
+        node = this.newFile(options.mode ?? DEFAULT_FILE_MODE);
         directory.change([[name, node]]);
       } else if (options.truncate) {
         node.truncate(0);
@@ -132,7 +59,7 @@ export class MemoryFs implements Fs {
   makeDirectory(path: string, options: { recursive?: boolean; mode?: number } = {}): Promise<void> {
     return this.perform('makeDirectory', path, () => {
       const parts = partsOf(path);
-      let directory = this.#root;
+      let directory: MemoryDirectory = this.root;
       for (const [depth, part] of parts.entries()) {
         const last = depth === parts.length - 1;
         const node = directory.entries.get(part);
@@ -144,7 +71,7 @@ export class MemoryFs implements Fs {
           continue;
         }
         if (!last && !options.recursive) throw errnoError('ENOENT', 'mkdir', path);
-        const made = new MemoryDirectory(options.mode ?? DEFAULT_DIRECTORY_MODE, this.#tracked);
+        const made = this.newDirectory(options.mode ?? DEFAULT_DIRECTORY_MODE);
         directory.change([[part, made]]);
         directory = made;
       }
@@ -221,37 +148,26 @@ export class MemoryFs implements Fs {
     });
   }
 
-  /**
-   * @internal Runs an operation: waits for `pace`, checks for a crash and injected errors, and
-   *   applies the effect. The checks and the effect happen in one synchronous step, so that no
-   *   simulated crash can come between them.
-   */
-  async perform<T>(operation: FsOperation, path: string, effect: () => T): Promise<T> {
-    if (this.#options.pace !== undefined) await this.#options.pace(operation, path);
-    if (this.#dead) throw errnoError('EIO', operation, path);
-    this.#throwInjected(operation, path);
+  /** @internal Runs an operation. A simulated disk overrides this to delay it or make it fail. */
+  async perform<T>(_operation: FsOperation, _path: string, effect: () => T): Promise<T> {
     return effect();
   }
 
-  /** @internal Free space in bytes. */
-  freeBytes(): number {
-    return this.#capacity === Number.POSITIVE_INFINITY
-      ? this.#capacity
-      : this.#capacity - this.usedBytes();
+  /** @internal Returns how many of `length` bytes at `position` of a file fit on the disk. */
+  room(_file: MemoryFile, _position: number, length: number): number {
+    return length;
   }
 
-  #throwInjected(operation: FsOperation, path: string): void {
-    for (const [at, pending] of this.#injected.entries()) {
-      const { error } = pending;
-      if (error.operation !== operation || !path.includes(error.pathContains ?? '')) continue;
-      if (pending.skip-- > 0) continue;
-      this.#injected.splice(at, 1);
-      throw errnoError(error.code, operation, path);
-    }
+  protected newFile(mode: number): MemoryFile {
+    return new MemoryFile(mode);
+  }
+
+  protected newDirectory(mode: number): MemoryDirectory {
+    return new MemoryDirectory(mode);
   }
 
   #find(path: string): MemoryNode | undefined {
-    let node: MemoryNode | undefined = this.#root;
+    let node: MemoryNode | undefined = this.root;
     for (const part of partsOf(path)) {
       if (!(node instanceof MemoryDirectory)) return undefined;
       node = node.entries.get(part);
@@ -300,7 +216,7 @@ class MemoryFileHandle implements FileHandle {
       if (!this.#options.write) throw errnoError('EBADF', 'write', this.path);
       let at = position;
       for (const bytes of buffers) {
-        const room = this.#room(at, bytes.length);
+        const room = this.#fs.room(this.#file, at, bytes.length);
         this.#file.write(at, bytes.subarray(0, room));
         if (room < bytes.length) throw errnoError('ENOSPC', 'write', this.path);
         at += bytes.length;
@@ -340,31 +256,8 @@ class MemoryFileHandle implements FileHandle {
       return effect();
     });
   }
-
-  /** Returns how many of `length` bytes at `position` fit on the disk. */
-  #room(position: number, length: number): number {
-    let room = this.#fs.freeBytes();
-    if (room >= this.#file.growth(position, position + length)) return length;
-    let fits = 0;
-    while (fits < length) {
-      const next = Math.min(length, fits + PAGE_SIZE - ((position + fits) % PAGE_SIZE));
-      const growth = this.#file.growth(position + fits, position + next);
-      if (growth > room) break;
-      room -= growth;
-      fits = next;
-    }
-    return fits;
-  }
 }
 
 function partsOf(path: string): string[] {
   return posix.normalize(`/${path}`).split('/').filter(Boolean);
-}
-
-function allocatedUnder(directory: MemoryDirectory): number {
-  let bytes = 0;
-  for (const node of directory.entries.values()) {
-    bytes += node instanceof MemoryFile ? node.allocated : allocatedUnder(node);
-  }
-  return bytes;
 }

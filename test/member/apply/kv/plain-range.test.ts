@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import {
   encodeNewestRow,
   encodePlainRange,
@@ -11,6 +10,7 @@ import { encodeRangeResponse } from '../../../../src/protocol/proto/hot/range.js
 import type { SplitMessage } from '../../../../src/protocol/proto/hot/range-builder.js';
 import type { MvccReader } from '../../../../src/storage/mvcc/reader.js';
 import { openClosingStore } from '../../../storage/mvcc/support.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { Client, range } from './support.js';
 
 const KEYS = 500;

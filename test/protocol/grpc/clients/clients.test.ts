@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import type { ClientAccount } from '../../../../src/protocol/grpc/clients/client-account.js';
 import {
   CHECK_MILLIS,
@@ -8,6 +7,7 @@ import {
   SELF_BLOCKED_CHECKS,
   STALLED_CHECKS,
 } from '../../../../src/protocol/grpc/clients/clients.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 
 const MIB = 2 ** 20;
 

@@ -5,7 +5,6 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { accountOf } from '../../../../src/protocol/grpc/clients/client-account.js';
 import { FLAG_ACK, FrameType, Setting } from '../../../../src/protocol/grpc/framing/frames.js';
@@ -18,6 +17,7 @@ import { ResponseWriter } from '../../../../src/protocol/grpc/http2/response-wri
 import { PingPolicy } from '../../../../src/protocol/grpc/ping-policy.js';
 import type { RpcMethod } from '../../../../src/protocol/grpc/transport.js';
 import { listenOnLoopback } from '../../../support/loopback.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import {
   call,
   callBlock,

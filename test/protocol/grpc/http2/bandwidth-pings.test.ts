@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { FrameType } from '../../../../src/protocol/grpc/framing/frames.js';
 import {
   PING_HOLD_BYTES,
   PING_HOLD_MILLIS,
 } from '../../../../src/protocol/grpc/http2/bandwidth-pings.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { call, frame } from '../../../support/raw-http2.js';
 import { peer, SAY } from './support.js';
 

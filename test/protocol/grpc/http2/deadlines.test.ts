@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import type { CallContext } from '../../../../src/protocol/grpc/transport.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { callBlock, data, headers, message } from '../../../support/raw-http2.js';
 import { peer, SAY } from './support.js';
 

@@ -1,6 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import {
   CLIENT_PREFACE,
   DEFAULT_MAX_FRAME_BYTES,
@@ -17,6 +16,7 @@ import {
   settings,
   windowUpdate,
 } from '../../../support/raw-http2.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { CHAT, peer, SAY } from './support.js';
 
 /**

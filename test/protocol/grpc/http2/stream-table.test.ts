@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import type { Http2Stream } from '../../../../src/protocol/grpc/http2/http2-stream.js';
 import { StreamTable } from '../../../../src/protocol/grpc/http2/stream-table.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 
 it('finds both old and new open streams among thousands', () => {
   const table = new StreamTable();

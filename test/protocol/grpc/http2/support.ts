@@ -1,10 +1,10 @@
 import { onTestFinished } from 'vitest';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { FrameType } from '../../../../src/protocol/grpc/framing/frames.js';
 import { Http2Transport } from '../../../../src/protocol/grpc/http2/http2-transport.js';
 import type { RpcMethod } from '../../../../src/protocol/grpc/transport.js';
 import type { RpcTransportOptions } from '../../../../src/protocol/grpc/transport-options.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { frame, RawPeer, uint32 } from '../../../support/raw-http2.js';
 
 export const SAY = '/test.Echo/Say';

@@ -6,7 +6,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect, getCiphers } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { systemRoots } from '../../../../src/base/platform/network/system-roots.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { addressCheck, type Resolver } from '../../../../src/protocol/tls/server/address-check.js';
 import { opensslCiphers } from '../../../../src/protocol/tls/server/cipher-suites.js';
 import { ExpiryWatch } from '../../../../src/protocol/tls/server/expiry-watch.js';
@@ -15,6 +14,7 @@ import { DerReader } from '../../../../src/protocol/tls/x509/der.js';
 import type { PeerCertificates } from '../../../../src/protocol/tls/x509/peer-certificates.js';
 import { revokedSerials } from '../../../../src/protocol/tls/x509/revocation-list.js';
 import { type LeafFiles, TestAuthority } from '../../../support/certificates.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
 import { logKeeper, pairFlags, startTls, visitByOurs } from './world.js';
 

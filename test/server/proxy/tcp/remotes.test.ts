@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { type Remote, Remotes } from '../../../../src/server/proxy/tcp/remotes.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 
 const remote = (port: number, priority?: number, weight?: number): Remote => ({
   host: 'a',

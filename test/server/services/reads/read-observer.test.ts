@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { type LogFields, silentLogger } from '../../../../src/base/logger.js';
 import { silentCounter } from '../../../../src/base/metrics.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { RangeRequest } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { ReadObserver } from '../../../../src/server/services/reads/read-observer.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 
 it('counts every read, but times only one in sixteen single-key reads', () => {
   const clock = new ManualClock();

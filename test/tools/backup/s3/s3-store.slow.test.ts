@@ -1,6 +1,5 @@
 import { createServer, connect as openSocket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { claimName } from '../../../../src/tools/backup/claims.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
@@ -14,6 +13,7 @@ import {
   type S3Server,
   startS3Server,
 } from '../../../support/s3-server.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { contentOf, open, put } from './stores.js';
 
 isolateFromAws();

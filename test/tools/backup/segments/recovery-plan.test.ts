@@ -31,7 +31,7 @@ const MANIFEST = {
 let store: DirectoryStore;
 
 beforeEach(async () => {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   store = new DirectoryStore({ fs, clock: nodeClock, random: nodeRandom, path: '/backups' });
   await store.prepare();
 });

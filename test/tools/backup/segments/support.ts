@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import type { Client } from '../../../../src/client/client.js';
@@ -20,6 +19,7 @@ import {
 } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
 import { unpackBackup } from '../../../../src/tools/backup/unpack.js';
+import { SimulatedFs } from '../../../support/simulated-fs.js';
 
 const REBUILT = '/temporary';
 
@@ -31,7 +31,7 @@ export interface Keys {
 
 /** Backups in memory, with a follower that can be started and stopped. */
 export class FollowedCluster {
-  readonly fs = new MemoryFs({ tracked: false });
+  readonly fs = new SimulatedFs();
   readonly store = new DirectoryStore({
     fs: this.fs,
     clock: nodeClock,

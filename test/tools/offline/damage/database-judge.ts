@@ -115,7 +115,7 @@ export class DatabaseJudge {
   }
 
   async #disk(bytes: Buffer): Promise<MemoryFs> {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await putFile(fs, this.#path, bytes);
     return fs;
   }

@@ -1,7 +1,6 @@
 import { joinKeys } from '../../../../src/base/key-join.js';
 import { silentLogger } from '../../../../src/base/logger.js';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { readWal } from '../../../../src/storage/wal/reader.js';
 import { readDatabase } from '../../../../src/tools/offline/database/database.js';
 import { decodeRow } from '../../../../src/tools/offline/database/decode-row.js';
@@ -17,6 +16,7 @@ import {
 } from '../../../../src/tools/offline/restore/snapshot-restore.js';
 import { snapshotStatus } from '../../../../src/tools/offline/snapshots/snapshot-status.js';
 import { putFile } from '../../../storage/wal/support.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { bboltImage, keyRow } from '../support.js';
 import { DatabaseDamageFound, Digest } from './answers.js';
 

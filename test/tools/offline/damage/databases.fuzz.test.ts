@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { filesFor, SEED } from './budget.js';
 import { DatabaseJudge, type SoundFile } from './database-judge.js';
 import { DATABASE_OPERATIONS, SNAPSHOT_OPERATIONS } from './database-operations.js';

@@ -1,5 +1,4 @@
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import {
   readWal,
@@ -13,6 +12,7 @@ import type { LogEntry } from '../../../../src/tools/offline/logs/log-reader.js'
 import { openLog } from '../../../../src/tools/offline/logs/open-log.js';
 import { inspectLog, type LogVerdict } from '../../../../src/tools/offline/logs/verify-log.js';
 import { readLogFacts } from '../../../../src/tools/offline/members/verify-member.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { readWalWithRepair } from '../../../support/repaired-log.js';
 import { DatabaseDamageFound, Digest } from './answers.js';
 

@@ -1,7 +1,6 @@
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import {
   encodeSnapshotFile,
   snapshotFileName,
@@ -18,6 +17,7 @@ import {
   VOTERS,
 } from '../../../storage/wal/support.js';
 import { replaceBuiltin } from '../../../support/builtin-functions.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { type Answer, answerOf } from './answers.js';
 import { filesFor, SEED } from './budget.js';
 import { damage } from './damage.js';
@@ -45,7 +45,7 @@ const TAIL_BYTES = 2048;
 type Files = ReadonlyMap<string, Buffer>;
 
 async function diskOf(files: Files): Promise<MemoryFs> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   for (const directory of [WAL_DIRECTORY, SNAP_DIRECTORY]) {
     await fs.makeDirectory(directory, { recursive: true });
   }
@@ -66,7 +66,7 @@ async function filesOf(fs: MemoryFs): Promise<Map<string, Buffer>> {
 
 /** Returns a log in several segments, with terms, a snapshot, and entries that replace others. */
 async function ourLog(): Promise<Files> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   const writer = await createWriter(fs, { segmentBytes: 4096 });
   let index = 0;
   for (let term = 1; term <= 6; term++) {

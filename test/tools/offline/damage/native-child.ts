@@ -7,7 +7,6 @@ import { writeSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Random } from '../../../../src/base/platform/random/random.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { type Backend, BUCKETS } from '../../../../src/storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../../src/storage/backend/lmdb.js';
@@ -16,6 +15,7 @@ import {
   LMDB_PAGE_BYTES,
   LmdbPageKind,
 } from '../../../../src/storage/backend/lmdb-page.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { type Answer, answerOf, Digest } from './answers.js';
 import { damage } from './damage.js';
 import { type Extent, lmdbContent, withContentOf } from './extents.js';

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { decodeSnapshotFile } from '../../../../src/storage/snap/snapshot-file.js';
 import { inspectLog } from '../../../../src/tools/offline/logs/verify-log.js';
 import { verifyMember } from '../../../../src/tools/offline/members/verify-member.js';
 import { fileBytes, putFile } from '../../../storage/wal/support.js';
 import { hasRealEtcd } from '../../../support/real-etcd.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { type Answer, answerOf } from './answers.js';
 import { filesFor, SEED } from './budget.js';
@@ -43,7 +43,7 @@ interface Operation {
 /** Runs an operation on files in memory, and checks that it changes none of them. */
 function reading(work: (fs: Fs, name: string) => Promise<unknown>): Operation['run'] {
   return async (files, name) => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     for (const directory of [WAL_DIRECTORY, SNAP_DIRECTORY]) {
       await fs.makeDirectory(directory, { recursive: true });
     }

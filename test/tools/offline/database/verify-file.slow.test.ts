@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import DbVerify from '../../../../src/commands/db/verify.js';
 import VerifyCommand from '../../../../src/commands/verify.js';
@@ -14,6 +13,7 @@ import { verifyFile } from '../../../../src/tools/offline/database/verify-file.j
 import { FIXTURES } from '../../../support/fixtures.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
 import { runCommand } from '../../../support/run-command.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { bboltImage, keyRow, withFile } from '../support.js';
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { MemoryBackend } from '../../../../src/storage/backend/memory.js';
 import { encodeDowngrade } from '../../../../src/storage/downgrade-row.js';
 import {
   type ExportTarget,
   exportedVersions,
 } from '../../../../src/tools/offline/export/exported-versions.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 
 interface State {
   readonly members: number;

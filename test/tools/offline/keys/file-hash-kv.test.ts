@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { encodeRevisionKey } from '../../../../src/storage/mvcc/revision-key.js';
 import { SnapshotChecksumError } from '../../../../src/storage/snap/snapshot-checksum.js';
 import { isDatabaseDamage } from '../../../../src/tools/offline/database/database.js';
@@ -10,6 +9,7 @@ import { DatabaseRowError } from '../../../../src/tools/offline/database/row-err
 import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
 import { FIXTURES } from '../../../support/fixtures.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { bboltImage, keyRow, withFile } from '../support.js';
 

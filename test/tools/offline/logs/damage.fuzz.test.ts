@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { LogReader } from '../../../../src/tools/offline/logs/log-reader.js';
 import { inspectLog } from '../../../../src/tools/offline/logs/verify-log.js';
 import { WAL } from '../../../storage/wal/support.js';
 import { unpackRealEtcd } from '../../../support/recorded-directory.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
 import { diskWith, dump, SEGMENT, usedSegment } from './support.js';
 

@@ -58,7 +58,7 @@ const indexes = (from: number, to: number, term = 1) =>
 
 describe('following a log', () => {
   it('fails if a shorter log takes its place, as after a restore', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const write = async (last: number): Promise<void> => {
       await fs.removeTree(WAL);
       const writer = await createWriter(fs);
@@ -72,7 +72,7 @@ describe('following a log', () => {
   });
 
   it('reports newly written entries, including entries in new segments and entries that replace earlier ones', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 3));
     const found = await follow(fs, undefined, [
@@ -86,7 +86,7 @@ describe('following a log', () => {
   });
 
   it('can start at any entry', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 30));
     expect(await follow(fs, 12, [])).toEqual(indexes(12, 30));
@@ -94,7 +94,7 @@ describe('following a log', () => {
   });
 
   it('reports nothing twice when it waits for a record in a later segment', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs, { segmentBytes: 400 });
     await writer.save(state(1, 0), entries(1, 30));
     await writer.close();
@@ -112,7 +112,7 @@ describe('following a log', () => {
   });
 
   it('does not report the end of the log while a record looks damaged', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 3));
     await writer.close();
@@ -139,7 +139,7 @@ describe('following a log', () => {
   });
 
   it('waits for the rest of a record, and reports a record that stays damaged', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 2));
     await writer.close();
@@ -158,7 +158,7 @@ describe('following a log', () => {
   });
 
   it('goes on behind zeros that look like the end, and then with new entries', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(1, 0), entries(1, 2));
     const { boundaries } = await usedSegment(WAL, fs);

@@ -46,7 +46,7 @@ const upTo = (from: number, to: number): number[] =>
 
 /** Returns a disk with entries 1 to `count`, each committed when the next one is written. */
 async function disk(count: number, segmentBytes: number) {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   const writer = await createWriter(fs, { segmentBytes });
   for (let at = 1; at <= count; at++) await writer.save(state(2, at - 1), entries(at, at, 2));
   await writer.save(state(2, count), []);
@@ -67,7 +67,7 @@ describe('a sound log', () => {
     const steps = fc.array(step, { maxLength: 25 });
     await fc.assert(
       fc.asyncProperty(steps, fc.nat(12), async (steps, start) => {
-        const fs = new MemoryFs({ tracked: false });
+        const fs = new MemoryFs();
         const writer = await createWriter(fs, { segmentBytes: 400 });
         let last = 0;
         let written = 0;
@@ -108,7 +108,7 @@ describe('a sound log', () => {
   });
 
   it('lacks the entries of a snapshot from the leader, and doubts those that were not committed', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs);
     await writer.save(state(2, 3), entries(1, 5, 2));
     await writer.saveSnapshot({ index: 3, term: 2, confState: VOTERS });
@@ -129,7 +129,7 @@ describe('a sound log', () => {
   });
 
   it('is read as it was when it was opened, while the member purges and writes', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     const writer = await createWriter(fs, { segmentBytes: 300 });
     for (let at = 1; at <= 30; at++) await writer.save(state(1, at - 1), entries(at, at));
     const log = await LogReader.open(fs, WAL);

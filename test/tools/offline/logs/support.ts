@@ -52,7 +52,7 @@ export async function usedSegment(
 
 /** Returns a disk with a log of one segment. */
 export async function diskWith(bytes: Uint8Array): Promise<MemoryFs> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await fs.makeDirectory(WAL, { recursive: true });
   await putFile(fs, `${WAL}/${SEGMENT}`, bytes);
   return fs;

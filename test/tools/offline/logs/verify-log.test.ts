@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import type { WalWriter } from '../../../../src/storage/wal/writer.js';
 import { NoLogError } from '../../../../src/tools/offline/logs/find-log.js';
@@ -14,6 +13,7 @@ import {
   VOTERS,
   WAL,
 } from '../../../storage/wal/support.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 
 const SNAP = '/member/snap';
 const snapshot = (index: number, term = 1) => ({ index, term, confState: VOTERS });
@@ -23,7 +23,7 @@ async function written(
   write: (writer: WalWriter) => Promise<void>,
   segmentBytes = 1 << 16,
 ): Promise<MemoryFs> {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   const writer = await createWriter(fs, { segmentBytes });
   await write(writer);
   await writer.close();
@@ -165,7 +165,7 @@ describe('wal verify', () => {
   });
 
   it('reports that there is no log', async () => {
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await expect(inspectLog(fs, '/nowhere')).rejects.toThrow(NoLogError);
     await fs.makeDirectory('/empty');
     await expect(inspectLog(fs, '/empty')).rejects.toThrow(

@@ -2,9 +2,8 @@ import { createHash } from 'node:crypto';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { CrashMode, FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
+import type { FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { validSnapshots } from '../../../../src/storage/wal/reader.js';
 import {
   BboltError,
@@ -13,6 +12,8 @@ import {
   type SnapshotRestoreOptions,
 } from '../../../../src/tools/offline/restore/snapshot-restore.js';
 import { snapshotStatus } from '../../../../src/tools/offline/snapshots/snapshot-status.js';
+import { seededRandom } from '../../../support/seeded-random.js';
+import type { CrashMode } from '../../../support/simulated-file.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { diskWithSnapshot, restore, SOURCE, snapshotBytes, treeOf } from './snapshot-restore.js';
 

@@ -7,7 +7,6 @@ import {
   acquireDirectoryLock,
   DirectoryLockedError,
 } from '../../../../src/base/platform/locks/directory-lock.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { ConfChange } from '../../../../src/protocol/proto/gen/raftpb/raft.js';
 import { BUCKETS } from '../../../../src/storage/backend/backend.js';
 import { LmdbFile } from '../../../../src/storage/backend/lmdb-file.js';
@@ -17,6 +16,7 @@ import { readWal, validSnapshots } from '../../../../src/storage/wal/reader.js';
 import { decodeWalIdentity } from '../../../../src/storage/wal/record-types.js';
 import { snapshotStatus } from '../../../../src/tools/offline/snapshots/snapshot-status.js';
 import { fileBytes, putFile } from '../../../storage/wal/support.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import {
   clusterOf,

@@ -3,8 +3,6 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { silentLogger } from '../../../../src/base/logger.js';
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
-import { MemoryFs, type MemoryFsOptions } from '../../../../src/base/platform/files/memory-fs.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
 import { planCluster } from '../../../../src/member/bootstrap/new-member.js';
 import { BboltFile } from '../../../../src/storage/bbolt/bbolt-file.js';
 import {
@@ -13,6 +11,8 @@ import {
 } from '../../../../src/tools/offline/restore/snapshot-restore.js';
 import { putFile } from '../../../storage/wal/support.js';
 import { FIXTURES } from '../../../support/fixtures.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { SimulatedFs, type SimulatedFsOptions } from '../../../support/simulated-fs.js';
 
 export const PEERS = new Map([
   ['m1', ['http://10.0.0.1:2380']],
@@ -36,9 +36,9 @@ export function clusterOf(name: string) {
 /** Creates an in-memory file system that holds a snapshot. */
 export async function diskWithSnapshot(
   bytes = snapshotBytes(),
-  options: MemoryFsOptions = {},
-): Promise<MemoryFs> {
-  const fs = new MemoryFs(options);
+  options: SimulatedFsOptions = {},
+): Promise<SimulatedFs> {
+  const fs = new SimulatedFs(options);
   await fs.makeDirectory('/backup');
   await fs.makeDirectory('/out');
   await putFile(fs, SOURCE, bytes);

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type FsOperation, MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
+import type { FsOperation } from '../../../../src/base/platform/files/memory-fs.js';
 import {
   hasTrailingHash,
   SnapshotChecksum,
@@ -12,11 +11,13 @@ import {
   SnapshotSaveError,
 } from '../../../../src/tools/offline/snapshots/snapshot-save.js';
 import { fileBytes } from '../../../storage/wal/support.js';
+import { seededRandom } from '../../../support/seeded-random.js';
+import { SimulatedFs } from '../../../support/simulated-fs.js';
 
 const PAGES = Buffer.alloc(3 * 4096 * 300, 'p');
 const WHOLE = Buffer.concat([PAGES, createHash('sha256').update(PAGES).digest()]);
 
-async function save(fs: MemoryFs, bytes: Buffer, blobBytes = 32 * 1024): Promise<void> {
+async function save(fs: SimulatedFs, bytes: Buffer, blobBytes = 32 * 1024): Promise<void> {
   const file = await SnapshotFile.create(fs, '/backup/s.db');
   try {
     for (let at = 0; at < bytes.length; at += blobBytes) {
@@ -30,8 +31,8 @@ async function save(fs: MemoryFs, bytes: Buffer, blobBytes = 32 * 1024): Promise
   }
 }
 
-async function disk(): Promise<MemoryFs> {
-  const fs = new MemoryFs();
+async function disk(): Promise<SimulatedFs> {
+  const fs = new SimulatedFs();
   await fs.makeDirectory('/backup');
   await fs.syncDirectory('/');
   return fs;

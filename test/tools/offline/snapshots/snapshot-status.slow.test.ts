@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
 import { BboltError } from '../../../../src/storage/bbolt/bbolt-error.js';
 import { BboltFile } from '../../../../src/storage/bbolt/bbolt-file.js';
 import type { StoredElement } from '../../../../src/storage/bbolt/leaf.js';
@@ -18,6 +17,7 @@ import {
 import { putFile } from '../../../storage/wal/support.js';
 import { FIXTURES } from '../../../support/fixtures.js';
 import { runBinary } from '../../../support/run-binary.js';
+import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 
 function fixture(name: string): Buffer {
@@ -25,7 +25,7 @@ function fixture(name: string): Buffer {
 }
 
 async function statusOf(bytes: Buffer, options: SnapshotStatusOptions = {}) {
-  const fs = new MemoryFs({ tracked: false });
+  const fs = new MemoryFs();
   await putFile(fs, '/db', bytes);
   return snapshotStatus(fs, '/db', options);
 }
@@ -139,7 +139,7 @@ describe('the status of a snapshot saved by a real etcd', () => {
 
   it('names the location of an invalid row', async () => {
     const bytes = Buffer.from(gunzipSync(fixture('v3.4.23.snapshot.db.gz')).subarray(0, -32));
-    const fs = new MemoryFs({ tracked: false });
+    const fs = new MemoryFs();
     await putFile(fs, '/db', bytes);
     const file = await BboltFile.open(fs, '/db');
     const bucket = await file.bucket('key');

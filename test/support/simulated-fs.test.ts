@@ -1,26 +1,26 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { FileHandle } from '../../../../src/base/platform/files/fs.js';
-import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
+import type { FileHandle } from '../../src/base/platform/files/fs.js';
+import { seededRandom } from './seeded-random.js';
+import { SimulatedFs } from './simulated-fs.js';
 
 const SECTOR = 512;
 const modes = fc.constantFrom('keep', 'lose', 'tear', 'garble' as const);
 
-async function openFile(fs: MemoryFs, path: string): Promise<FileHandle> {
+async function openFile(fs: SimulatedFs, path: string): Promise<FileHandle> {
   return fs.open(path, { read: true, write: true, create: true });
 }
 
-async function bytesOf(fs: MemoryFs, path: string): Promise<Buffer> {
+async function bytesOf(fs: SimulatedFs, path: string): Promise<Buffer> {
   const file = await fs.open(path, { read: true });
   return file.read(0, 1 << 22);
 }
 
-describe('MemoryFs power loss', () => {
+describe('SimulatedFs power loss', () => {
   it('keeps everything that was synced', async () => {
     await fc.assert(
       fc.asyncProperty(modes, fc.integer(), fc.nat(5000), async (mode, seed, length) => {
-        const fs = new MemoryFs();
+        const fs = new SimulatedFs();
         const file = await openFile(fs, '/f');
         await fs.syncDirectory('/');
         const synced = seededRandom(seed).bytes(length + 1);
@@ -34,7 +34,7 @@ describe('MemoryFs power loss', () => {
   });
 
   it('loses unsynced data, or keeps some of its sectors', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const file = await openFile(fs, '/f');
     await fs.syncDirectory('/');
     await file.truncate(1 << 20);
@@ -53,7 +53,7 @@ describe('MemoryFs power loss', () => {
   });
 
   it('garbles only unsynced bytes', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const file = await openFile(fs, '/f');
     await fs.syncDirectory('/');
     await file.write([Buffer.alloc(300, 1)], 0);
@@ -65,7 +65,7 @@ describe('MemoryFs power loss', () => {
   });
 
   it('loses new names if their directory was not synced', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     await fs.makeDirectory('/d');
     await fs.syncDirectory('/');
     const file = await openFile(fs, '/d/f');
@@ -77,7 +77,7 @@ describe('MemoryFs power loss', () => {
   it('makes renames atomic', async () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
-      const fs = new MemoryFs();
+      const fs = new SimulatedFs();
       await openFile(fs, '/old');
       await openFile(fs, '/target');
       await fs.syncDirectory('/');
@@ -89,7 +89,7 @@ describe('MemoryFs power loss', () => {
   });
 
   it('makes the old file system and its open files fail', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const file = await openFile(fs, '/f');
     const next = fs.crash(seededRandom(1), 'keep');
     await expect(file.write([Buffer.from('x')], 0)).rejects.toMatchObject({ code: 'EIO' });
@@ -99,7 +99,7 @@ describe('MemoryFs power loss', () => {
 
   it('is reproducible with the same seed', async () => {
     const run = async (): Promise<Buffer> => {
-      const fs = new MemoryFs();
+      const fs = new SimulatedFs();
       const file = await openFile(fs, '/f');
       await fs.syncDirectory('/');
       for (let at = 0; at < 40; at++) await file.write([Buffer.alloc(700, at + 1)], at * 650);
@@ -109,9 +109,9 @@ describe('MemoryFs power loss', () => {
   });
 });
 
-describe('MemoryFs faults', () => {
+describe('SimulatedFs faults', () => {
   it('limitSpace makes a write fail partway through', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const file = await openFile(fs, '/f');
     await file.write([Buffer.alloc(10)], 0);
     fs.limitSpace(8192);
@@ -125,7 +125,7 @@ describe('MemoryFs faults', () => {
   });
 
   it('failNext makes the chosen operation fail once', async () => {
-    const fs = new MemoryFs();
+    const fs = new SimulatedFs();
     const file = await openFile(fs, '/f');
     fs.failNext({ operation: 'sync', code: 'EIO', skip: 1, pathContains: 'f' });
     await file.datasync();
@@ -135,7 +135,9 @@ describe('MemoryFs faults', () => {
 
   it('the pace callback receives each operation and its path', async () => {
     const seen: string[] = [];
-    const fs = new MemoryFs({ pace: async (operation, path) => void seen.push(operation + path) });
+    const fs = new SimulatedFs({
+      pace: async (operation, path) => void seen.push(operation + path),
+    });
     const file = await fs.open('/f', { write: true, create: true, durableWrites: true });
     await file.write([Buffer.from('x')], 0);
     expect(seen).toEqual(['open/f', 'write/f', 'sync/f']);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../src/base/platform/random/seeded-random.js';
-import { ManualClock } from '../../../../src/base/platform/time/manual-clock.js';
+import { ManualClock } from './manual-clock.js';
+import { seededRandom } from './seeded-random.js';
 
 describe('ManualClock', () => {
   it('fires each timer at its due time, and timers with the same due time in creation order', () => {

@@ -1,4 +1,4 @@
-import type { Random } from './random.js';
+import type { Random } from '../../src/base/platform/random/random.js';
 
 /**
  * Returns a reproducible {@link Random}: xoshiro128**, seeded through splitmix32. Not suitable for

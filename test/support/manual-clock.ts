@@ -1,4 +1,4 @@
-import type { Clock, Timer } from './clock.js';
+import type { Clock, Timer } from '../../src/base/platform/time/clock.js';
 
 interface PendingTimer {
   due: number;
