@@ -41,7 +41,7 @@ export async function copyAll(
   const { id, copy: replacedCopy } = following.state;
   const keepEarlierCopy = async (): Promise<void> => {
     if (!following.hasCopy) return;
-    await refuseEmptySource(parts, signal);
+    await refuseNewSource(parts, signal);
     await saved.save(signal);
   };
   await keepEarlierCopy();
@@ -75,16 +75,25 @@ export async function copyAll(
 }
 
 /** A source that was set up anew after a disaster must not take the standby's keys or users. */
-async function refuseEmptySource(parts: FollowParts, signal: AbortSignal): Promise<void> {
-  const { member, source, keys } = parts;
-  for (const range of keys.moved) {
-    if ((await source.range({ ...rangeFields(range), countOnly: true })).count > 0) return;
-  }
+async function refuseNewSource(parts: FollowParts, signal: AbortSignal): Promise<void> {
+  const { member, source } = parts;
   const losesLogins = member.auth.enabled && !(await source.authStatus()).enabled;
-  if (member.store.keys === 0 && !losesLogins) return;
+  const losesKeys = member.store.keys > 0 && !(await hasMovedKeys(parts));
+  if (!losesKeys && !losesLogins) return;
   const { kind } = await checkHistory(parts, signal);
   if (kind === 'same' || (kind === 'unknown' && !losesLogins)) return;
-  throw refusal('the source was replaced by a cluster without these keys, so the copy is kept');
+  throw refusal(
+    losesKeys
+      ? 'the source was replaced by a cluster without these keys, so the copy is kept'
+      : 'the source has come back without authentication, so the copy is kept; enable authentication there to have it copied, or take over',
+  );
+}
+
+async function hasMovedKeys({ source, keys }: FollowParts): Promise<boolean> {
+  for (const range of keys.moved) {
+    if ((await source.range({ ...rangeFields(range), countOnly: true })).count > 0) return true;
+  }
+  return false;
 }
 
 async function clearRows(

@@ -79,6 +79,23 @@ it.each([
   expect(await empty.client.list('/app/')).toEqual([]);
 });
 
+it('keeps its users if a new source has keys but no authentication, until it has', async () => {
+  const { source, link, startEmpty } = await replaceableSource();
+  await source.client.put('/app/secret', '1');
+  await enableLogins(source.client);
+  const standby = await startFollower(link.endpoint, ['--follow-user=root:pw']);
+  const empty = await startEmpty();
+  await empty.client.put('/healthcheck', '1');
+  link.switchTo(empty.endpoint);
+  const admin = clientOf(standby.endpoint, ROOT);
+  await untilError(admin, /enable authentication there/);
+  await expect(keysOf(standby.client)).rejects.toThrow('user name is empty');
+  expect(await keysOf(admin)).toEqual(['/app/secret']);
+  await enableLogins(empty.client);
+  await untilKeys(admin, ['/healthcheck']);
+  await expect(keysOf(standby.client)).rejects.toThrow('user name is empty');
+});
+
 it('refuses every call but the status until it knows the users', async () => {
   const { source, link } = await replaceableSource();
   await enableLogins(source.client);

@@ -195,7 +195,7 @@ class DisasterSimulation {
     }
   }
 
-  /** Waits until the standby follows, or keeps its copy from an empty source. Returns which. */
+  /** Waits until the standby follows, or keeps its copy from a new source. Returns which. */
   async #settle(): Promise<boolean> {
     const { followers } = this.#clusters;
     let isFollowing = false;
@@ -210,7 +210,9 @@ class DisasterSimulation {
         read?.kvs.map((kv) => `${kv.key}@${kv.modRevision}`).join();
       isFollowing = ours !== undefined && text(ours) === text(theirs);
       const isKept = followers.some(({ life }) => /copy is kept/.test(`${life?.follower?.errors}`));
-      return isFollowing || (isKept && theirs?.count === 0);
+      const lacksLogins =
+        !this.#source.hasLogins && followers.some(({ local }) => local?.auth.enabled);
+      return isFollowing || (isKept && (theirs?.count === 0 || lacksLogins));
     });
     return isFollowing;
   }
