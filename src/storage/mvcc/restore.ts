@@ -127,8 +127,7 @@ export class StateRestorer {
 }
 
 /**
- * Rebuilds the index from a backend. Calls `onProgress` after each chunk with the number of rows
- * read so far. Nobody may write to the backend in the meantime.
+ * Rebuilds the index from a backend. Nobody may write to the backend in the meantime.
  *
  * @throws DecodeError if a row is not a KeyValue
  */
@@ -136,14 +135,12 @@ export async function restoreState(
   backend: Backend,
   clock: Clock,
   logger: Logger,
-  onProgress: (rows: number) => void,
 ): Promise<RestoredState> {
   const restorer = new StateRestorer(backend, logger);
   const snapshot = await backend.snapshot();
   try {
     let told = clock.monotonicMillis();
     for (const _ of restoreSteps(readSteps(snapshot, restorer), restorer)) {
-      onProgress(restorer.rows);
       const now = clock.monotonicMillis();
       if (now - told >= PROGRESS_MILLIS) {
         told = now;
@@ -151,7 +148,6 @@ export async function restoreState(
       }
       await new Promise<void>((resolve) => clock.defer(resolve));
     }
-    onProgress(restorer.rows);
     return restorer.finish();
   } finally {
     snapshot.close();

@@ -50,16 +50,12 @@ export interface MvccStoreOptions extends StoreSettings {
   /** Called once if the backend fails during a compaction. The owner must then stop the member. */
   readonly onFatal: (error: Error) => void;
   readonly metrics?: MvccMetrics | undefined;
-  /** Called with the number of rows read while the index is rebuilt. */
-  readonly onRestoreProgress?: (rows: number) => void;
 }
 
 /** The result of HashKV with the current revision for the response header. */
 export interface HashKeyValuesResult extends KeyValueHash {
   readonly currentRevision: number;
 }
-
-const ignoreProgress = (): void => {};
 
 /**
  * The multi-version key-value store of one member: an index of the keys in memory, and their
@@ -94,8 +90,8 @@ export class MvccStore implements MvccHistory {
    * @throws DecodeError if a row of the backend is not a KeyValue
    */
   static async open(options: MvccStoreOptions): Promise<MvccStore> {
-    const { backend, clock, logger, onRestoreProgress = ignoreProgress } = options;
-    const restored = await restoreState(backend, clock, logger, onRestoreProgress);
+    const { backend, clock, logger } = options;
+    const restored = await restoreState(backend, clock, logger);
     return new MvccStore(options, restored);
   }
 

@@ -260,20 +260,6 @@ describe('opening', () => {
     expect(get(store, 'd')[0]?.lease).toBe(3n);
   });
 
-  it('reports its progress', async () => {
-    const first = await openClosingStore();
-    for (let i = 0; i < 2001; i++) {
-      put(first.store, 'k');
-    }
-    await first.close();
-    const progress: number[] = [];
-    await openClosingStore({
-      disk: first.backend.disk,
-      onRestoreProgress: (rows) => progress.push(rows),
-    });
-    expect(progress).toEqual([2000, 2001]);
-  });
-
   it('rejects a row that is not a KeyValue, and names its revision', async () => {
     const first = await openClosingStore();
     first.backend.put('key', encodeRevisionKey(2, 0), Buffer.from([0x0a, 0x7f]));

@@ -45,12 +45,6 @@ export function encodeEntryInto(buffer: Uint8Array, start: number, entry: EntryF
   return writeOptionalBytesField(buffer, offset, 4, entry.data);
 }
 
-export function encodeEntry(entry: EntryFields): Buffer {
-  const buffer = Buffer.allocUnsafe(entryEncodedSize(entry));
-  encodeEntryInto(buffer, 0, entry);
-  return buffer;
-}
-
 /**
  * Decodes an entry. Its data is a view of `bytes`.
  *

@@ -14,7 +14,6 @@ import { Record } from '../../../../src/protocol/proto/gen/walpb/record.js';
 import {
   decodeEntry,
   type EntryFields,
-  encodeEntry,
   encodeEntryInto,
   entryEncodedSize,
 } from '../../../../src/protocol/proto/hot/entry.js';
@@ -210,3 +209,9 @@ describe('a proposal', () => {
     );
   });
 });
+
+function encodeEntry(entry: EntryFields): Buffer {
+  const buffer = Buffer.allocUnsafe(entryEncodedSize(entry));
+  encodeEntryInto(buffer, 0, entry);
+  return buffer;
+}
