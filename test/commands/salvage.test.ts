@@ -8,11 +8,13 @@ import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
 import DbVerify from '../../src/commands/db/verify.js';
 import Doctor from '../../src/commands/doctor.js';
+import History from '../../src/commands/history.js';
 import PickSurvivor from '../../src/commands/pick-survivor.js';
 import Salvage from '../../src/commands/salvage.js';
 import SnapshotRestore from '../../src/commands/snapshot/restore.js';
 import Verify from '../../src/commands/verify.js';
 import WalVerify from '../../src/commands/wal/verify.js';
+import { keptDirectoryName } from '../../src/member/repair/kept-files.js';
 import { Compare, PutRequest, RequestOp } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd } from '../../src/testing.js';
 import { salvageMember } from '../../src/tools/salvage/salvage-member.js';
@@ -70,6 +72,10 @@ describe.each(AGED_SERVERS)('a member of %s', OPTIONS, (server) => {
     const { aged, root, data, database, older, truth, to } = await member(server);
     await cp(older, database);
     expect(await exitCodes(data)).toEqual([1, 1, 1, 0, 1]);
+    for (const source of [data, join(data, 'member', 'wal')]) {
+      const { stderr } = await runCommand(History, ['/app/config', source]);
+      expect(stderr).toContain(`etcdkit salvage ${data} --to`);
+    }
     const restore = [data, `--data-dir=${join(root, 'restored')}`, '--skip-hash-check'];
     expect((await runCommand(SnapshotRestore, restore)).stderr).toContain(
       `etcdkit salvage ${data}`,
@@ -204,6 +210,15 @@ describe.skipIf(ETCD === undefined)("etcd's database", OPTIONS, () => {
     expect(await salvage(data, '--to', to)).toMatchObject({ exitCode: 7 });
     expect(await keysIn(to)).toEqual(truth);
   });
+});
+
+it('the files that a recovered member has kept get no advice', OPTIONS, async () => {
+  const { root, data, log } = await member('etcdkit');
+  await rm(log.at(-1) ?? '');
+  const kept = join(root, keptDirectoryName(Date.now()));
+  await cp(data, kept, { recursive: true });
+  const { stdout, exitCode } = await runCommand(Doctor, [kept]);
+  expect([exitCode, stdout]).toEqual([0, expect.stringMatching(/^Note: .* is the copy of .*\n$/)]);
 });
 
 it('wal verify takes a single file', OPTIONS, async () => {

@@ -115,6 +115,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'client',
     'tools/backup',
     'tools/backup/restore',
+    'tools/examination',
     'tools/offline',
     'tools/sources',
   ],

@@ -14,6 +14,10 @@ interface Directories {
   readonly wal: string;
 }
 
+export function isKeptDirectoryName(name: string): boolean {
+  return KEPT.test(name);
+}
+
 export function keptDirectoryName(wallMillis: number): string {
   return `damaged-${new Date(wallMillis).toISOString().replace(/[-:.]/g, '')}`;
 }

@@ -172,6 +172,8 @@ export interface DirectoryFacts {
   readonly damage: readonly string[];
   /** Whether the member runs etcdkit, and would repair the damage from another member. */
   readonly isRepairable?: boolean;
+  /** Whether it holds the files that a member set aside when it recovered its log. */
+  readonly isKeptCopy?: boolean;
   /** Whether the log is among the damaged parts. */
   readonly isLogDamaged?: boolean;
   /** Damage to history that a start does not read. */

@@ -76,6 +76,7 @@ function healthyLines(facts: Facts): readonly Line[] {
 
 function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   const { path, isInUse, self, members } = directory;
+  if (directory.isKeptCopy) return [];
   if (isInUse) return [`A server is using ${path}: let the doctor ask it at its endpoint.`];
   if (self === undefined) return [{ text: `No problem found in ${path}.`, colour: 'green' }];
   if (isReplaced(facts, directory)) {

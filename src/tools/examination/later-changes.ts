@@ -1,13 +1,17 @@
 import { dirname, join, resolve } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { shellWord } from '../../base/shell-word.js';
 import { appliedIndexOf } from '../offline/database/applied-index.js';
 import { databasePath } from '../offline/database/database.js';
+import { findLog } from '../offline/logs/find-log.js';
 import { snapDirectoryOf } from '../offline/logs/log-directory.js';
 import { LogReader } from '../offline/logs/log-reader.js';
+import { isMemberFileError } from '../offline/members/member-file-error.js';
 import { snapshotIndexOf } from '../offline/members/outdated-database.js';
 import { requestIn } from './entry-writes.js';
-import { attempt } from './examine-database.js';
+import { attempt, resultOf } from './examine-database.js';
 import { endOf, lastSoundIndex } from './log-coverage.js';
+import { memberFiles } from './member-files.js';
 
 /** Requests that a restore loses nothing by leaving out. */
 const PASSING: ReadonlySet<string | undefined> = new Set([
@@ -24,6 +28,25 @@ export interface LaterChanges {
   readonly dataDirectory: string;
   readonly appliedIndex: number;
   readonly lastIndex: number;
+}
+
+/**
+ * Returns a warning if a path is in the data directory of a stopped member whose database lacks
+ * changes that its log has. The database of a running member always lags a little.
+ * @param path a data directory, a database, or a log
+ */
+export async function lagWarning(fs: Fs, path: string): Promise<string | undefined> {
+  try {
+    const log = resultOf(await attempt(() => findLog(fs, path)));
+    const later = await laterChanges(fs, log?.dataDirectory ?? path);
+    if (later === undefined || (await memberFiles(fs, later)).isInUse) return undefined;
+    const { dataDirectory, appliedIndex, lastIndex } = later;
+    return `Warning: the database lacks later changes, so keys may be stale or missing here: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. "etcdkit salvage ${shellWord(dataDirectory)} --to NEW.db" makes a snapshot with all of them.`;
+  } catch (error) {
+    // The caller reads the files, and reports those that it needs and cannot read.
+    if (isMemberFileError(error)) return undefined;
+    throw error;
+  }
 }
 
 /**

@@ -162,6 +162,14 @@ class OpenedSource implements Source {
       onNotice?.(`reading revision ${revision} of the backup ${manifest?.name}`);
   }
 
+  async #tellLag(path: string): Promise<void> {
+    const { onNotice } = this.#request;
+    if (onNotice === undefined || this.#unpacked !== undefined) return;
+    const { lagWarning } = await import('../examination/later-changes.js');
+    const warning = await lagWarning(nodeFs, path);
+    if (warning !== undefined) onNotice(warning);
+  }
+
   async keys(options: KeysOptions = {}): Promise<KeySource> {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
@@ -173,6 +181,7 @@ class OpenedSource implements Source {
     const { walDirectory, state } = this.#request;
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
+    await this.#tellLag(path);
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash };
     const original = path === this.#unpacked ? this.name : undefined;
     const revision = state?.revision;

@@ -1,6 +1,8 @@
+import { basename, resolve } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { formatId, type Member } from '../../../member/membership/member.js';
 import { MAX_REPAIRS, recentRepairs } from '../../../member/repair/damaged-file.js';
+import { isKeptDirectoryName } from '../../../member/repair/kept-files.js';
 import type { Progress } from '../../examination/examine-database.js';
 import { examineMember } from '../../examination/examine-member.js';
 import { type Finding, isOfDatabase, noteOf } from '../../examination/finding.js';
@@ -19,9 +21,12 @@ export async function examineDirectory(
   const { program, isInUse, snapDirectory, hasWalDirectory } = await memberFiles(fs, place);
   const walDirectory = place.walDirectory || undefined;
   const base = { path, walDirectory, program, isInUse, freeBytes: await fs.availableBytes?.(path) };
-  if (isInUse) {
-    const nobody = { memberId: '', clusterId: '', self: undefined, members: [] };
-    return { ...base, ...nobody, isRemoved: false, alarms: [], damage: [] };
+  const nobody = { memberId: '', clusterId: '', self: undefined, members: [] };
+  const unread = { ...base, ...nobody, isRemoved: false, alarms: [], damage: [] };
+  if (isInUse) return unread;
+  if (isKeptDirectoryName(basename(resolve(path)))) {
+    const note = `${path} is the copy of its old files that a member kept when it recovered its log. Start no server on it, and delete it once the member serves. \`etcdkit verify\` shows its damage`;
+    return { ...unread, freeBytes: undefined, isKeptCopy: true, notes: [note] };
   }
   const examination = await examineMember(fs, place, onProgress);
   const { log, database, findings, self, members } = examination;
