@@ -32,7 +32,7 @@ describe('a database that is older than the log allows', () => {
     await write(directory, 10);
     await rm(databaseOf(directory));
     if (how === 'put back') await cp(databaseOf(earlier), databaseOf(directory));
-    await expect(startEtcd({ storage: { directory } })).rejects.toThrow('Restore a backup');
+    await expect(startEtcd({ storage: { directory } })).rejects.toThrow('etcdkit salvage');
     const told = expect.stringContaining('is older than its log allows');
     expect(await runCommand(Doctor, [directory])).toMatchObject({ exitCode: 1, stdout: told });
     expect(await runCommand(Diff, [earlier, directory])).toMatchObject({
@@ -63,7 +63,7 @@ it('the empty database that a failed start leaves is not restored, even from a c
   const [directory, copy] = [join(root, 'd'), join(root, 'copy.db')];
   await write(directory, 10);
   await rm(databaseOf(directory));
-  await expect(startEtcd({ storage: { directory } })).rejects.toThrow('Restore a backup');
+  await expect(startEtcd({ storage: { directory } })).rejects.toThrow('etcdkit salvage');
   await cp(databaseOf(directory), copy);
   const target = await startEtcd();
   onTestFinished(() => target.stop());
