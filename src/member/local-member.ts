@@ -433,7 +433,9 @@ export class LocalMember extends MemberState {
 
   #finishCatchingUp(): void {
     const catchingUp = this.#catchingUp;
-    if (catchingUp === undefined || this.#parts.consistentIndex.term < catchingUp.term) return;
+    if (catchingUp === undefined) return;
+    // Ask the log, because the database in a snapshot of etcd 3.4 has no term.
+    if ((this.#parts.storage.term(this.appliedIndex) ?? 0) < catchingUp.term) return;
     this.#catchingUp = undefined;
     this.#recording = catchingUp.finish().catch((error: unknown) => this.#fail(error));
   }

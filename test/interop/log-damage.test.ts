@@ -29,7 +29,7 @@ for (const [number, { peers, kinds, release, share }] of CLUSTERS.entries()) {
     { timeout: (count + 1) * DAMAGE_MILLIS },
     async () => {
       const random = seededRandom(SEED * CLUSTERS.length + number);
-      const cluster = await testCluster({ kinds, release, flags: ['--snapshot-count=200'] });
+      const cluster = await testCluster({ kinds, release, flags: ['--snapshot-count=50'] });
       const ours = cluster.members.filter(({ kind }) => kind === 'ours');
       const loads: AcknowledgedLoad[] = [];
       let recovered = 0;

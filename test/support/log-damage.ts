@@ -70,8 +70,9 @@ export async function damageLog(
   const size = await file.size();
   const next = records[chosen + 1];
   const recordBytes = next?.segment === segment ? next.offset - offset : 16;
-  // Padding is not checked, and is shorter than 8 bytes.
-  const at = offset + random.integer(recordBytes - 8);
+  // Nothing reads the padding, which is shorter than 8 bytes, or most bits of the byte that counts it.
+  const drawn = random.integer(recordBytes - 8);
+  const at = offset + (drawn === 7 ? 0 : drawn);
   const intact = records[last + 1];
   const limit = intact?.segment === segment ? intact.offset : size;
   const start = at - (at % SECTOR_BYTES);

@@ -4,6 +4,7 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { MemoryStorage } from '../../raft/memory-storage.js';
 import type { ConfState, Entry } from '../../raft/types.js';
+import { METADATA_OFFSET } from '../../storage/wal/frame.js';
 import { requireNoLostEntries } from '../../storage/wal/lost-entries.js';
 import {
   newestSnapshot,
@@ -78,7 +79,9 @@ export async function readLog(options: LogOptions): Promise<ExistingLog> {
   try {
     return await readIntactLog(options);
   } catch (error) {
-    if (!(error instanceof WalError) || error.fault === 'metadata-conflict') throw error;
+    if (!(error instanceof WalError)) throw error;
+    // Metadata elsewhere in a file are a record whose type is damaged.
+    if (error.fault === 'metadata-conflict' && (error.offset ?? 0) <= METADATA_OFFSET) throw error;
     throw new LostEntriesError(error.message, { cause: error });
   }
 }

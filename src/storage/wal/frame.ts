@@ -6,6 +6,8 @@ import { setUint32Le } from '../../base/bytes.js';
  */
 
 export const LENGTH_FIELD_BYTES = 8;
+/** A segment begins with a CRC record of this length, and the metadata follow it. */
+export const METADATA_OFFSET = 16;
 /** Disks write whole sectors, so an interrupted write may leave some sectors unwritten. */
 const SECTOR_BYTES = 512;
 const TWO_POW_32 = 0x1_0000_0000;

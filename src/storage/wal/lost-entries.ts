@@ -3,7 +3,7 @@ import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type { RecordFields } from '../../protocol/proto/hot/record.js';
-import { LENGTH_FIELD_BYTES } from './frame.js';
+import { LENGTH_FIELD_BYTES, METADATA_OFFSET } from './frame.js';
 import type { WalContents } from './reader.js';
 import {
   decodeHardState,
@@ -14,9 +14,6 @@ import {
 } from './record-types.js';
 import { SegmentWindow } from './segment-window.js';
 import { WalError } from './wal-error.js';
-
-/** Length of the record with which a segment begins. The metadata follow it. */
-const CRC_FRAME_BYTES = 16;
 
 /**
  * Refuses a log whose end is not the end of what was acknowledged. A crash can tear only the last
@@ -42,7 +39,7 @@ export async function requireNoLostEntries(
   };
   if (file !== last) refuse('later files exist');
   // A segment gets its name only when its first records are durable.
-  if (tail.offset <= CRC_FRAME_BYTES) refuse('the file lacks its first records');
+  if (tail.offset <= METADATA_OFFSET) refuse('the file lacks its first records');
   const commit = hardState?.commit ?? 0;
   if (commit > tail.lastIndex) refuse(`entry ${commit} was committed`);
   const handle = await fs.open(join(directory, file), { read: true });
