@@ -34,12 +34,15 @@ export interface WatchOptions
    * watch starts after its revision, and also notices a rollback between the read and its start.
    */
   readonly after?: RangeRead | undefined;
-  /** Only for `RevisionFeed`; not part of the package's interface. */
+}
+
+/** Only for `RevisionFeed`; not part of the package's interface. */
+export interface OwnedWatchOptions extends WatchOptions {
   readonly owner?: WatchOwner | undefined;
 }
 
 /** A reader that keeps the position of a watch itself, and drops the events that it gets twice. */
-export interface WatchOwner {
+interface WatchOwner {
   /** Returns the revision at which the watch is created again. */
   resumeRevision(): number;
   /** Called when the stream breaks. The watch is resumed unless this ends it. */
@@ -133,7 +136,7 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
   /** The first revision that was not received yet. 0 means from now on. */
   #nextRevision: number;
 
-  constructor(options: WatchOptions, hooks: WatcherHooks, { signal }: WatchBounds = {}) {
+  constructor(options: OwnedWatchOptions, hooks: WatcherHooks, { signal }: WatchBounds = {}) {
     const {
       requireLeader: _ofTheStream,
       maxQueued,

@@ -8,7 +8,7 @@ import type { CallOptions, RpcCaller } from '../caller.js';
 import { CallError, CompactedError, RollbackError } from '../errors.js';
 import type { RangeRead } from '../seen-history.js';
 import { WatchClient } from '../watch-client.js';
-import type { Watcher, WatchUpdate } from '../watcher.js';
+import type { OwnedWatchOptions, Watcher, WatchUpdate } from '../watcher.js';
 import { type EndSignal, endSignalOf, keepsCompactedDeletions } from './releases.js';
 
 /** The stream is paused while revisions of this many bytes wait to be taken. */
@@ -213,22 +213,20 @@ export class RevisionFeed {
       if (++this.#interruptions < maxInterruptions) return;
       this.#watcher.fail(new InterruptedError(maxInterruptions, error));
     };
-    return this.#watches.watch(
-      {
-        ...(isExact ? EVERY_KEY : range),
-        startRevision: start(),
-        after: read,
-        prevKv: wantsPreviousValues ?? false,
-        progressNotify: progress === 'periodic',
-        requireLeader: requireLeader ?? isExact,
-        // A new stream would send the fragments of an incomplete revision again.
-        fragment: isExact,
-        separateFragments: isExact,
-        maxQueued: MAX_QUEUED,
-        owner: { resumeRevision: start, onInterrupted, earlier },
-      },
-      { signal: this.#options.signal },
-    );
+    const options: OwnedWatchOptions = {
+      ...(isExact ? EVERY_KEY : range),
+      startRevision: start(),
+      after: read,
+      prevKv: wantsPreviousValues ?? false,
+      progressNotify: progress === 'periodic',
+      requireLeader: requireLeader ?? isExact,
+      // A new stream would send the fragments of an incomplete revision again.
+      fragment: isExact,
+      separateFragments: isExact,
+      maxQueued: MAX_QUEUED,
+      owner: { resumeRevision: start, onInterrupted, earlier },
+    };
+    return this.#watches.watch(options, { signal: this.#options.signal });
   }
 
   async #collect(): Promise<void> {
