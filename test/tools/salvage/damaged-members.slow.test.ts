@@ -15,14 +15,20 @@ import { servedKeys } from './support.js';
 
 const COUNT = Number(process.env.ETCDKIT_DAMAGED_DIRECTORIES ?? 28);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
+/** Seeds with rare damage, such as a cut within a large value. */
+const HARD_SEEDS = [171, 302];
 
 const counts = new Map<string, number>();
 afterAll(() => {
   const lines = [...counts].sort().map(([outcome, count]) => `${count}\t${outcome}`);
-  console.log(`${COUNT} damaged members from seed ${FIRST_SEED} on:\n${lines.join('\n')}`);
+  console.log(
+    `${COUNT} damaged members from seed ${FIRST_SEED} on, and the hard ones:\n${lines.join('\n')}`,
+  );
 });
 
-it.each(Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at))(
+it.each([
+  ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
+])(
   'a damaged member gets a true verdict, advice that works, and an honest salvage (seed %i)',
   async (seed) => {
     for (const outcome of await checkDamagedMember(seed)) {
