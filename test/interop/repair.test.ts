@@ -1,7 +1,6 @@
-import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
-import { flipText, REPAIRED, timesLogged } from '../support/damaged-member.js';
+import { flipText, REPAIRED, rebuildPair, timesLogged } from '../support/damaged-member.js';
 import { describeReleases } from '../support/describe-releases.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -72,16 +71,8 @@ describeReleases('a damaged member', ['main', 4], (release) => {
     expect(flipText(ours, 'balance=1')).toBe(true);
     real.start();
     ours.start();
-    await ours.until('gives the reason', () =>
-      /has a shorter log.*--force-new-cluster.*--join/.test(ours.log),
-    );
-
-    await Promise.all([ours.end(), real.end()]);
-    real.start(['--force-new-cluster']);
-    await real.untilServing();
-    rmSync(ours.dataDir, { recursive: true });
-    ours.start([`--join=${real.endpoint}`]);
-    await ours.untilServing();
+    await ours.until('gives the reason', () => ours.log.includes('has a shorter log'));
+    await rebuildPair(real, ours);
     expect((await ours.client.kv.range({ key: row.key })).kvs).toMatchObject([row]);
   });
 });

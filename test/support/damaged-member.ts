@@ -1,6 +1,8 @@
-import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { expect } from 'vitest';
 import type { ClusterMember } from './cluster-member.js';
+import { runBinary } from './run-binary.js';
 
 export const REPAIRED = 'repaired the database';
 export const RECOVERED = 'recovered the log';
@@ -29,4 +31,20 @@ export function flipText(member: ClusterMember, text: string): boolean {
 /** Returns how often a member has logged a text. */
 export function timesLogged({ log }: ClusterMember, text: string): number {
   return log.split(text).length - 1;
+}
+
+/** Waits for the advice of the damaged one of two voters, and follows it. */
+export async function rebuildPair(sound: ClusterMember, damaged: ClusterMember): Promise<void> {
+  await damaged.until('gives advice', () =>
+    /etcdkit salvage\S* on the data directory of the other.* --join/.test(damaged.log),
+  );
+  await Promise.all([damaged.end(), sound.end()]);
+  const salvaged = `${sound.dataDir}.salvaged`;
+  const { stdout } = await runBinary('etcdkit', ['salvage', sound.dataDir, '--to', salvaged]);
+  expect(String(stdout)).toContain('Salvaged');
+  sound.start([`--data-dir=${salvaged}`]);
+  await sound.untilServing();
+  rmSync(damaged.dataDir, { recursive: true });
+  damaged.start([`--join=${sound.endpoint}`]);
+  await damaged.untilServing();
 }

@@ -22,9 +22,12 @@ const LOGGED_ROUNDS = 30;
 /** A repair fails if its disk has refused this many snapshots. */
 const MAX_REFUSED_SNAPSHOTS = 3;
 
-/** What to do if one of two voters cannot be repaired. A commit needs both. */
+/**
+ * What to do if one of two voters cannot be repaired. A commit needs both, but the other may not know
+ * that its last entries are committed, and --force-new-cluster would drop those.
+ */
 export const LAST_VOTER_REMEDY =
-  'The other voter has every acknowledged write. Restart it once with --force-new-cluster, empty the data directory of this member, and start this member with --join';
+  'The log of the other voter has every acknowledged write. Stop both members, run "etcdkit salvage" on the data directory of the other, and start it on the result. Then empty the data directory of this member, and start it with --join';
 
 export interface StateFetchParts
   extends Pick<VoterParts, 'node' | 'storage' | 'wal'>,

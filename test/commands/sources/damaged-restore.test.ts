@@ -104,9 +104,11 @@ describe.each(['flipped', 'zeroed'])('a data directory with a %s database', (nam
     });
   });
 
-  it('does not map revisions to log entries', async () => {
-    const { exitCode, stderr } = await runCommand(WalGrep, [at(name), '--start-rev=2']);
-    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('db.lmdb is damaged')]);
+  it('maps revisions to log entries as the sound one does, because its log is whole', async () => {
+    const grep = (directory: string) => runCommand(WalGrep, [at(directory), '--start-rev=100']);
+    const { exitCode, stdout } = await grep(name);
+    expect(stdout).toContain('revision 100\n');
+    expect([exitCode, stdout]).toEqual([0, (await grep('sound')).stdout]);
   });
 
   it('does not pass verify', async () => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { ClusterMember } from '../../support/cluster-processes.js';
 import { testCluster } from '../../support/cluster-test.js';
-import { overwrite, RECOVERED } from '../../support/damaged-member.js';
+import { overwrite, RECOVERED, rebuildPair } from '../../support/damaged-member.js';
 import { runBinary } from '../../support/run-binary.js';
 import { tempDir } from '../../support/temp-dir.js';
 
@@ -121,22 +121,14 @@ it('a member whose directory was rolled back recovers when its leader shows that
 it('one of two voters says why it cannot recover, and its advice keeps every write', async () => {
   const cluster = await testCluster({ kinds: 'oo' });
   const [sound, damaged] = cluster.members as Three;
-  await write(sound, 'paid', 30);
+  // The other may then not learn that the last write is committed.
+  await cluster.moveLeader(damaged);
+  await write(damaged, 'paid', 30);
   await damaged.end();
   makeHole(logOf(damaged));
   damaged.start();
   await damaged.until('says what it waits for', () => damaged.log.includes(WAITING));
-  await damaged.until('gives advice', () =>
-    /--force-new-cluster, empty the data directory .* --join/.test(damaged.log),
-  );
-
-  await damaged.end();
-  await sound.end('SIGTERM');
-  sound.start(['--force-new-cluster']);
-  await sound.untilServing();
-  rmSync(damaged.dataDir, { recursive: true });
-  damaged.start([`--join=${sound.endpoint}`]);
-  await damaged.untilServing();
+  await rebuildPair(sound, damaged);
   expect(await countOf(damaged, 'paid')).toBe(30);
 });
 

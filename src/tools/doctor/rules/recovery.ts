@@ -115,7 +115,7 @@ function replaceSteps(
   const [first] = voters;
   if (first === undefined) return salvageSteps(directory, own, SALVAGE);
   if (voters.length > 1 || own.isLearner) return rejoinSteps(facts, own, directory);
-  const text = `${nameOf(first)} is no majority without ${nameOf(own)}. Start it once with --force-new-cluster, which removes all other members`;
+  const text = `${nameOf(first)} is no majority without ${nameOf(own)}. Stop it, run \`etcdkit salvage\` on its data directory, and start it on the result, which has no other members. With --force-new-cluster it could lose its last writes`;
   return [{ text }, ...rejoinSteps({ ...facts, members: [first] }, own, directory)];
 }
 
