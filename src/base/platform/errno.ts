@@ -22,6 +22,8 @@ const TEXTS: Readonly<Record<string, string>> = {
   ENOSPC: 'no space left on device',
   ENOTDIR: 'not a directory',
   ENOTEMPTY: 'directory not empty',
+  EPERM: 'operation not permitted',
+  ESPIPE: 'invalid seek',
 };
 
 /**

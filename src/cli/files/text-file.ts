@@ -1,10 +1,25 @@
 import { writeFile } from 'node:fs/promises';
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { replaceFile } from '../../base/platform/files/whole-file.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/** @throws CommandFailure if the file cannot be written */
+/**
+ * Writes a report. A file that cannot be replaced, because it is mounted by itself or belongs to
+ * another user, is overwritten if its permissions allow that.
+ * @throws CommandFailure if the file cannot be written
+ */
 export async function writeTextFile(path: string, text: string): Promise<void> {
-  await writeFile(path, text).catch((error: unknown) => {
-    throw new CommandFailure(ExitCode.Io, fileErrorText('open', path, error), { cause: error });
-  });
+  try {
+    await replaceFile(nodeFs, path, text, { mode: 0o666, needsOwner: true }).catch(
+      (error: unknown) => {
+        if (!isErrno(error, 'EBUSY', 'EACCES', 'EPERM', 'EROFS')) throw error;
+        return writeFile(path, text);
+      },
+    );
+  } catch (error) {
+    const operation = (isSystemError(error) && error.syscall) || 'open';
+    throw new CommandFailure(ExitCode.Io, fileErrorText(operation, path, error), { cause: error });
+  }
 }

@@ -1,7 +1,6 @@
-import { dirname } from 'node:path';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
-import type { FileHandle } from '../../base/platform/files/fs.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-file.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import {
@@ -40,14 +39,11 @@ export async function deleteSaved(
   request: DeleteRangeRequest,
   { client, callOptions, path }: SavedDeletionOptions,
 ): Promise<DeleteRangeResponse> {
-  const file = await createFile(path);
   try {
-    await nodeFs.syncDirectory(dirname(path));
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const revision = await save(
-        file,
-        new ClusterSource({ client, callOptions, name: '' }),
-        request,
+      const source = new ClusterSource({ client, callOptions, name: '' });
+      const revision = await withWholeFile(nodeFs, path, { isNew: attempt === 0 }, (file) =>
+        save(file, source, request),
       );
       const unchanged = Compare.create({
         key: request.key,
@@ -66,41 +62,23 @@ export async function deleteSaved(
     }
   } catch (error) {
     if (!isSystemError(error)) throw error;
-    throw fileFailure(error.syscall ?? 'write', path, error);
-  } finally {
-    await file.close();
+    if (!isErrno(error, 'EEXIST')) throw fileFailure(error.syscall ?? 'write', path, error);
+    throw new CommandFailure(ExitCode.Io, `${path} exists already`, { cause: error });
   }
   const message = 'nothing was deleted: the keys were changed each time after they had been saved';
   throw new CommandFailure(ExitCode.Error, message);
 }
 
-async function createFile(path: string): Promise<FileHandle> {
-  try {
-    return await nodeFs.open(path, { write: true, exclusive: true });
-  } catch (error) {
-    if (!isErrno(error, 'EEXIST')) throw fileFailure('open', path, error);
-    throw new CommandFailure(ExitCode.Io, `${path} exists already`, { cause: error });
-  }
-}
-
-/**
- * Writes all keys of a range to `file` and syncs it. Returns the revision at which the keys were
- * read.
- */
+/** Writes all keys of a range to `file`. Returns the revision at which the keys were read. */
 async function save(
-  file: FileHandle,
+  file: WholeFile,
   source: ClusterSource,
   { key, rangeEnd }: SourceRange,
 ): Promise<number> {
-  await file.truncate(0);
-  let written = 0;
   let read = 0;
   for await (const { keyValues, revision } of keyPages(source, { range: { key, rangeEnd } })) {
-    const lines = Buffer.from(keyValues.map((each) => `${encodeRecord(each)}\n`).join(''));
-    await file.write([lines], written);
-    written += lines.length;
+    await file.write(keyValues.map((each) => Buffer.from(`${encodeRecord(each)}\n`)));
     read = revision;
   }
-  await file.sync();
   return read;
 }

@@ -1,3 +1,5 @@
+import { cleaningListeners } from '../../base/platform/files/removal-at-exit.js';
+
 /** Signals that terminate a process unless it handles them. */
 const ENDING_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const;
 
@@ -16,7 +18,7 @@ export function endBySignals(target: SignalledProcess): void {
   if (target.pid !== 1) return;
   for (const signal of ENDING_SIGNALS) {
     target.on(signal, () => {
-      if (target.listenerCount(signal) === 1) target.exit(EXIT_BY_SIGNAL);
+      if (target.listenerCount(signal) - cleaningListeners() === 1) target.exit(EXIT_BY_SIGNAL);
     });
   }
 }

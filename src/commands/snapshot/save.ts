@@ -1,5 +1,6 @@
 import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { ClientCommand } from '../../cli/bases/client-command.js';
@@ -33,7 +34,7 @@ interface Destination {
 export default class SnapshotSave extends ClientCommand<NoFlags> {
   static override summary = "Downloads a member's database into a file";
   static override description =
-    "Downloads a member's database into a file, or to standard output if the file name is -.";
+    "Downloads a member's database into a file, a pipe, or standard output if the file name is -.\nA file is replaced only by a complete snapshot, and keeps its owner and mode.";
   static override usage = 'snapshot save <filename>';
   static override examples = ['<%= config.bin %> snapshot save backup.db'];
   static override section: Section = 'Cluster maintenance commands';
@@ -65,12 +66,14 @@ export default class SnapshotSave extends ClientCommand<NoFlags> {
     const client = await session.client();
     // The download has no deadline, so check first that the server can be reached.
     await client.ready(session.deadline());
-    if (path === STDOUT) {
+    if (path === STDOUT || (await isStandardOutput(path))) {
       const version = await this.#fetch(session, client, this.#stdout());
       this.terminal.error(savedText('standard output', version));
       return;
     }
-    const file = await SnapshotFile.create(nodeFs, path);
+    const file = await SnapshotFile.create(nodeFs, path, {
+      onWarning: (warning) => this.terminal.error(`Warning: ${warning}\n`),
+    });
     const logger = this.#logger();
     logger.info('created temporary db file', { path: file.partPath });
     let version: string;

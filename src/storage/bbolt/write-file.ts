@@ -1,6 +1,6 @@
-import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-file.js';
 import {
   type ImageLayout,
   type ImageOptions,
@@ -20,9 +20,7 @@ export interface WriteFileOptions extends ImageOptions {
 }
 
 /**
- * Writes a bbolt file under the name `<path>.part`, syncs it and renames it to `path`, replacing an
- * existing file. On an error the temporary file is removed; a crash may leave it. Use
- * `backendImageSource` to write a backend snapshot.
+ * Writes a bbolt file as a {@link WholeFile}. Use `backendImageSource` to write a backend snapshot.
  *
  * @returns the length of the file in bytes
  */
@@ -32,17 +30,9 @@ export async function writeBboltFile(
   source: ImageSource,
   options: WriteFileOptions = {},
 ): Promise<number> {
-  const partPath = `${path}.part`;
-  try {
-    const layout = await plan(source, options);
-    await writePart(fs, partPath, source, layout, options);
-    await fs.rename(partPath, path);
-    await fs.syncDirectory(dirname(path));
-    return layout.bytes;
-  } catch (error) {
-    if ((await fs.stat(partPath)) !== undefined) await fs.remove(partPath);
-    throw error;
-  }
+  const layout = await plan(source, options);
+  await withWholeFile(fs, path, {}, (file) => writePart(file, source, layout, options));
+  return layout.bytes;
 }
 
 async function plan(source: ImageSource, options: ImageOptions): Promise<ImageLayout> {
@@ -55,30 +45,23 @@ async function plan(source: ImageSource, options: ImageOptions): Promise<ImageLa
 }
 
 async function writePart(
-  fs: Fs,
-  partPath: string,
+  file: WholeFile,
   source: ImageSource,
   layout: ImageLayout,
   { onProgress = () => {} }: WriteFileOptions,
 ): Promise<void> {
-  const file = await fs.open(partPath, { write: true, create: true, truncate: true, mode: 0o600 });
-  try {
-    let waiting: Buffer[] = [];
-    let written = 0;
-    let length = 0;
-    for (const block of writeImage(source, layout)) {
-      waiting.push(block);
-      length += block.length;
-      if (length - written < WRITE_BYTES) continue;
-      await file.write(waiting, written);
-      waiting = [];
-      written = length;
-      onProgress(written, layout.bytes);
-    }
-    await file.write(waiting, written);
-    await file.sync();
-    onProgress(layout.bytes, layout.bytes);
-  } finally {
-    await file.close();
+  let waiting: Buffer[] = [];
+  let written = 0;
+  let length = 0;
+  for (const block of writeImage(source, layout)) {
+    waiting.push(block);
+    length += block.length;
+    if (length - written < WRITE_BYTES) continue;
+    await file.write(waiting);
+    waiting = [];
+    written = length;
+    onProgress(written, layout.bytes);
   }
+  await file.write(waiting);
+  onProgress(layout.bytes, layout.bytes);
 }

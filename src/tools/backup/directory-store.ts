@@ -1,7 +1,8 @@
 import { dirname, join } from 'node:path';
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
-import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { removeIfPresent, WholeFile } from '../../base/platform/files/whole-file.js';
 import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { sha256Of } from './chunks.js';
@@ -140,12 +141,16 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
   }
 
   async create(name: string): Promise<UnpublishedFile> {
-    const { fs } = this.#options;
+    const path = this.locate(name);
     const partPath = this.temporaryPath(name);
     const file = await guarded('open', partPath, () =>
-      fs.open(partPath, { write: true, exclusive: true }),
+      WholeFile.create(this.#options.fs, path, { partPath }),
     );
-    return new DirectoryFile(fs, file, this.#options.path, this.locate(name));
+    return {
+      write: (chunk) => guarded('write', path, () => file.write([chunk])),
+      publish: () => guarded('write', path, () => file.publish()),
+      discard: () => file.discard(),
+    };
   }
 
   /**
@@ -172,55 +177,6 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
     const path = this.locate(name);
     await guarded('remove', path, () => removeIfPresent(this.#options.fs, path));
   }
-}
-
-class DirectoryFile implements UnpublishedFile {
-  readonly #fs: Fs;
-  readonly #file: FileHandle;
-  readonly #directory: string;
-  readonly #path: string;
-  #written = 0;
-  #isClosed = false;
-  #isPublished = false;
-
-  constructor(fs: Fs, file: FileHandle, directory: string, path: string) {
-    this.#fs = fs;
-    this.#file = file;
-    this.#directory = directory;
-    this.#path = path;
-  }
-
-  async write(chunk: Uint8Array): Promise<void> {
-    await guarded('write', this.#path, () => this.#file.write([chunk], this.#written));
-    this.#written += chunk.length;
-  }
-
-  async publish(): Promise<void> {
-    await guarded('write', this.#path, async () => {
-      await this.#file.sync();
-      await this.#close();
-      await this.#fs.rename(this.#file.path, this.#path);
-      this.#isPublished = true;
-      await this.#fs.syncDirectory(this.#directory);
-    });
-  }
-
-  async discard(): Promise<void> {
-    await this.#close();
-    if (!this.#isPublished) await removeIfPresent(this.#fs, this.#file.path);
-  }
-
-  async #close(): Promise<void> {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    await this.#file.close();
-  }
-}
-
-async function removeIfPresent(fs: Fs, path: string): Promise<void> {
-  await fs.remove(path).catch((error: unknown) => {
-    if (!isErrno(error, 'ENOENT')) throw error;
-  });
 }
 
 /** Runs `work` and turns a system error into a StoreError that names the file. */

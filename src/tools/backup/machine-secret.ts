@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { replaceFile } from '../../base/platform/files/whole-file.js';
 import type { Random } from '../../base/platform/random/random.js';
 
 const SECRET_BYTES = 32;
@@ -47,14 +48,7 @@ async function readSecret(fs: Fs, path: string): Promise<Buffer | undefined> {
 
 async function createSecret(fs: Fs, random: Random, path: string): Promise<Buffer | undefined> {
   await fs.makeDirectory(dirname(path), { recursive: true, mode: 0o700 });
-  const temporaryPath = `${path}.${random.bytes(8).toString('hex')}`;
-  const file = await fs.open(temporaryPath, { write: true, exclusive: true });
-  try {
-    await file.write([random.bytes(SECRET_BYTES)], 0);
-  } finally {
-    await file.close();
-  }
-  await fs.rename(temporaryPath, path);
+  await replaceFile(fs, path, random.bytes(SECRET_BYTES));
   // Read the file back: another process may have written its own secret at the same time, and the
   // last write wins.
   return readSecret(fs, path);

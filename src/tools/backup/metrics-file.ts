@@ -1,9 +1,8 @@
-import { basename, dirname, join } from 'node:path';
 import { LabelledFamily, NumberInstrument } from '../../base/metrics/instruments.js';
 import { metricsText } from '../../base/metrics/text-format.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import type { Random } from '../../base/platform/random/random.js';
+import { readWhole, replaceFile } from '../../base/platform/files/whole-file.js';
 import {
   type GaugeRegistry,
   type Outcome,
@@ -49,7 +48,6 @@ class FileMetrics implements GaugeRegistry {
 
 export interface MetricsFileOptions {
   readonly fs: Fs;
-  readonly random: Random;
   readonly path: string;
 }
 
@@ -59,7 +57,7 @@ export interface MetricsFileOptions {
  * @throws ErrnoException
  */
 export async function updateMetricsFile(
-  { fs, random, path }: MetricsFileOptions,
+  { fs, path }: MetricsFileOptions,
   what: OutcomeKind,
   outcome: Outcome,
 ): Promise<void> {
@@ -71,27 +69,14 @@ export async function updateMetricsFile(
   };
   metrics.restore(await readSmallFile(fs, path));
   gauges[what].record(outcome);
-  const temporary = join(dirname(path), `.${basename(path)}.${random.bytes(8).toString('hex')}`);
-  const file = await fs.open(temporary, { write: true, exclusive: true, mode: FILE_MODE });
-  try {
-    await file.write([Buffer.from(metrics.text())], 0).finally(() => file.close());
-    await fs.rename(temporary, path);
-  } catch (error) {
-    await fs.remove(temporary);
-    throw error;
-  }
+  await replaceFile(fs, path, metrics.text(), { mode: FILE_MODE });
 }
 
 async function readSmallFile(fs: Fs, path: string): Promise<string> {
   const stat = await fs.stat(path);
-  if (stat === undefined || stat.size > MAX_FILE_BYTES) return '';
+  if (stat === undefined || stat.size === 0 || stat.size > MAX_FILE_BYTES) return '';
   try {
-    const file = await fs.open(path, { read: true });
-    try {
-      return (await file.read(0, stat.size)).toString();
-    } finally {
-      await file.close();
-    }
+    return (await readWhole(fs, path)).toString();
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return '';
     throw error;

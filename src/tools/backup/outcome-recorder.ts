@@ -1,6 +1,5 @@
 import { errorMessage } from '../../base/errors.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Outcome, OutcomeKind } from './backup-metrics.js';
 
@@ -64,5 +63,5 @@ export async function recordOutcome(
     durationMillis: undefined,
     bytes: undefined,
   };
-  await updateMetricsFile({ fs: nodeFs, random: nodeRandom, path }, what, outcome ?? failure);
+  await updateMetricsFile({ fs: nodeFs, path }, what, outcome ?? failure);
 }

@@ -51,7 +51,9 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   if (warning !== undefined) options.onWarning?.(warning);
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
-  const snapshot = await SnapshotFile.create(fs, temporaryPath);
+  const snapshot = await SnapshotFile.create(fs, temporaryPath, {
+    partPath: `${temporaryPath}.part`,
+  });
   const claimed = await claimName(store, startedWallMillis).catch(async (error: unknown) => {
     await snapshot.discard();
     throw error;

@@ -1,11 +1,12 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
-import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { toUtf8 } from '../../base/decode-text.js';
 import { errorMessage } from '../../base/errors.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { replaceFile } from '../../base/platform/files/whole-file.js';
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { type Certificate, parseCertificate } from '../../protocol/tls/x509/certificate.js';
@@ -137,24 +138,8 @@ export async function replaceCertificates(
   });
   // The name follows from the contents, so a copy never replaces a different one.
   const oldPath = `${realPath}.${createHash('sha256').update(bytes).digest('hex').slice(0, 12)}.old`;
-  await writeAtomically(oldPath, bytes, stats);
-  await writeAtomically(realPath, Buffer.from(text, 'latin1'), stats);
+  const access = { uid: stats.uid, gid: stats.gid, mode: stats.mode & 0o777 };
+  await replaceFile(nodeFs, oldPath, bytes, { access, needsOwner: true });
+  await replaceFile(nodeFs, realPath, Buffer.from(text, 'latin1'), { access, needsOwner: true });
   return oldPath;
-}
-
-async function writeAtomically(path: string, bytes: Buffer, like: Stats): Promise<void> {
-  const temporary = join(dirname(path), `.renewing-${randomUUID()}`);
-  const handle = await open(temporary, 'wx', 0o600);
-  try {
-    await handle.writeFile(bytes);
-    const own = await handle.stat();
-    if (own.uid !== like.uid || own.gid !== like.gid) await handle.chown(like.uid, like.gid);
-    await handle.chmod(like.mode & 0o777);
-    await handle.sync();
-    await rename(temporary, path);
-  } finally {
-    await handle.close();
-    await rm(temporary, { force: true });
-  }
-  await nodeFs.syncDirectory(dirname(path));
 }

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { isError } from '../../base/errors.js';
 import { runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isReadOnce } from '../../base/platform/files/places.js';
 import type { TemporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
@@ -50,7 +51,7 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
 }
 
 export interface SourceRequest extends SourceOptions {
-  /** As text: an endpoint, a file, a data or WAL directory, or a directory or bucket of backups. */
+  /** As text: an endpoint, a file, a pipe, a data or WAL directory, or a store of backups. */
   readonly location: string | ConnectedCluster | StoredState;
 }
 
@@ -84,7 +85,7 @@ export async function openSource(request: SourceRequest): Promise<Source> {
     return source;
   } catch (error) {
     await source.close();
-    throw error;
+    throw source.named(error);
   }
 }
 
@@ -124,6 +125,8 @@ class OpenedSource implements Source {
   backup: RecoveredSnapshot | undefined;
   readonly #request: SourceRequest;
   #client: Client | undefined;
+  /** The copy of what a pipe gave. */
+  #received: string | undefined;
   #unpacked: string | undefined;
   #temporary: Promise<TemporaryDirectory> | undefined;
   #directories = 0;
@@ -136,8 +139,9 @@ class OpenedSource implements Source {
   }
 
   async open(): Promise<void> {
-    const { location, state = {}, readsRevisions, isBackup, connect, signal } = this.#request;
+    const { state = {}, readsRevisions, isBackup, connect, signal } = this.#request;
     signal?.throwIfAborted();
+    const location = await this.#readableLocation();
     if (typeof location !== 'string' && 'unpack' in location) {
       this.#unpacked = await location.unpack(await this.temporaryDirectory());
     } else if (typeof location === 'string' && (isBackup || (await needsUnpacking(location)))) {
@@ -147,6 +151,16 @@ class OpenedSource implements Source {
       if (typeof location !== 'string') this.#client = location.client;
       else if (await isEndpoint(nodeFs, location)) this.#client = await connect?.(location);
     }
+  }
+
+  /** A database is not read from front to back, so what a pipe gives is copied into a file first. */
+  async #readableLocation(): Promise<SourceRequest['location']> {
+    const { location } = this.#request;
+    if (typeof location !== 'string' || !(await isReadOnce(location))) return location;
+    const { receiveStream } = await import('./received-stream.js');
+    this.#received = await receiveStream(location, await this.temporaryDirectory(), this.#request);
+    this.#unpacked = this.#received;
+    return this.#received;
   }
 
   async #recover(location: string, state: RecoveryTarget): Promise<void> {
@@ -227,9 +241,10 @@ class OpenedSource implements Source {
   }
 
   named(error: unknown): unknown {
-    const path = this.#unpacked;
-    if (path !== undefined && isError(error) && error.message.includes(path)) {
-      error.message = error.message.replaceAll(path, () => this.name);
+    for (const path of [this.#unpacked, this.#received]) {
+      if (path !== undefined && isError(error) && error.message.includes(path)) {
+        error.message = error.message.replaceAll(path, () => this.name);
+      }
     }
     return error;
   }

@@ -26,7 +26,6 @@ export async function needsUnpacking(name: string): Promise<boolean> {
     const found = await nodeFs.stat(name);
     if (found === undefined) return name.includes('://') && !(await isEndpoint(nodeFs, name));
     if (found.isDirectory) return await holdsBackups(name);
-    // A pipe reports the size 0, and can be read only once.
     return backupOf(basename(name)) !== undefined || (found.size > 0 && (await isPacked(name)));
   } catch (error) {
     if (!isSystemError(error)) throw error;

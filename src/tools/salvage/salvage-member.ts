@@ -1,9 +1,10 @@
-import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { isAbsolute, join, relative, sep } from 'node:path';
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { silentLogger } from '../../base/logger.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { publishFile } from '../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -217,6 +218,5 @@ async function writeResult(
   if (format !== 'snapshot') return;
   const database = join(dataDirectory, 'member', 'snap', 'db');
   await appendHash(fs, database);
-  await fs.rename(database, to);
-  await fs.syncDirectory(dirname(to));
+  await publishFile(fs, database, to, { isNew: true });
 }

@@ -2,7 +2,6 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import type { Outcome } from '../../../src/tools/backup/backup-metrics.js';
 import { updateMetricsFile } from '../../../src/tools/backup/metrics-file.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -17,7 +16,7 @@ const FAILURE: Outcome = {
 
 it('a failed backup keeps the last success and the drill results in the metrics file', async () => {
   const directory = await tempDir();
-  const options = { fs: nodeFs, random: nodeRandom, path: join(directory, 'etcd.prom') };
+  const options = { fs: nodeFs, path: join(directory, 'etcd.prom') };
   await updateMetricsFile(options, 'drill', SUCCESS);
   await updateMetricsFile(options, 'backup', SUCCESS);
   await updateMetricsFile(options, 'backup', FAILURE);

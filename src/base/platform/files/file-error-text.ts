@@ -14,6 +14,9 @@ const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   EIO: 'input/output error',
   EFBIG: 'file too large',
   EMFILE: 'too many open files',
+  EPIPE: 'broken pipe',
+  EBUSY: 'device or resource busy',
+  ELOOP: 'too many levels of symbolic links',
 };
 
 /** Maps an error code to advice for the user. */

@@ -7,6 +7,8 @@ export interface OpenOptions {
   readonly exclusive?: boolean;
   /** Truncate an existing file to length 0. */
   readonly truncate?: boolean;
+  /** Fail with ELOOP if the path is a symbolic link. */
+  readonly refusesLink?: boolean;
   /** Make every `write` durable before it resolves. On Linux this is faster than `datasync`. */
   readonly durableWrites?: boolean;
   /** Permissions of a new file before the umask is applied. Default 0o600. */
@@ -21,6 +23,19 @@ export interface FileStat {
   /** Permission bits. */
   readonly mode: number;
 }
+
+/** Who may use a file. */
+export interface FileAccess {
+  readonly uid: number;
+  readonly gid: number;
+  /** Permission bits. */
+  readonly mode: number;
+}
+
+/** Result of {@link Fs.placeOf}. `access` is that of the regular file at `path`, if there is one. */
+export type FilePlace =
+  | { readonly path: string; readonly access?: FileAccess }
+  | { openStream(): Promise<FileHandle> };
 
 /** An open file. Offsets and lengths are in bytes. All methods reject with an `ErrnoException`. */
 export interface FileHandle {
@@ -43,6 +58,8 @@ export interface FileHandle {
   sync(): Promise<void>;
   truncate(length: number): Promise<void>;
   size(): Promise<number>;
+  /** Sets the owner and the mode. Resolves with false if this user may not set that owner. */
+  setAccess?(access: FileAccess): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -74,6 +91,16 @@ export interface Fs {
    * reports this.
    */
   availableBytes?(path: string): Promise<number>;
-  /** Makes changes to the entries of a directory (creations, renames, removals) durable. */
+  /**
+   * Returns where the bytes for `path` belong: in the file at the end of its symbolic links, or in
+   * a pipe or a device. A file system that has only regular files does not have this method.
+   */
+  placeOf?(path: string): Promise<FilePlace>;
+  /** Removes a path when this process ends. Returns a function that cancels this. */
+  removeAtExit?(path: string): () => void;
+  /**
+   * Makes changes to the entries of a directory (creations, renames, removals) durable, if the file
+   * system has a way to.
+   */
   syncDirectory(path: string): Promise<void>;
 }

@@ -2,7 +2,9 @@ import * as fs from 'node:fs';
 import * as fsPromises from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
-import type { FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
+import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
+import { placeOf, setAccess } from './places.js';
+import { removeAtExit } from './removal-at-exit.js';
 
 const DEFAULT_FILE_MODE = 0o600;
 const PERMISSION_BITS = 0o7777;
@@ -36,6 +38,8 @@ export const nodeFs: Fs = {
   },
 
   rename: (from, to) => fsPromises.rename(from, to),
+  placeOf,
+  removeAtExit,
   link: (from, to) => fsPromises.link(from, to),
   remove: (path) => fsPromises.unlink(path),
   removeTree: (path) => fsPromises.rm(path, { recursive: true, force: true }),
@@ -67,6 +71,9 @@ export const nodeFs: Fs = {
     const directory = await fsPromises.open(path, 'r');
     try {
       await directory.sync();
+    } catch (error) {
+      // Some network and FUSE file systems cannot sync a directory.
+      if (!isErrno(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error;
     } finally {
       await directory.close();
     }
@@ -159,6 +166,10 @@ class NodeFileHandle implements FileHandle {
     });
   }
 
+  setAccess(access: FileAccess): Promise<boolean> {
+    return setAccess(this.#descriptor, access);
+  }
+
   close(): Promise<void> {
     return new Promise((resolve, reject) => {
       fs.close(this.#descriptor, (error) => (error ? reject(error) : resolve()));
@@ -247,6 +258,7 @@ function openFlags(options: OpenOptions): number {
   if (options.exclusive) flags |= O_EXCL;
   if (options.durableWrites && HAS_DURABLE_WRITES) flags |= fs.constants.O_DSYNC;
   if (options.truncate) flags |= O_TRUNC;
+  if (options.refusesLink) flags |= fs.constants.O_NOFOLLOW ?? 0;
   return flags;
 }
 

@@ -1,5 +1,7 @@
 import { dirname } from 'node:path';
-import type { Fs } from './fs.js';
+import { errnoError, isErrno, isSystemError } from '../errno.js';
+import type { FileAccess, FileHandle, Fs } from './fs.js';
+import { newPartPath, removeAbandonedParts } from './part-files.js';
 
 /** Reads a small file. */
 export async function readWhole(fs: Fs, path: string): Promise<Buffer> {
@@ -11,15 +13,213 @@ export async function readWhole(fs: Fs, path: string): Promise<Buffer> {
   }
 }
 
-/** Replaces a small file atomically and durably. Only one process may write it. */
-export async function replaceFile(fs: Fs, path: string, text: string): Promise<void> {
-  const file = await fs.open(`${path}.tmp`, { write: true, create: true, truncate: true });
-  try {
-    await file.write([Buffer.from(text)], 0);
-    await file.sync();
-  } finally {
-    await file.close();
+export interface WholeFileOptions {
+  /** Permissions of a file that replaces none, before the umask is applied. Default 0o600. */
+  readonly mode?: number;
+  /** Fail with EEXIST if anything has the name, at the start or at the end. */
+  readonly isNew?: boolean;
+  /** Owner and mode of the file. Default: those of the file that it replaces. */
+  readonly access?: FileAccess;
+  /** Fail with EPERM if the file cannot get that owner. Default: `onWarning` is called. */
+  readonly needsOwner?: boolean;
+  /** The temporary name, for a caller that makes unique names and removes abandoned files itself. */
+  readonly partPath?: string;
+  readonly onWarning?: ((warning: string) => void) | undefined;
+}
+
+/**
+ * The way to write a file. The bytes go to a hidden file of this writer's own, which gets the final
+ * name when it is complete and durable. So readers, a second writer, and whoever looks after a
+ * crash find the whole old file or a whole new one.
+ *
+ * - A replaced file keeps its owner and mode, and a symbolic link keeps pointing to it.
+ * - A pipe, a device or a name such as /dev/stdout is written to, and never replaced.
+ * - The hidden file is removed when the process ends. After SIGKILL the next writer removes it.
+ *
+ * All methods reject with an `ErrnoException`.
+ */
+export class WholeFile {
+  /** The open file. A stream ignores positions and cannot be read. */
+  readonly handle: FileHandle;
+  /** Whether the bytes go straight to a pipe or a device, and so cannot be taken back. */
+  readonly isStream: boolean;
+  readonly #fs: Fs;
+  readonly #path: string;
+  readonly #options: WholeFileOptions;
+  readonly #keepAtExit: (() => void) | undefined;
+  #size = 0;
+  #closed: Promise<void> | undefined;
+
+  private constructor(fs: Fs, path: string, handle: FileHandle, options: WholeFileOptions) {
+    this.#fs = fs;
+    this.#path = path;
+    this.#options = options;
+    this.handle = handle;
+    this.isStream = handle.path === path;
+    const isOurs = !this.isStream && options.partPath === undefined;
+    this.#keepAtExit = isOurs ? fs.removeAtExit?.(handle.path) : undefined;
   }
-  await fs.rename(`${path}.tmp`, path);
-  await fs.syncDirectory(dirname(path));
+
+  /** For a named pipe, this waits for a reader. The caller ends with `publish` or `discard`. */
+  static async create(fs: Fs, path: string, options: WholeFileOptions = {}): Promise<WholeFile> {
+    const existing = await fs.stat(path);
+    if (existing !== undefined && options.isNew) throw errnoError('EEXIST', 'open', path);
+    if (existing?.isDirectory) throw errnoError('EISDIR', 'open', path);
+    const place = (await fs.placeOf?.(path)) ?? { path };
+    if ('openStream' in place) return new WholeFile(fs, path, await place.openStream(), options);
+    if (options.partPath === undefined) await removeAbandonedParts(fs, dirname(place.path));
+    const access = options.access ?? place.access;
+    const handle = await fs
+      .open(options.partPath ?? newPartPath(place.path), {
+        read: true,
+        write: true,
+        exclusive: true,
+        mode: access === undefined ? (options.mode ?? 0o600) : 0o600,
+      })
+      .catch(renamingError(path));
+    return new WholeFile(fs, place.path, handle, { ...options, ...(access && { access }) });
+  }
+
+  /** Where the bytes are until `publish`. */
+  get partPath(): string {
+    return this.handle.path;
+  }
+
+  /** Appends bytes. Wait for one call before the next. */
+  async write(buffers: readonly Uint8Array[]): Promise<void> {
+    const position = this.#size;
+    for (const buffer of buffers) this.#size += buffer.length;
+    await this.handle.write(buffers, position).catch(renamingError(this.#path));
+  }
+
+  /** Makes the file durable and gives it its name. After a failure, call `discard`. */
+  async publish(): Promise<void> {
+    try {
+      await giveAccess(this.handle, this.#path, this.#options);
+      await this.handle.sync();
+      await this.#close();
+      if (!this.isStream) await moveIntoPlace(this.#fs, this.partPath, this.#path, this.#options);
+      this.#keepAtExit?.();
+    } catch (error) {
+      renamingError(this.#path)(error);
+    }
+  }
+
+  /** Removes what was written. Does nothing after `publish`. */
+  async discard(): Promise<void> {
+    // A network file system repeats a failed write's error here, when the bytes no longer matter.
+    await Promise.allSettled([this.#close()]);
+    if (!this.isStream) await removeIfPresent(this.#fs, this.partPath);
+    this.#keepAtExit?.();
+  }
+
+  #close(): Promise<void> {
+    this.#closed ??= this.handle.close();
+    return this.#closed;
+  }
+}
+
+/** Publishes the {@link WholeFile} that `fill` writes, or discards it if `fill` fails. */
+export async function withWholeFile<T>(
+  fs: Fs,
+  path: string,
+  options: WholeFileOptions,
+  fill: (file: WholeFile) => Promise<T>,
+): Promise<T> {
+  const file = await WholeFile.create(fs, path, options);
+  try {
+    const result = await fill(file);
+    await file.publish();
+    return result;
+  } catch (error) {
+    await file.discard();
+    throw error;
+  }
+}
+
+/** Writes a small {@link WholeFile}. */
+export function replaceFile(
+  fs: Fs,
+  path: string,
+  content: string | Uint8Array,
+  options: WholeFileOptions = {},
+): Promise<void> {
+  const bytes = typeof content === 'string' ? Buffer.from(content) : content;
+  return withWholeFile(fs, path, options, (file) => file.write([bytes]));
+}
+
+/**
+ * Gives its final name to a complete file that other code has written on the same file system, as
+ * {@link WholeFile.publish} does. After a failure the caller removes `written`.
+ */
+export async function publishFile(
+  fs: Fs,
+  written: string,
+  path: string,
+  options: Omit<WholeFileOptions, 'mode' | 'partPath' | 'access'> = {},
+): Promise<void> {
+  const place = await fs.placeOf?.(path);
+  const access = place !== undefined && 'access' in place ? place.access : undefined;
+  const handle = await fs.open(written, { read: true, write: true, refusesLink: true });
+  try {
+    await giveAccess(handle, path, { ...options, ...(access && { access }) });
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+  await moveIntoPlace(fs, written, path, options);
+}
+
+export async function removeIfPresent(fs: Fs, path: string): Promise<void> {
+  await fs.remove(path).catch((error: unknown) => {
+    if (!isErrno(error, 'ENOENT')) throw error;
+  });
+}
+
+async function giveAccess(
+  handle: FileHandle,
+  path: string,
+  { access, needsOwner, onWarning }: WholeFileOptions,
+): Promise<void> {
+  if (access === undefined || (await handle.setAccess?.(access)) !== false) return;
+  if (needsOwner) throw errnoError('EPERM', 'chown', path);
+  onWarning?.(`${path} no longer belongs to ${access.uid}:${access.gid}; only root can keep that`);
+}
+
+async function moveIntoPlace(
+  fs: Fs,
+  from: string,
+  to: string,
+  { isNew }: WholeFileOptions,
+): Promise<void> {
+  await (isNew ? renameToNew(fs, from, to) : fs.rename(from, to));
+  await fs.syncDirectory(dirname(to)).catch((error: unknown) => {
+    // A directory that users may write to and not read cannot be opened for a sync.
+    if (!isErrno(error, 'EACCES')) throw error;
+  });
+}
+
+/** Unlike a rename, a hard link fails if the name exists. Without hard links, a look must do. */
+async function renameToNew(fs: Fs, from: string, to: string): Promise<void> {
+  try {
+    await fs.link(from, to);
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    if (isErrno(error, 'EEXIST') || (await fs.stat(to)) !== undefined) {
+      throw errnoError('EEXIST', 'open', to);
+    }
+    return fs.rename(from, to);
+  }
+  await fs.remove(from);
+}
+
+/** Makes a system error name the file that the user knows, in place of the hidden one. */
+function renamingError(path: string): (error: unknown) => never {
+  return (error) => {
+    if (isSystemError(error) && error.path !== undefined) {
+      error.message = error.message.replace(`'${error.path}'`, () => `'${path}'`);
+      error.path = path;
+    }
+    throw error;
+  };
 }

@@ -2,6 +2,7 @@ import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { replaceFile } from '../../../base/platform/files/whole-file.js';
 import type { Random } from '../../../base/platform/random/random.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { pemText } from '../x509/pem.js';
@@ -46,9 +47,9 @@ export async function selfSignedPair(options: SelfSignedOptions): Promise<PairFi
     'certificate-validity-bound-not-after': new Date(notAfterMillis).toISOString(),
   });
   const { certificate, key } = await generate(options, notAfterMillis);
-  await write(fs, files.certFile, certificate, 0o644);
+  await replaceFile(fs, files.certFile, certificate, { mode: 0o644 });
   logger.info('created cert file', { path: files.certFile });
-  await write(fs, files.keyFile, key, 0o600);
+  await replaceFile(fs, files.keyFile, key, { mode: 0o600 });
   logger.info('created key file', { path: files.keyFile });
   return files;
 }
@@ -77,14 +78,4 @@ async function generate({ hosts, clock, random }: SelfSignedOptions, notAfterMil
     certificate: Buffer.from(pemText('CERTIFICATE', certificate)),
     key: Buffer.from(ecKeyPem(pair.privateKey)),
   };
-}
-
-async function write(fs: Fs, path: string, bytes: Buffer, mode: number): Promise<void> {
-  const file = await fs.open(path, { write: true, create: true, truncate: true, mode });
-  try {
-    await file.write([bytes], 0);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

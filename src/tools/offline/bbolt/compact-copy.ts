@@ -1,5 +1,5 @@
-import { dirname } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { withWholeFile } from '../../../base/platform/files/whole-file.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
 import { DatabaseChangedError } from '../database/database.js';
@@ -10,15 +10,11 @@ import { DatabaseChangedError } from '../database/database.js';
  * @throws DatabaseChangedError if a server changed the file meanwhile
  */
 export async function copyCompacted(fs: Fs, file: BboltFile, path: string): Promise<number> {
-  try {
-    const bytes = await streamBboltFile(fs, path, bucketsOf(file));
+  return withWholeFile(fs, path, { isNew: true }, async ({ partPath }) => {
+    const bytes = await streamBboltFile(fs, partPath, bucketsOf(file));
     if (await file.isChanged()) throw new DatabaseChangedError(file.path);
-    await fs.syncDirectory(dirname(path));
     return bytes;
-  } catch (error) {
-    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
-    throw error;
-  }
+  });
 }
 
 async function* bucketsOf(file: BboltFile): AsyncGenerator<StreamedBucket> {

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import type { DatabaseSize } from '../../../base/database-size.js';
 import { errnoError } from '../../../base/platform/errno.js';
+import { keepingOwner } from '../../../base/platform/files/directory-owner.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { publishFile, removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { lockFile } from '../../../base/platform/locks/file-lock.js';
 import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
@@ -70,11 +72,13 @@ export async function defragmentDataDirectory(
       ? await lockFile(place.path, options.lockTimeoutMillis)
       : await acquireDirectoryLock(place.member);
   try {
-    const before = await readDatabase(nodeFs, place.path, (database) =>
-      check(database, options.onProgress),
-    );
-    options.onStart?.(before.size);
-    return await replaceByCopy(place, before.checked, options);
+    return await keepingOwner(place.snap, async () => {
+      const before = await readDatabase(nodeFs, place.path, (database) =>
+        check(database, options.onProgress),
+      );
+      options.onStart?.(before.size);
+      return replaceByCopy(place, before.checked, options);
+    });
   } finally {
     await lock.release();
   }
@@ -102,15 +106,16 @@ async function replaceByCopy(
 ): Promise<DatabaseSize> {
   const copy = join(place.snap, COPY_NAME);
   try {
+    // A killed run may have left a copy that belongs to another user.
+    await removeIfPresent(nodeFs, copy);
     if (place.kind === 'bbolt') await copyBbolt(place.path, copy, onProgress);
     else await copyLmdb(place.path, copy);
     const written = await readDatabase(nodeFs, copy, (database) => check(database, undefined));
     requireSame(copy, original, written.checked);
-    await nodeFs.rename(copy, place.path);
-    await nodeFs.syncDirectory(place.snap);
+    await publishFile(nodeFs, copy, place.path, { needsOwner: true });
     return written.size;
   } catch (error) {
-    if ((await nodeFs.stat(copy)) !== undefined) await nodeFs.remove(copy);
+    await removeIfPresent(nodeFs, copy);
     throw error;
   }
 }

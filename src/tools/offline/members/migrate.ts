@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import type { Logger } from '../../../base/logger.js';
+import { keepingOwner } from '../../../base/platform/files/directory-owner.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { publishFile, removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { lockFile } from '../../../base/platform/locks/file-lock.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
@@ -170,14 +172,16 @@ async function setStorageVersion(
   clock: Clock,
 ): Promise<void> {
   if (place.kind === 'bbolt') return replaceBbolt(place, version);
-  const backend = await LmdbBackend.open({ directory: place.snap, clock, checkWholeFile: true });
-  try {
-    if (version === undefined) backend.delete('meta', STORAGE_VERSION_KEY);
-    else backend.put('meta', STORAGE_VERSION_KEY, Buffer.from(version));
-    await backend.commit();
-  } finally {
-    await backend.close();
-  }
+  await keepingOwner(place.snap, async () => {
+    const backend = await LmdbBackend.open({ directory: place.snap, clock, checkWholeFile: true });
+    try {
+      if (version === undefined) backend.delete('meta', STORAGE_VERSION_KEY);
+      else backend.put('meta', STORAGE_VERSION_KEY, Buffer.from(version));
+      await backend.commit();
+    } finally {
+      await backend.close();
+    }
+  });
 }
 
 async function replaceBbolt(
@@ -186,6 +190,7 @@ async function replaceBbolt(
 ): Promise<void> {
   const copy = join(snap, COPY_NAME);
   try {
+    await removeIfPresent(nodeFs, copy);
     const before = await readDatabase(nodeFs, path, async (database) => {
       await streamBboltFile(nodeFs, copy, changedBuckets(database, version));
       return checkDatabase(database, { decodesRows: false });
@@ -198,10 +203,9 @@ async function replaceBbolt(
       JSON.stringify(before.buckets.filter(unchanged)) ===
       JSON.stringify(after.buckets.filter(unchanged));
     if (!isSame) throw new MigrateError(`${copy}: the copy differs from the original`);
-    await nodeFs.rename(copy, path);
-    await nodeFs.syncDirectory(snap);
+    await publishFile(nodeFs, copy, path, { needsOwner: true });
   } catch (error) {
-    if ((await nodeFs.stat(copy)) !== undefined) await nodeFs.remove(copy);
+    await removeIfPresent(nodeFs, copy);
     throw error;
   }
 }

@@ -1,13 +1,13 @@
-import { dirname } from 'node:path';
+import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
-import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { WholeFile, type WholeFileOptions } from '../../../base/platform/files/whole-file.js';
 import { SnapshotChecksum } from '../../../storage/snap/snapshot-checksum.js';
 
 export { SnapshotChecksum };
 
 /** Number of bytes that are collected before they are written. */
 const WRITE_BYTES = 1024 * 1024;
-const FILE_MODE = 0o600;
 
 /** Thrown if a snapshot could not be saved. The message is the same as in etcdctl. */
 export class SnapshotSaveError extends Error {
@@ -19,39 +19,39 @@ export class SnapshotSaveError extends Error {
 }
 
 /**
- * Writes a snapshot to `<path>.part`. If the checksum is correct, syncs the file and renames it to
- * `<path>`, so that a file with the final name is always complete. After a failure the caller
- * removes the `.part` file with {@link SnapshotFile.discard}.
+ * Writes a snapshot as a {@link WholeFile}, which gets its name only if the checksum is correct.
+ * After a failure the caller calls {@link SnapshotFile.discard}.
  */
 export class SnapshotFile {
   readonly path: string;
   readonly partPath: string;
-  readonly #fs: Fs;
-  readonly #file: FileHandle;
+  readonly #file: WholeFile;
   readonly #checksum = new SnapshotChecksum();
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #written = 0;
   /** The write in progress. More snapshot data is received in the meantime. */
   #writing: Promise<void> = Promise.resolve();
-  #isClosed = false;
 
-  private constructor(fs: Fs, path: string, file: FileHandle) {
-    this.#fs = fs;
+  private constructor(path: string, file: WholeFile) {
     this.path = path;
-    this.partPath = file.path;
+    this.partPath = file.partPath;
     this.#file = file;
   }
 
   /** @throws SnapshotSaveError */
-  static async create(fs: Fs, path: string): Promise<SnapshotFile> {
-    const partPath = `${path}.part`;
-    const options = { write: true, create: true, truncate: true, mode: FILE_MODE };
-    const file = await fs.open(partPath, options).catch((error: unknown) => {
-      const text = fileErrorText('open', partPath, error);
-      throw new SnapshotSaveError(`could not open ${partPath} (${text})`, error);
+  static async create(fs: Fs, path: string, options: WholeFileOptions = {}): Promise<SnapshotFile> {
+    const file = await WholeFile.create(fs, path, options).catch((error: unknown) => {
+      const name = isErrno(error, 'EISDIR') ? path : `${path}.part`;
+      const text = fileErrorText('open', name, error);
+      throw new SnapshotSaveError(`could not open ${name} (${text})`, error);
     });
-    return new SnapshotFile(fs, path, file);
+    return new SnapshotFile(path, file);
+  }
+
+  /** The unfinished file as etcdctl's messages name it. */
+  get #shownPath(): string {
+    return this.#file.isStream ? this.path : `${this.path}.part`;
   }
 
   /** Number of bytes received. */
@@ -73,19 +73,14 @@ export class SnapshotFile {
    */
   async finish(): Promise<void> {
     await this.complete();
-    await this.#file.sync().catch((error: unknown) => {
-      const text = fileErrorText('sync', this.partPath, error);
-      throw new SnapshotSaveError(`could not fsync snapshot: ${text}`, error);
-    });
-    await this.#close();
-    try {
-      await this.#fs.rename(this.partPath, this.path);
-      await this.#fs.syncDirectory(dirname(this.path));
-    } catch (error) {
-      const text = fileErrorText('rename', this.partPath, error);
-      const message = `could not rename ${this.partPath} to ${this.path} (${text})`;
+    await this.#file.publish().catch((error: unknown) => {
+      const name = this.#shownPath;
+      const message =
+        isSystemError(error) && error.syscall === 'rename'
+          ? `could not rename ${name} to ${this.path} (${fileErrorText('rename', name, error)})`
+          : `could not fsync snapshot: ${fileErrorText('sync', name, error)}`;
       throw new SnapshotSaveError(message, error);
-    }
+    });
   }
 
   /**
@@ -101,8 +96,8 @@ export class SnapshotFile {
 
   /** Removes an unfinished file. */
   async discard(): Promise<void> {
-    await this.#close();
-    if ((await this.#fs.stat(this.partPath)) !== undefined) await this.#fs.remove(this.partPath);
+    await Promise.allSettled([this.#writing]);
+    await this.#file.discard();
   }
 
   /** Waits for the current write, then starts to write the collected bytes. */
@@ -113,19 +108,12 @@ export class SnapshotFile {
     if (bytes === 0) return;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#writing = this.#file.write(blobs, this.#written).catch((error: unknown) => {
-      const text = fileErrorText('write', this.partPath, error);
+    this.#writing = this.#file.write(blobs).catch((error: unknown) => {
+      const text = fileErrorText('write', this.#shownPath, error);
       throw new SnapshotSaveError(`could not write snapshot: ${text}`, error);
     });
     // If the write fails, the next call of `write` or `finish` throws the error.
     this.#writing.catch(() => {});
     this.#written += bytes;
-  }
-
-  async #close(): Promise<void> {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    await Promise.allSettled([this.#writing]);
-    await this.#file.close();
   }
 }

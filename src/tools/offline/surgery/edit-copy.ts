@@ -1,9 +1,9 @@
-import { dirname } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { WholeFile } from '../../../base/platform/files/whole-file.js';
 import { fileChunks } from '../../../storage/file-chunks.js';
 
 export interface EditCopyOptions {
@@ -25,39 +25,29 @@ export async function editCopy<Result>(
   { source, output, name, onProgress }: EditCopyOptions,
   edit: (copy: FileHandle) => Promise<Result>,
 ): Promise<Result> {
-  const copy = await fs
-    .open(output, { read: true, write: true, exclusive: true })
-    .catch((error: unknown) => {
-      const exists = isErrno(error, 'EEXIST');
-      const reason = exists ? `output file ${quoteGo(output)} already exists` : reasonOf(error);
-      throw new Error(`[${name}] copy file failed: ${reason}`, { cause: error });
-    });
-  let result: Result;
+  const failedCopy = (error: unknown): never => {
+    const exists = isErrno(error, 'EEXIST');
+    const reason = exists ? `output file ${quoteGo(output)} already exists` : reasonOf(error);
+    throw new Error(`[${name}] copy file failed: ${reason}`, { cause: error });
+  };
+  const copy = await WholeFile.create(fs, output, { isNew: true }).catch(failedCopy);
   try {
-    try {
-      await copyInto(fs, source, copy, onProgress).catch((error: unknown) => {
-        const text = `[${name}] copy file failed: ${reasonOf(error)}`;
-        throw new Error(text, { cause: error });
-      });
-      result = await edit(copy).catch((error: unknown) => {
-        throw new Error(`${name} command failed: ${reasonOf(error)}`, { cause: error });
-      });
-      await copy.sync();
-    } finally {
-      await copy.close();
-    }
-    await fs.syncDirectory(dirname(output));
-  } catch (error) {
-    await fs.remove(output);
-    throw error;
+    await copyInto(fs, source, copy, onProgress).catch(failedCopy);
+    const result = await edit(copy.handle).catch((error: unknown) => {
+      const reason = reasonOf(error).replaceAll(copy.partPath, () => output);
+      throw new Error(`${name} command failed: ${reason}`, { cause: error });
+    });
+    await copy.publish().catch(failedCopy);
+    return result;
+  } finally {
+    await copy.discard();
   }
-  return result;
 }
 
 async function copyInto(
   fs: Fs,
   path: string,
-  copy: FileHandle,
+  copy: WholeFile,
   onProgress: EditCopyOptions['onProgress'],
 ): Promise<void> {
   const source = await fs.open(path, { read: true });
@@ -65,7 +55,7 @@ async function copyInto(
     const size = await source.size();
     let copied = 0;
     for await (const chunk of fileChunks(source, size)) {
-      await copy.write([chunk], copied);
+      await copy.write([chunk]);
       copied += chunk.length;
       onProgress?.(copied, size);
     }

@@ -70,7 +70,7 @@ describe('saving a snapshot', () => {
     ['rename', /^could not rename \/backup\/s\.db\.part to \/backup\/s\.db \(/],
   ])('leaves no file behind when %s fails', async (operation, message) => {
     const fs = await disk();
-    fs.failNext({ operation, code: 'ENOSPC', pathContains: 's.db.part' });
+    fs.failNext({ operation, code: 'ENOSPC', pathContains: '.s.db.' });
     const failure = await save(fs, WHOLE).catch((error: unknown) => error);
     expect(failure).toBeInstanceOf(SnapshotSaveError);
     expect((failure as Error).message).toMatch(message);

@@ -1,0 +1,51 @@
+import { rmSync } from 'node:fs';
+
+/** Signals that end a process without an `exit` event if there is no listener. */
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+
+/** A write that is under way can create a file while its directory is being removed. */
+const RETRIES = 3;
+
+const paths = new Set<string>();
+
+/**
+ * Removes a file or a directory when the process exits or a signal ends it. Returns a function that
+ * cancels this.
+ */
+export function removeAtExit(path: string): () => void {
+  if (paths.size === 0) listen();
+  paths.add(path);
+  return () => {
+    if (paths.delete(path) && paths.size === 0) stopListening();
+  };
+}
+
+/** Returns how many listeners of each signal only clean up, and leave the decision to others. */
+export function cleaningListeners(): number {
+  return Math.min(paths.size, 1);
+}
+
+function listen(): void {
+  process.on('exit', removeAll);
+  for (const signal of SIGNALS) process.on(signal, endBy);
+}
+
+function stopListening(): void {
+  process.off('exit', removeAll);
+  for (const signal of SIGNALS) process.off(signal, endBy);
+}
+
+function removeAll(): void {
+  for (const path of paths) rmSync(path, { recursive: true, force: true, maxRetries: RETRIES });
+}
+
+/**
+ * Removes the paths and lets the signal end the process. If the signal has other listeners, they
+ * decide what happens, and the paths are removed on the `exit` event instead.
+ */
+function endBy(signal: NodeJS.Signals): void {
+  if (process.listenerCount(signal) > 1) return;
+  removeAll();
+  stopListening();
+  process.kill(process.pid, signal);
+}
