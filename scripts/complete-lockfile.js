@@ -1,7 +1,9 @@
 /**
  * Adds the prebuilt packages for other platforms to package-lock.json. `npm install` may leave them
- * out, and `npm ci` then refuses the file. Run it after `npm install`.
+ * out, and `npm ci` then refuses the file. Run it after `npm install`. For the packages that users
+ * get, it also asks the registry for missing hashes, without which npm installs them unchecked.
  */
+import { execSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 
 const SYSTEMS = 'aix android darwin freebsd linux netbsd openbsd openharmony sunos win32'.split(
@@ -22,6 +24,10 @@ for (const [path, parent] of Object.entries(lock.packages)) {
     added++;
   }
 }
+for (const [path, { version, integrity, dev, ...rest }] of Object.entries(lock.packages)) {
+  if (path === '' || dev || integrity !== undefined) continue;
+  lock.packages[path] = { version, integrity: hashOf(path, version), ...rest };
+}
 lock.packages = Object.fromEntries(
   Object.entries(lock.packages).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0)),
 );
@@ -39,4 +45,18 @@ function entry(name, version, parent) {
     optional: true,
     ...(os === undefined ? {} : { os: [os] }),
   };
+}
+
+function hashOf(path, version) {
+  const name = `${path.split('node_modules/').at(-1)}@${version}`;
+  const options = { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] };
+  try {
+    const hash = execSync(`npm view ${name} dist.integrity`, options).trim();
+    if (hash !== '') return hash;
+  } catch {
+    // The registry does not know the package.
+  }
+  console.error(`the registry has no hash for ${name}: choose a release that is complete`);
+  process.exitCode = 1;
+  return undefined;
 }
