@@ -35,15 +35,28 @@ export async function withProgress<T>(
 export function progressDisplay(
   terminal: Terminal,
   format: OutputFormat,
+  factsOf?: (done: number, total: number) => string,
 ): OperationOptions['onProgress'] {
   if (isJson(format)) return undefined;
   let line: ProgressLine | undefined;
   return ({ step, done, total, isLast }) => {
     line ??= new ProgressLine(terminal, nodeClock, step);
-    if (!isLast) return line.update(done, total);
+    if (!isLast) return line.update(done, total, factsOf?.(done, total));
     line.end();
     line = undefined;
   };
+}
+
+/** Like {@link progressDisplay}, for steps that count keys. */
+export function keyProgress(
+  terminal: Terminal,
+  format: OutputFormat,
+): OperationOptions['onProgress'] {
+  return progressDisplay(
+    terminal,
+    format,
+    (done, total) => `${done}${total > 0 ? ` of ${total}` : ''} keys`,
+  );
 }
 
 /** Whether the format is JSON, with which no progress is shown. */

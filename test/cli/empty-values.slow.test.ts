@@ -38,7 +38,7 @@ describe('an empty value', () => {
       }
     }
     expect(accepted.sort()).toEqual(
-      ['backup restore', 'data du', 'diff', 'top', 'wal follow', 'wal grep'].map(
+      ['backup restore', 'data du', 'diff', 'grep', 'top', 'wal follow', 'wal grep'].map(
         (words) => `${words} --prefix`,
       ),
     );
@@ -91,7 +91,7 @@ describe('an empty value', () => {
     for (const [words, command] of commands) {
       if (isOwn(command) && (await check(words, '')).exitCode === 0) accepted.push(words);
     }
-    expect(accepted.sort()).toEqual(['history', 'undelete']);
+    expect(accepted.sort()).toEqual(['history', 'ls', 'undelete']);
   });
 
   it.each([

@@ -106,6 +106,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'protocol/proto',
     'client',
     'tools/doctor',
+    'tools/kubernetes',
     'tools/offline',
     'tools/sources',
   ],

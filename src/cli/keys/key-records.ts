@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -30,6 +31,19 @@ export function recordFields(
   return keyValueFields(keyValue, AS_BASE64).map(([name, value]) =>
     name === 'lease' ? [name, keyValue.lease] : [name, value],
   );
+}
+
+/** Returns the record fields that name a key. */
+export function keyFields(key: Buffer, format: RecordFormat): Members {
+  const keyValue = {
+    key,
+    value: EMPTY_BYTES,
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+    lease: 0n,
+  };
+  return recordFields(keyValue, format).filter(([name]) => name.startsWith('key'));
 }
 
 /** Encodes a key as a line of JSON, without the newline. */

@@ -78,8 +78,7 @@ export class KeyListing {
 
   /** The directory that contains the entries: the prefix up to its last separator. */
   get directory(): KeyText {
-    const end = this.prefix.lastIndexOf(this.#separator);
-    return end < 0 ? '' : this.prefix.slice(0, end + this.#separator.length);
+    return directoryOf(this.prefix, this.#separator);
   }
 
   /** Returns the entry at a position, or undefined if it is not in memory. */
@@ -90,11 +89,7 @@ export class KeyListing {
 
   /** Returns the name of the entry to which a key belongs. */
   nameOf(key: KeyText): KeyText {
-    const start = this.directory.length;
-    // A separator at the beginning belongs to the first part.
-    const from = key.startsWith(this.#separator, start) ? start + this.#separator.length : start;
-    const end = key.indexOf(this.#separator, from);
-    return end < 0 ? key : key.slice(0, end + this.#separator.length);
+    return subdirectoryOf(key, this.directory, this.#separator) ?? key;
   }
 
   /** Reads the entries from position `start` to `end` if they are not in memory. */
@@ -220,4 +215,23 @@ function rangeAfterPrefix(prefix: KeyText, { rangeEnd }: SourceRange): SourceRan
   const key = prefixEnd(keyBytes(prefix));
   if (key === FROM_KEY_END) return undefined;
   return rangeEnd === FROM_KEY_END || key.compare(rangeEnd) < 0 ? { key, rangeEnd } : undefined;
+}
+
+/** Returns a prefix up to its last separator. */
+export function directoryOf(prefix: KeyText, separator: string): KeyText {
+  const end = prefix.lastIndexOf(separator);
+  return end < 0 ? '' : prefix.slice(0, end + separator.length);
+}
+
+/** Returns the directory right below `parent` that contains a key, if there is one. */
+export function subdirectoryOf(
+  key: KeyText,
+  parent: KeyText,
+  separator: string,
+): KeyText | undefined {
+  const start = parent.length;
+  // A separator at the beginning belongs to the first part.
+  const from = key.startsWith(separator, start) ? start + separator.length : start;
+  const end = key.indexOf(separator, from);
+  return end < 0 ? undefined : key.slice(0, end + separator.length);
 }

@@ -85,11 +85,16 @@ export class ClusterSource implements KeySource {
   }
 
   async page(request: PageRequest): Promise<KeyPage> {
+    const { count: _, ...page } = await this.countedPage(request);
+    return page;
+  }
+
+  async countedPage(request: PageRequest): Promise<KeyPage & { readonly count: number }> {
     const response = await this.#client.kv.range(
       { ...rangeRequestOf(request), serializable: this.#serializable },
       { ...this.#callOptions(), expected: 'Compacted' },
     );
-    return pageOfResponse(request, response);
+    return { ...pageOfResponse(request, response), count: response.count };
   }
 
   async count(range: SourceRange, revision = 0): Promise<number> {

@@ -136,6 +136,8 @@ export interface KeySource {
   readonly name: string;
   revisions(): Promise<SourceRevisions>;
   page(request: PageRequest): Promise<KeyPage>;
+  /** Like {@link page}, with the number of keys in the range. Only a cluster has this method. */
+  countedPage?(request: PageRequest): Promise<KeyPage & { readonly count: number }>;
   /**
    * Returns the keys of a page that are known so far, without values. Useful when {@link page} must
    * first read the whole source. Only sources that are not sorted by key have this method.

@@ -14,7 +14,9 @@ import DbVerify from '../../../src/commands/db/verify.js';
 import Diff from '../../../src/commands/diff.js';
 import Exec from '../../../src/commands/exec.js';
 import Get from '../../../src/commands/get.js';
+import Grep from '../../../src/commands/grep.js';
 import History from '../../../src/commands/history.js';
+import Ls from '../../../src/commands/ls.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import SnapshotStatus from '../../../src/commands/snapshot/status.js';
 import Top from '../../../src/commands/top.js';
@@ -125,6 +127,13 @@ const COMMANDS: [string, (source: string[]) => Promise<string>, RegExp][] = [
   ['diff', (source) => output(Diff, [...source, cluster.endpoints], 1), /^-wanted$/m],
   ['undelete --from', undeleted, /^wanted$/m],
   ['top', (source) => output(Top, [...source, '--prefix=/app/', '-w=jsonl']), /"mod_revision":3,/],
+  ['ls', (source) => output(Ls, ['/app/', ...source]), / 14 B {2}\/app\/key\n$/],
+  ['grep', (source) => output(Grep, ['t', ...source]), /^\/app\/key: wanted\n$/],
+  [
+    'grep --history',
+    (source) => output(Grep, ['t', '--history', '-l', '--prefix=/app/', ...source]),
+    /^\/app\/key@2\n\/app\/key@3\n$/,
+  ],
   ['data du', (source) => output(DataDu, source), /^revision 3, /m],
   ['db verify', (source) => output(DbVerify, source), /: sound \(.*revision 3\)/],
   ['snapshot status', (source) => output(SnapshotStatus, [...source, '-w=json']), /"revision":3,/],

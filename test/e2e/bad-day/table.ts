@@ -122,6 +122,8 @@ export const TABLE: readonly Row[] = [
     }),
   }),
   cluster('top', 'LINK --prefix=/app/'),
+  cluster('ls', '/app/ LINK'),
+  cluster('grep', 'A LINK --history'),
   cluster('cert inspect', 'https://LINK', { peer: 'tls' }),
 
   bucket('backup run', '--to=NEW_BUCKET', { result: storedIn('NEW_BUCKET') }),
@@ -156,6 +158,8 @@ export const TABLE: readonly Row[] = [
   files('export', 'IN/data OUT/etcd'),
   files('history', '/app/10 IN/data'),
   files('import', 'IN/gone.jsonl'),
+  files('grep', 'A IN/snapshot.db'),
+  files('ls', '/ IN/data'),
   files('link', '--dir=IN/backups'),
   files('manifests', 'IN/snapshot.db --to=OUT/all'),
   files('pick-survivor', 'IN/data'),

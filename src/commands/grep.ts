@@ -1,0 +1,164 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
+import { quoteGo } from '../base/go-format.js';
+import { plainObject } from '../base/plain-value.js';
+import { plainText, shownKey } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { sourceOptions } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { diffTrouble } from '../cli/files/diff-exit.js';
+import {
+  keyFields,
+  RECORD_FORMATS,
+  type RecordFormat,
+  recordText,
+} from '../cli/keys/key-records.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { keyProgress } from '../cli/reading.js';
+import { compilePattern } from '../tools/monitor/bounded-pattern.js';
+import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/monitor/search-keys.js';
+import type { SourceOptions } from '../tools/open/open-source.js';
+import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import type { HistorySources } from '../tools/open/stored-history.js';
+import { prefixRange } from '../tools/sources/source.js';
+import { stateOf } from '../tools/sources/source-diff.js';
+
+const FLAGS = {
+  prefix: valueFlag('string', '', 'search only keys with this prefix', { mayBeEmpty: true }),
+  'ignore-case': boolFlag('match upper and lower case alike', { short: 'i' }),
+  'fixed-strings': boolFlag('take the pattern as plain text', { short: 'F' }),
+  'keys-only': boolFlag('search only the keys, not the values'),
+  'values-only': boolFlag('search only the values, not the keys'),
+  list: boolFlag('print only the keys, not the matching lines', { short: 'l' }),
+  history: boolFlag('also search earlier versions and deleted keys'),
+  ...DECODE_FLAGS,
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+  rev: { ...SOURCE_FLAGS.rev, description: 'search the keys as they were at this revision' },
+};
+
+type Values = FlagValues<typeof FLAGS>;
+
+/** `grep`, which only etcdkit has: searches keys and values. */
+export default class Grep extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Searches keys and values for a pattern';
+  static override description =
+    'Prints each key that matches a regular expression of JavaScript, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the named snapshot, backups, data directory or endpoint. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
+  static override usage = 'grep [options] <pattern> [snapshot, backups, data dir or endpoint]';
+  static override examples = [
+    "<%= config.bin %> grep 'image: nginx' --prefix /registry/deployments/",
+    '# Which key ever had this address\n<%= config.bin %> grep -F 10.0.0.7 --history backup.db',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, positionals } = input;
+    const [pattern, name, surplus] = positionals;
+    if (pattern === undefined || surplus !== undefined) {
+      throw badArguments('grep needs a pattern and an optional source');
+    }
+    if (flags['keys-only'] && flags['values-only']) {
+      throw badArguments('--keys-only and --values-only exclude each other');
+    }
+    const count = await this.#search(pattern, name, flags).catch((error: unknown) => {
+      throw diffTrouble(error);
+    });
+    if (count === 0) throw new CommandFailure(ExitCode.Error);
+  }
+
+  /** Returns the number of matches. */
+  async #search(pattern: string, name: string | undefined, flags: Values): Promise<number> {
+    const { terminal } = this;
+    const format = this.requireFormat('simple', ...RECORD_FORMATS);
+    const recordFormat = RECORD_FORMATS.find((each) => each === format);
+    const unsearched = { secret: 0, encrypted: 0 };
+    const range = prefixRange(argumentBytes(flags.prefix));
+    const decoding = await decodeOptions(flags);
+    const search: SearchOptions = {
+      pattern,
+      range,
+      decoding,
+      isLiteral: flags['fixed-strings'],
+      ignoresCase: flags['ignore-case'],
+      within: flags['keys-only'] ? 'keys' : flags['values-only'] ? 'values' : 'both',
+      onUnsearched: (reason) => unsearched[reason]++,
+      onProgress: keyProgress(terminal, format),
+    };
+    // Refuse an invalid pattern before a backup is fetched.
+    compilePattern(search);
+    const state = chosenState(flags);
+    const options = sourceOptions({ terminal, flags, format, state, readsRevisions: true });
+    const { parts, problems } = await partsOf(name, flags.history, options);
+    const textOf = (match: SearchMatch): string =>
+      recordFormat === undefined ? linesOf(match, flags) : recordOf(match, recordFormat);
+    let count = 0;
+    for (const { source: request, from, to } of parts) {
+      await this.withKeys([request], range, async ([source]) => {
+        if (source === undefined) return;
+        // A part of a row of backups may end before its own compaction.
+        if (to !== undefined && parts.length === 1) await stateOf(source, to);
+        const history = flags.history ? { from } : undefined;
+        for await (const matches of searchKeys(source, { ...search, revision: to, history })) {
+          count += matches.length;
+          await this.write(matches.map(textOf).join(''));
+        }
+        await this.tellDamage(source);
+      });
+    }
+    const { secret, encrypted } = unsearched;
+    if (secret > 0) {
+      terminal.error(`Secrets whose contents were not searched: ${secret} (see --show-secrets)\n`);
+    }
+    if (encrypted > 0) {
+      terminal.error(
+        `encrypted values that were not searched: ${encrypted} (see --encryption-provider-config)\n`,
+      );
+    }
+    if (problems.length > 0) throw new CommandFailure(ExitCode.Error, problems.join('\n'));
+    requireDecrypted(decoding);
+    return count;
+  }
+}
+
+/** Returns what to read: for a history, several backups of a directory or bucket. */
+async function partsOf(
+  name: string | undefined,
+  isHistory: boolean,
+  options: SourceOptions,
+): Promise<HistorySources> {
+  const { revision: to, timeMillis } = options.state ?? {};
+  if (name === undefined) requireNoBackups('the cluster', { timeMillis });
+  else if (isHistory && (await needsUnpacking(name))) {
+    const { storedHistory } = await import('../tools/open/stored-history.js');
+    const stored = await storedHistory(name, 0, options);
+    if (stored !== undefined) return stored;
+  }
+  const source = name === undefined ? undefined : { ...options, location: name };
+  return { parts: [{ source, from: 0, to }], problems: [] };
+}
+
+function linesOf({ keyValue, lines, moreLines }: SearchMatch, flags: Values): string {
+  const name = shownKey(keyValue.key) + (flags.history ? `@${keyValue.modRevision}` : '');
+  if (flags.list || lines.length === 0) return `${name}\n`;
+  const texts = lines.map(({ text }) => plainText(Buffer.from(text)) ?? quoteGo(text));
+  if (moreLines > 0) texts.push(`(matching lines that are not shown: ${moreLines})`);
+  return texts.map((text) => `${name}: ${text}\n`).join('');
+}
+
+function recordOf(match: SearchMatch, format: RecordFormat): string {
+  const { keyValue, inKey, lines, moreLines } = match;
+  const record = plainObject([
+    ...keyFields(keyValue.key, format),
+    ['mod_revision', keyValue.modRevision],
+    ['in_key', inKey],
+    ['lines', lines.map(({ number, text }) => ({ number, text }))],
+    ['more_lines', moreLines],
+  ]);
+  return recordText(record, format);
+}

@@ -1,0 +1,124 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import { keyBytes, keyText } from '../base/bytes.js';
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { humanizeBytes } from '../base/go-format.js';
+import { plainObject } from '../base/plain-value.js';
+import { shownKey } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { namedSource } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { badArguments } from '../cli/exit.js';
+import {
+  keyFields,
+  RECORD_FORMATS,
+  type RecordFormat,
+  recordText,
+} from '../cli/keys/key-records.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { columns } from '../cli/printers/columns.js';
+import { leaseId } from '../cli/printers/go-text.js';
+import { keyProgress } from '../cli/reading.js';
+import { type LevelEntry, listLevel } from '../tools/monitor/list-level.js';
+import { requireNoBackups } from '../tools/open/source-kind.js';
+import { prefixRange } from '../tools/sources/source.js';
+import { stateOf } from '../tools/sources/source-diff.js';
+
+const FLAGS = {
+  separator: valueFlag('string', '/', 'separator between the parts of a key'),
+  limit: valueFlag('uint', '1000', 'maximum number of entries (0 to show all)'),
+  exact: boolFlag('fetch all values from a cluster, so that no size is an estimate'),
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+  rev: { ...SOURCE_FLAGS.rev, description: 'list the keys as they were at this revision' },
+};
+
+/** Number of entries that are held in memory. */
+const BATCH_ENTRIES = 10_000;
+const HEADING = ['KEYS', 'SIZE', 'NAME'];
+
+/** `ls`, which only etcdkit has: lists one level of keys. */
+export default class Ls extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Lists one level of keys, with their numbers and sizes';
+  static override description =
+    'Lists the keys that begin with a prefix, and adds up those that are equal up to the next separator. Reads the cluster, or the named snapshot, backups, data directory or endpoint. Numbers of keys are exact. A cluster tells sizes only by sending the values, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
+  static override usage = 'ls [options] [prefix] [snapshot, backups, data dir or endpoint]';
+  static override examples = [
+    '<%= config.bin %> ls /registry/',
+    '# All top-level entries of a file\n<%= config.bin %> ls "" backup.db',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+  static override argumentMayBeEmpty = (index: number): boolean => index === 0;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, positionals } = input;
+    const [typed = '', name, surplus] = positionals;
+    if (surplus !== undefined) throw badArguments('ls takes a prefix and an optional source');
+    const { terminal } = this;
+    const format = this.requireFormat('simple', ...RECORD_FORMATS);
+    const recordFormat = RECORD_FORMATS.find((each) => each === format);
+    const state = chosenState(flags);
+    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const options = { terminal, flags, format, state, readsRevisions: true };
+    const request = name === undefined ? undefined : namedSource(name, options);
+    const prefix = argumentBytes(typed);
+    const listing = {
+      prefix: keyText(prefix),
+      separator: keyText(argumentBytes(flags.separator)),
+      exact: flags.exact,
+      onProgress: keyProgress(terminal, format),
+    };
+    await this.withKeys([request], prefixRange(prefix), async ([source]) => {
+      if (source === undefined) return;
+      let revision = state.revision && (await stateOf(source, state.revision)).revision;
+      let left = Number(flags.limit) || Number.POSITIVE_INFINITY;
+      let from: string | undefined;
+      const sum = { entries: 0, keys: 0 };
+      do {
+        const limit = Math.min(left, BATCH_ENTRIES);
+        const level = await listLevel(source, { ...listing, revision, from, limit });
+        const { entries } = level;
+        const heading = from === undefined && entries.length > 0 ? [HEADING] : [];
+        await this.write(
+          recordFormat === undefined
+            ? columns([...heading, ...entries.map(cellsOf)], { rightAligned: 2 })
+            : entries.map((entry) => recordOf(entry, recordFormat)).join(''),
+        );
+        ({ revision, next: from } = level);
+        left -= entries.length;
+        sum.entries += entries.length;
+        for (const { keys } of entries) sum.keys += keys;
+      } while (from !== undefined && left > 0);
+      const more = from !== undefined;
+      if (recordFormat !== undefined) {
+        await this.write(recordText({ summary: { ...sum, revision, more } }, recordFormat));
+      } else if (sum.entries === 0) {
+        terminal.error(`no key begins with ${shownKey(prefix)} at revision ${revision}\n`);
+      }
+      if (more) terminal.error(`these are the first ${sum.entries} entries; --limit 0 shows all\n`);
+      await this.tellDamage(source);
+    });
+  }
+}
+
+function cellsOf({ name, keys, bytes, isEstimate }: LevelEntry): string[] {
+  const size = `${isEstimate ? '~' : ''}${humanizeBytes(bytes)}`;
+  return [String(keys), size, shownKey(keyBytes(name))];
+}
+
+function recordOf(entry: LevelEntry, format: RecordFormat): string {
+  const { name, isDirectory, keys, bytes, isEstimate, modRevision, lease } = entry;
+  const record = plainObject([
+    ...keyFields(keyBytes(name), format),
+    ['directory', isDirectory],
+    ['keys', keys],
+    ['size_bytes', bytes],
+    ['estimated', isEstimate],
+    ...(modRevision === undefined ? [] : [['mod_revision', modRevision] as const]),
+    ...(lease ? [['lease', format === 'json' ? lease : leaseId(lease)] as const] : []),
+  ]);
+  return recordText(record, format);
+}

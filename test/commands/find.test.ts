@@ -1,0 +1,120 @@
+import { describe, expect, it } from 'vitest';
+import Grep from '../../src/commands/grep.js';
+import Ls from '../../src/commands/ls.js';
+import {
+  AGED_SERVERS,
+  AGING_MILLIS,
+  agedDirectory,
+  keysAt,
+} from '../support/aged/aged-directory.js';
+import { runCommand } from '../support/run-command.js';
+import { server } from '../tools/mirror/scene.js';
+
+async function cluster(keys: Readonly<Record<string, string>>) {
+  const etcd = await server();
+  for (const [key, value] of Object.entries(keys)) await etcd.client.put(key, value);
+  const flags = [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s'];
+  return {
+    ...etcd,
+    ls: (...argv: string[]) => runCommand(Ls, [...flags, ...argv]),
+    grep: (...argv: string[]) => runCommand(Grep, [...flags, ...argv]),
+  };
+}
+
+const records = (text: string) =>
+  text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)));
+
+describe('ls', () => {
+  it('lists one level, now and at a revision', async () => {
+    const { ls } = await cluster({ '/a/x/1': 'one', '/a/x/2': 'two', '/a/\x1b': '', '/b': '' });
+    expect((await ls('/a/')).stdout).toBe(
+      'KEYS  SIZE  NAME\n   1   4 B  "/a/\\x1b"\n   2  18 B  /a/x/\n',
+    );
+    expect(records((await ls('--rev=3', '-w=jsonl')).stdout)).toEqual([
+      { key: '/a/', directory: true, keys: 2, size_bytes: 18, estimated: false },
+      { summary: { entries: 1, keys: 2, revision: 3, more: false } },
+    ]);
+    expect((await ls('--limit=1')).stderr).toContain('--limit 0 shows all');
+    expect((await ls('/c')).stderr).toBe('no key begins with /c at revision 5\n');
+    expect(await ls('--rev=9')).toMatchObject({ exitCode: 1, stdout: '' });
+  });
+});
+
+describe('grep', () => {
+  it('prints matching keys and lines, and exits like grep', async () => {
+    const { grep } = await cluster({ a: 'x\nhost=A.b\n\x1b host', host: '', c: 'hostAxb' });
+    expect(await grep('host')).toEqual({
+      stdout: 'a: host=A.b\na: "\\x1b host"\nc: hostAxb\nhost\n',
+      stderr: '',
+      exitCode: 0,
+    });
+    expect((await grep('-iFl', 'a.B')).stdout).toBe('a\n');
+    expect((await grep('--keys-only', 'host')).stdout).toBe('host\n');
+    expect(records((await grep('--values-only', '^host', '-w=jsonl')).stdout)).toMatchObject([
+      { key: 'a', lines: [{ number: 2, text: 'host=A.b' }] },
+      { key: 'c', lines: [{ number: 1 }] },
+    ]);
+    expect(await grep('host', '--prefix=b')).toEqual({ stdout: '', stderr: '', exitCode: 1 });
+  });
+
+  it('finds deleted keys and the versions that a compaction has left', async () => {
+    const { grep, change, compact } = await cluster({ a: 'old 1', b: 'old 2' });
+    await change('a=old 3');
+    await compact();
+    await change('a=new', 'b', 'c=old 4', 'c');
+    expect((await grep('old')).exitCode).toBe(1);
+    expect((await grep('old', '--history')).stdout).toBe('a@4: old 3\nb@3: old 2\nc@7: old 4\n');
+  });
+
+  it('searches the fields of objects, and Secrets only if asked', async () => {
+    const object = (kind: string, data: object) => JSON.stringify({ apiVersion: 'v1', kind, data });
+    const { grep } = await cluster({
+      '/registry/configmaps/a/b': object('ConfigMap', { f: `${'word '.repeat(30)}\nhunter2` }),
+      '/registry/secrets/a/b': object('Secret', { password: btoa('hunter2') }),
+      '/registry/secrets/a/c': 'k8s:enc:aescbc:v1:one:hunter2',
+    });
+    const hidden = await grep(`hunter2|${btoa('hunter2')}`);
+    expect(hidden.stdout).toBe('/registry/configmaps/a/b: data.f: hunter2\n');
+    expect(hidden.stderr).toMatch(/^Secrets .*: 1 .*\nencrypted .*: 1 /);
+    expect((await grep('hunter2', '--show-secrets')).stdout).toContain('data.password: hunter2');
+    expect((await grep('(word ){30}')).exitCode).toBe(0);
+  });
+
+  it.each([
+    ['(a+)+$', 'the pattern takes too long at slow'],
+    ['a(', 'Unterminated group'],
+    ['[[:digit:]]', 'not supported'],
+  ])('refuses the pattern %s', async (pattern, message) => {
+    const { grep } = await cluster({ fine: 'b', slow: `${'a'.repeat(100)}!` });
+    const { exitCode, stderr } = await grep(pattern);
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining(message)]);
+  });
+});
+
+it.each(AGED_SERVERS)(
+  'ls and grep show what the clients of an aged %s were told',
+  async (name) => {
+    const { record, members } = await agedDirectory(name, 'purged');
+    const source = [members[0].dataDirectory, '-w=jsonl'];
+    const now = keysAt(record);
+    const level = records((await runCommand(Ls, ['', ...source, '--limit=0'])).stdout);
+    expect(level.pop().summary).toMatchObject({ keys: now.size, revision: record.revision });
+    for (const { key, directory, size_bytes } of level) {
+      const own = [...now].filter(([each]) => (directory ? each.startsWith(key) : each === key));
+      expect(size_bytes, key).toBe(Buffer.byteLength(own.flat().join('')));
+    }
+    const grep = async (...flags: string[]) =>
+      records((await runCommand(Grep, ['1', '--values-only', ...source, ...flags])).stdout);
+    const matching = [...now].filter(([, value]) => value.includes('1')).map(([key]) => key);
+    expect(matching).not.toEqual([]);
+    expect((await grep()).map(({ key }) => key)).toEqual(matching);
+    const later = record.changes
+      .filter(({ revision, value }) => revision > record.compacted && value?.includes('1'))
+      .map(({ key, revision }) => `${key}@${revision}`);
+    const versions = (await grep('--history'))
+      .filter(({ mod_revision }) => mod_revision > record.compacted)
+      .map(({ key, mod_revision }) => `${key}@${mod_revision}`);
+    expect(versions.sort()).toEqual(later.sort());
+  },
+  AGING_MILLIS,
+);
