@@ -69,6 +69,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'raft',
     'member',
     'tools/offline',
+    'tools/outcomes',
   ],
   'tools/import': ['protocol/proto', 'client'],
   'tools/keys': [

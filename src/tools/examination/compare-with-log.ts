@@ -1,10 +1,13 @@
 import { crc32c } from '../../base/crc32c.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import { shownKey } from '../../base/shown-key.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import type { Database } from '../offline/database/database.js';
 import { openKeyspace } from '../offline/database/keyspace.js';
 import type { LogReader } from '../offline/logs/log-reader.js';
+import { LogOutcomes } from '../outcomes/log-outcomes.js';
+import { readStoredFacts } from '../outcomes/stored-facts.js';
 import { asTransaction, requestIn, writesOf } from './entry-writes.js';
 import { firstSoundIndex } from './log-coverage.js';
 
@@ -77,6 +80,7 @@ function contentHash(value: Buffer, lease: bigint): number {
  * @throws DatabaseDamage, DatabaseRowError, ErrnoException
  */
 export async function compareWithLog(
+  fs: Fs,
   database: Database,
   log: LogReader | undefined,
   upTo: number,
@@ -95,10 +99,37 @@ export async function compareWithLog(
       history.take(rowKey, keyValue);
     }
   }
-  matcher.finish(isWhole);
+  const isPartial = log !== undefined && !isWhole;
+  matcher.finish(
+    isWhole,
+    isPartial ? await confirmed(fs, database.path, log, matcher.suspects()) : [],
+  );
   const { faults, firstRevision, lastIndex, lacking } = matcher;
   const hasPuts = writes.some(({ content }) => content !== undefined);
   return { faults, brokenHistory: history.finish(), firstRevision, lastIndex, hasPuts, lacking };
+}
+
+/** Returns the suspect rows whose revision is known to be the work of a write that resembles them. */
+async function confirmed(
+  fs: Fs,
+  path: string,
+  log: LogReader,
+  { rows, writes }: Suspects,
+): Promise<UnmatchedRow[]> {
+  if (rows.length === 0) return [];
+  const facts = await readStoredFacts(fs, path);
+  if (typeof facts === 'string') return [];
+  const doubtedRevisions = new Set(rows.map(({ rowKey }) => mainRevisionOf(rowKey)));
+  const outcomes = await LogOutcomes.find(fs, log, { ...facts, doubtedRevisions });
+  const byRevision = new Map<number, LoggedWrite[]>();
+  for (const write of writes) {
+    const { revision } = outcomes.of({ index: write.index, status: 'committed', isVerified: true });
+    if (revision === undefined || !doubtedRevisions.has(revision)) continue;
+    const made = byRevision.get(revision);
+    if (made === undefined) byRevision.set(revision, [write]);
+    else made.push(write);
+  }
+  return rows.filter((row) => byRevision.get(mainRevisionOf(row.rowKey))?.some(resemblance(row)));
 }
 
 /** Returns the writes of the unbroken series of entries that ends with `upTo`. */
@@ -143,10 +174,16 @@ interface UnmatchedRow {
   readonly content: number;
 }
 
+/** Rows before the oldest match, each of which may be a damaged copy of one of the writes before it. */
+interface Suspects {
+  readonly rows: readonly UnmatchedRow[];
+  readonly writes: readonly LoggedWrite[];
+}
+
 /**
- * Takes rows from the newest to the oldest. A row that matches no write is a fault only if an older
- * row matches, and a write between the two resembles it. Otherwise it may be older than the log: an
- * old row can also match a later request that failed.
+ * Takes rows from the newest to the oldest. A row that matches no write is a fault if an older row
+ * matches, and a write between the two resembles it. Otherwise it may be older than the log, since
+ * the write that resembles it may have failed. Only that write's outcome can then prove a fault.
  */
 class Matcher {
   readonly faults: RowFault[] = [];
@@ -213,14 +250,27 @@ class Matcher {
     this.lastIndex ??= this.#writes[position]?.index;
   }
 
-  /** @param isWhole whether the log has every write that the database was made from */
-  finish(isWhole: boolean): void {
+  /** Call it after the last row. */
+  suspects(): Suspects {
+    const writes = this.#writes.slice(0, this.#end);
+    return { rows: this.#unmatched.filter((row) => writes.some(resemblance(row))), writes };
+  }
+
+  /**
+   * @param isWhole whether the log has every write that the database was made from
+   * @param wrong suspects that are proven to be faults
+   */
+  finish(isWhole: boolean, wrong: readonly UnmatchedRow[]): void {
     if (isWhole) {
       this.#close(0, 0, true);
       return;
     }
-    for (const { key } of this.#unmatched) this.#unseen.delete(keyHash(key));
-    if (this.#isLostAfter(0)) this.#noteLacking(this.#writes.slice(0, this.#end));
+    for (const row of this.#unmatched) {
+      if (!wrong.includes(row)) this.#unseen.delete(keyHash(row.key));
+    }
+    const before = this.#writes.slice(0, this.#end);
+    if (wrong.length > 0 || this.#isLostAfter(0)) this.#noteLacking(before);
+    this.#noteWrongRows(wrong);
   }
 
   /** Returns the position of the last such put that no row has taken, or -1. */
@@ -242,17 +292,21 @@ class Matcher {
     if (!isFault) for (const { key } of unmatched) this.#unseen.delete(keyHash(key));
     if (isFault || isLost) this.#noteLacking(skipped);
     if (!isFault || this.faults.length >= MAX_FAULTS) return;
-    for (const { rowKey, key } of unmatched) {
-      const at = mainRevisionOf(rowKey);
-      const reason = `the key ${shownKey(key)} at revision ${at} is not what the log says`;
-      this.faults.push({ revision: at, row: { rowKey, key }, reason });
-    }
+    this.#noteWrongRows(unmatched);
     if (missing === undefined) return;
     this.faults.push({
       revision: missing,
       row: undefined,
       reason: `revision ${missing} is missing`,
     });
+  }
+
+  #noteWrongRows(rows: readonly UnmatchedRow[]): void {
+    for (const { rowKey, key } of rows) {
+      const revision = mainRevisionOf(rowKey);
+      const reason = `the key ${shownKey(key)} at revision ${revision} is not what the log says`;
+      this.faults.push({ revision, row: { rowKey, key }, reason });
+    }
   }
 
   #isLostAfter(revision: number): boolean {
@@ -272,13 +326,17 @@ function pairOf(key: number, content: number): number {
   return ((key ^ content) >>> 0) * 2 ** 21 + (key >>> 11);
 }
 
-/** Whether each row has a put of its own with the same key or the same content. */
+/** Returns a test for puts with the same key or the same content as a row. */
+function resemblance(row: UnmatchedRow): (write: LoggedWrite) => boolean {
+  const hash = keyHash(row.key);
+  return ({ key, content }) => content !== undefined && (key === hash || content === row.content);
+}
+
+/** Whether each row has a put of its own that resembles it. */
 function allResemble(rows: readonly UnmatchedRow[], writes: readonly LoggedWrite[]): boolean {
   let end = writes.length;
   for (const row of rows) {
-    const hash = keyHash(row.key);
-    const resembles = ({ key, content }: LoggedWrite) =>
-      content !== undefined && (key === hash || content === row.content);
+    const resembles = resemblance(row);
     do end--;
     while (end >= 0 && !resembles(writes[end] as LoggedWrite));
     if (end < 0) return false;

@@ -106,7 +106,7 @@ export async function withComparison(
   const { path, fault, position } = examined;
   if (fault !== undefined || position?.kind !== 'bbolt') return examined;
   const comparison = await readDatabase(fs, path, (database) =>
-    compareWithLog(database, log, position.appliedIndex),
+    compareWithLog(fs, database, log, position.appliedIndex),
   );
   const reason = comparison.faults[0]?.reason ?? comparison.brokenHistory;
   return { ...examined, comparison, fault: reason && `is damaged: ${reason}` };

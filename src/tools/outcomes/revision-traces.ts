@@ -45,7 +45,8 @@ export class RevisionTraces {
   }
 
   /** Reads as many rows as it can. A row never changes, so the member may be running. */
-  async readRows(fs: Fs, { path, revision: last }: StoredFacts): Promise<void> {
+  async readRows(fs: Fs, facts: StoredFacts): Promise<void> {
+    const { path, revision: last, doubtedRevisions } = facts;
     let database: Database | undefined;
     try {
       database = await openDatabase(fs, path);
@@ -55,7 +56,7 @@ export class RevisionTraces {
           const key = userKeyOf(row);
           const revision = mainRevisionOf(row[0]);
           if (revision < this.#firstRevision) return;
-          if (revision > last || this.hasRow(revision)) continue;
+          if (revision > last || this.hasRow(revision) || doubtedRevisions?.has(revision)) continue;
           if (!isTombstoneKey(row[0])) {
             this.#storedPuts[revision - this.#firstRevision] = fingerprint(
               key,

@@ -34,6 +34,8 @@ export interface StoredFacts {
   readonly leases: ReadonlySet<bigint>;
   readonly hasAllLeases: boolean;
   readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
+  /** Revisions whose rows may be damaged, and so prove nothing. */
+  readonly doubtedRevisions?: ReadonlySet<number>;
 }
 
 /** Returns the facts of a database, or why there are none. The member may be running. */

@@ -64,7 +64,7 @@ export async function copyDamagedBase(
   });
   const upTo = position?.appliedIndex ?? lastVerified(log);
   const comparison = await readDatabase(fs, join(directory, LMDB_FILE_NAME), (database) =>
-    compareWithLog(database, log, upTo, copied.lost),
+    compareWithLog(fs, database, log, upTo, copied.lost),
   );
   await withBackend(fs, directory, async (backend) => {
     for (const { row } of comparison.faults) if (row) backend.delete('key', row.rowKey);

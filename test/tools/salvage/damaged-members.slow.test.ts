@@ -16,7 +16,7 @@ import { servedKeys } from './support.js';
 const COUNT = Number(process.env.ETCDKIT_DAMAGED_DIRECTORIES ?? 28);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
 /** Seeds with rare damage, such as a cut within a large value. */
-const HARD_SEEDS = [171, 302];
+const HARD_SEEDS = [171, 302, 941];
 
 const counts = new Map<string, number>();
 afterAll(() => {
