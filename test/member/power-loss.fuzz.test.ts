@@ -138,6 +138,13 @@ async function startAgain(machine: Machine, random: Random): Promise<void> {
   }
 }
 
+/** Whether an error, or one of its causes, reports bytes of the log that make no sense. */
+function isNoise(error: unknown): boolean {
+  const faults = ['crc-mismatch', 'undecodable', 'unexpected-eof'] as const;
+  if (faults.some((fault) => isWalFault(error, fault))) return true;
+  return error instanceof Error && isNoise(error.cause);
+}
+
 /**
  * Runs a member through a series of power losses. Returns the number of losses, and whether the
  * member refused its log after the last loss.
@@ -156,10 +163,7 @@ async function live(seed: number, mode: CrashMode): Promise<{ losses: number; re
     try {
       await startAgain(machine, random);
     } catch (error) {
-      const isNoise = (['crc-mismatch', 'undecodable', 'unexpected-eof'] as const).some((fault) =>
-        isWalFault(error, fault),
-      );
-      if (mode === 'garble' && isNoise) return { losses, refused: true };
+      if (mode === 'garble' && isNoise(error)) return { losses, refused: true };
       throw new Error(`start after loss ${losses} of seed ${seed}`, { cause: error });
     }
     await history.verify(memberInspection(machine.member)).catch((error: unknown) => {
