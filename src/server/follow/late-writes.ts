@@ -149,7 +149,8 @@ export class LateWrites {
     const { alarms } = await source.call(SERVICES.maintenance.alarm, {});
     if (alarms.some(({ alarm }) => alarm === AlarmType.NOSPACE)) return true;
     if ((await source.range({ key: claimKey(this.#parts) })).count > 0) return false;
-    return (await movedKeysAtSource(this.#parts, {})).total === 0;
+    // Keys that were written after the slice are reported for their own revisions.
+    return (await movedKeysAtSource(this.#parts, { maxModRevision: revision })).named.count === 0;
   }
 
   /** Without the history, only keys that still exist show a write. */

@@ -75,6 +75,9 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
     await command(endpoint, 'alarm disarm');
     await source.put('/b/late', '1');
     await untilError(follower.client, /source has accepted writes .*have: \/b\/late$/);
+    // A new leader looks at the same revisions again, when the source is no longer full.
+    await follower.restart();
+    await untilError(follower.client, /source has accepted writes .*have: \/b\/late$/);
   });
 });
 
