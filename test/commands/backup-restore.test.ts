@@ -57,6 +57,22 @@ it('restores the latest backup of a directory, or a specific backup given by its
   expect(await valueIn(earlier)).toBe('first');
 });
 
+it('with --if-missing restores once, and then needs no backup', async () => {
+  const root = await tempDir();
+  const [backups, directory] = [join(root, 'backups'), join(root, 'data')];
+  const flags = [`--data-dir=${directory}`, '--if-missing'];
+  const restore = (from: string) => runCommand(BackupRestore, [from, ...flags]);
+  expect((await restore(backups)).exitCode).not.toBe(0);
+  await backUp(backups, 'first');
+  expect((await restore(backups)).exitCode).toBe(0);
+  await backUp(backups, 'second');
+  for (const from of [backups, join(root, 'gone')]) {
+    const stdout = expect.stringContaining('nothing was restored');
+    expect(await restore(from)).toMatchObject({ exitCode: 0, stdout });
+  }
+  expect(await valueIn(directory)).toBe('first');
+});
+
 it('prints only its summary, and logs the steps with --debug', async () => {
   const root = await tempDir();
   const backups = join(root, 'backups');

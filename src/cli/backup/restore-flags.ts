@@ -10,6 +10,9 @@ const CLUSTER_FLAGS = {
   'all-members': boolFlag(
     'restore all members, each into a directory below --data-dir: those of --initial-cluster or, without it, those in the backup',
   ),
+  'if-missing': boolFlag(
+    'do nothing if --data-dir already has a member, for a restore before each start of a server',
+  ),
   for: valueFlag(
     'string',
     '',
@@ -103,7 +106,7 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
   if (flags.for !== '' && flags.for !== 'kubernetes') {
     throw badArguments(`unknown --for "${flags.for}": only kubernetes is known`);
   }
-  const [single] = ['name', 'wal-dir', 'initial-advertise-peer-urls'].filter((name) =>
+  const [single] = ['name', 'wal-dir', 'initial-advertise-peer-urls', 'if-missing'].filter((name) =>
     given.has(name),
   );
   if (flags['all-members'] && single !== undefined) {

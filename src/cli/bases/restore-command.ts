@@ -17,6 +17,10 @@ import { OfflineCommand } from './offline-command.js';
 /** Values of ETCD_VERIFY for which a restored directory is checked, as in etcd. */
 const DIRECTORY_CHECKS = ['all', 'storage_wal'];
 
+export function dataDirectoryOf(flags: RestoreFlags): string {
+  return flags['data-dir'] || `${flags.name}.etcd`;
+}
+
 /** Base of the commands that create a data directory from a snapshot. */
 export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
@@ -40,7 +44,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
    */
   protected async restore(path: string, flags: RestoreFlags): Promise<RestoredMember> {
     const { restoreMember } = await import('../../tools/backup/restore/data-directories.js');
-    const member = { name: flags.name, directory: flags['data-dir'] || `${flags.name}.etcd` };
+    const member = { name: flags.name, directory: dataDirectoryOf(flags) };
     const target = {
       ...member,
       walDirectory: flags['wal-dir'] || undefined,

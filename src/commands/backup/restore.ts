@@ -1,5 +1,7 @@
 import type { LogLevel } from '../../base/logger.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { shellWord } from '../../base/shell-word.js';
 import { singleArgument } from '../../cli/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { sourceOptions } from '../../cli/backup/named-source.js';
@@ -11,7 +13,7 @@ import {
   selectionToPutBack,
 } from '../../cli/backup/restore-flags.js';
 import { chosenState } from '../../cli/backup/source-flags.js';
-import { RestoreCommand } from '../../cli/bases/restore-command.js';
+import { dataDirectoryOf, RestoreCommand } from '../../cli/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { isJson, withProgress } from '../../cli/reading.js';
@@ -55,6 +57,7 @@ export default class BackupRestore extends RestoreCommand {
     const state = chosenState(flags);
     // A restore into a directory prints its text for all formats but JSON.
     const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
+    if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     const decoding = await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
@@ -73,6 +76,19 @@ export default class BackupRestore extends RestoreCommand {
   /** The summary says what was restored, so the single steps are logged only with `--debug`. */
   protected override get logLevel(): LogLevel {
     return this.parsedArguments.flags.debug === true ? 'info' : 'warn';
+  }
+
+  /** Returns whether the data directory has a member, and then says that it stays. */
+  async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
+    const { hasMember } = await import('../../tools/offline/restore/restore-target.js');
+    const directory = dataDirectoryOf(flags);
+    if (!(await hasMember(nodeFs, directory))) return false;
+    await this.write(
+      isJson(this.format)
+        ? `${JSON.stringify({ members: [] })}\n`
+        : `${shellWord(directory)} already has a member, so nothing was restored.\n`,
+    );
+    return true;
   }
 
   /** Creates one data directory, or a data directory for each member. */

@@ -152,6 +152,11 @@ async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> 
   return { stages: [stage, walStage], snapDirectory, walDirectory, moves };
 }
 
+/** Whether a server has run in a data directory, or a restore into it is complete. */
+export async function hasMember(fs: Fs, dataDirectory: string): Promise<boolean> {
+  return (await fs.stat(join(dataDirectory, 'member')))?.isDirectory === true;
+}
+
 /** Returns whether a directory is absent or empty, ignoring leftovers from an earlier run. */
 async function isFree(fs: Fs, directory: string): Promise<boolean> {
   const stat = await fs.stat(directory);
