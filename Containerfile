@@ -2,7 +2,7 @@
 # See docs/installing.md.
 
 # Has Node.js and npm. Its Node.js goes into the image.
-ARG BUILDER=docker.io/library/node:20-bookworm-slim
+ARG BUILDER=docker.io/library/node:24-bookworm-slim
 # Has the C and C++ libraries of the builder's release, and /tmp.
 ARG BASE=gcr.io/distroless/cc-debian12
 

@@ -4,6 +4,8 @@ import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { Client } from '../../src/client/client.js';
+import { startEtcd } from '../../src/testing.js';
+import { binaryPath } from '../support/binary.js';
 import { TestAuthority } from '../support/certificates.js';
 import { ClusterMember } from '../support/cluster-member.js';
 import {
@@ -30,7 +32,9 @@ type Container = Record<(typeof PROBES)[number], { httpGet: { path: string; port
 interface StatefulSet {
   readonly kind: string;
   readonly spec: {
-    readonly template: { spec: { containers: [Container]; volumes: readonly object[] } };
+    readonly template: {
+      spec: { containers: [Container]; initContainers?: [Container]; volumes: readonly object[] };
+    };
     readonly volumeClaimTemplates: readonly { metadata: { name: string } }[];
   };
 }
@@ -76,21 +80,22 @@ async function preparePods(container: Container, directory: string, authorities:
       writeFileSync(join(secret, 'tls.key'), key);
       writeFileSync(join(secret, 'ca.crt'), readFileSync(authority.caFile));
     }
-    const flags = container.args.map((argument) => {
-      const mount = container.volumeMounts.find((one) => argument.includes(`=${one.mountPath}/`));
-      return (
-        mount === undefined ? argument : argument.replace(mount.mountPath, volume(mount.name))
-      )
-        .replaceAll('$(POD_NAME)', name)
-        .replace(/0\.0\.0\.0:(\d+)/g, (_, port) => address(name, port))
-        .replace(/(etcd-\d)\.etcd-members\.store\.svc\.cluster\.local:(\d+)/g, (_, pod, port) =>
-          address(pod, port),
-        );
-    });
+    const localFlags = ({ args }: Container) =>
+      args.map((argument) => {
+        const mount = container.volumeMounts.find((one) => argument.includes(`=${one.mountPath}/`));
+        return (
+          mount === undefined ? argument : argument.replace(mount.mountPath, volume(mount.name))
+        )
+          .replaceAll('$(POD_NAME)', name)
+          .replace(/0\.0\.0\.0:(\d+)/g, (_, port) => address(name, port))
+          .replace(/(etcd-\d)\.etcd-members\.store\.svc\.cluster\.local:(\d+)/g, (_, pod, port) =>
+            address(pod, port),
+          );
+      });
     const endpoint = `https://${address(name, PORTS.client)}`;
     const peerUrl = `https://${address(name, PORTS.peer)}`;
     const own = { name, kind: 'ours', dataDir: volume('data'), endpoint, peerUrl } as const;
-    const member = new ClusterMember(own, flags, { TMPDIR: volume('tmp') });
+    const member = new ClusterMember(own, [], { TMPDIR: volume('tmp') });
     onTestFinished(() => member.close());
     const untilProbesPass = (): Promise<void> =>
       member.until('passes its probes', async () => {
@@ -101,7 +106,8 @@ async function preparePods(container: Container, directory: string, authorities:
         }
         return true;
       });
-    return { member, volume, untilProbesPass };
+    const start = (version = container) => member.start(localFlags(version));
+    return { member, volume, localFlags, start, untilProbesPass };
   });
 }
 
@@ -116,7 +122,7 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
       const authority = new TestAuthority(directory);
       const authorities = [authority, new TestAuthority(directory, 'peer-ca')];
       const pods = await preparePods(container, directory, authorities);
-      for (const { member } of pods) member.start();
+      for (const pod of pods) pod.start();
       for (const pod of pods) await pod.untilProbesPass();
 
       // The apiserver that checks the chart stores its objects in the chart's members.
@@ -165,12 +171,12 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
       const before = await ids();
 
       await restarted.member.end('SIGTERM');
-      restarted.member.start();
+      restarted.start();
       await restarted.untilProbesPass();
       await lost.member.end();
       rmSync(lost.volume('data'), { recursive: true });
       mkdirSync(lost.volume('data'));
-      lost.member.start();
+      lost.start();
       await lost.untilProbesPass();
 
       const after = await ids();
@@ -181,7 +187,85 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
     2 * CONTROL_PLANE_START_MILLIS,
   );
 
+  it(
+    'restores one member from a backup, grows to three, and shrinks to two',
+    async () => {
+      const directory = await tempDir();
+      const backups = join(directory, 'backups');
+      const etcdkit = (...argv: string[]) =>
+        execa(process.execPath, [binaryPath('etcdkit'), ...argv]);
+      const old = await startEtcd();
+      onTestFinished(() => old.stop());
+      await etcdkit(`--endpoints=${old.endpoint}`, 'put', 'key', 'saved');
+      await etcdkit(`--endpoints=${old.endpoint}`, 'backup', 'run', `--to=${backups}`);
+      const mounted = `extraVolumes[0].name=old,extraVolumeMounts[0].name=old,extraVolumeMounts[0].mountPath=${backups}`;
+      const podWith = async (values: string) =>
+        statefulSetOf(await render(`--set=${values}`)).spec.template.spec;
+      const restoring = await podWith(`replicas=1,restore.from=${backups},${mounted}`);
+      const [three] = (await podWith('replicas=3')).containers;
+      const [two] = (await podWith('replicas=2,removedMember=etcd-2')).containers;
+      const authority = new TestAuthority(directory);
+      const pods = await preparePods(three, directory, [authority, authority]);
+      const [first, second, third] = pods;
+      const [restore] = restoring.initContainers ?? [];
+      if (!first || !second || !third || !restore) throw new Error('pods are missing');
+      const { certificate: cert, key } = authority.issue('client');
+      const tls = { ca: readFileSync(authority.caFile), cert, key };
+      const clientOf = ({ member }: typeof first) => {
+        const client = new Client({ endpoints: [member.endpoint], tls });
+        onTestFinished(() => client.close());
+        return client;
+      };
+
+      expect(restore.command).toEqual(['/usr/local/bin/etcdkit']);
+      for (const value of ['saved', 'changed']) {
+        await first.member.end('SIGTERM');
+        await etcdkit(...first.localFlags(restore));
+        first.start(restoring.containers[0]);
+        await first.untilProbesPass();
+        expect(`${(await clientOf(first).get('key'))?.value}`).toBe(value);
+        await clientOf(first).put('key', 'changed');
+      }
+
+      for (const pod of [second, third]) pod.start(three);
+      for (const pod of [second, third]) await pod.untilProbesPass();
+      const members = async () => (await clientOf(second).cluster.memberList()).members;
+      await second.member.until('has two other voters', async () => {
+        return (await members()).filter(({ isLearner }) => !isLearner).length === 3;
+      });
+      await first.member.end('SIGTERM');
+      first.start(three);
+      await first.untilProbesPass();
+
+      // A cluster refuses to remove a member until the others have been connected for a while.
+      await second.member.until('has removed the last member', async () => {
+        const last = (await members()).find(({ name }) => name === 'etcd-2');
+        if (last !== undefined) await clientOf(second).cluster.memberRemove(last.ID);
+        return last === undefined;
+      });
+      await third.member.end();
+      for (const pod of [second, first]) {
+        await pod.member.end('SIGTERM');
+        pod.start(two);
+        await pod.untilProbesPass();
+      }
+      await second.member.until('serves the restored key', async () => {
+        return `${(await clientOf(second).get('key'))?.value}` === 'changed';
+      });
+      expect((await members()).map(({ name }) => name).sort()).toEqual(['etcd-0', 'etcd-1']);
+    },
+    CONTROL_PLANE_START_MILLIS,
+  );
+
   it.each([
+    ['replicaCount=5', 'replicaCount'],
+    ['storage.storageClass=fast', 'storageClass'],
+    ['backup.storage.class=fast', 'class'],
+    ['podSecurityContext.user=1', 'podSecurityContext'],
+    ['extraVolumes[0].name=data', 'extraVolumes'],
+    ['restore.from=s3://b/p', 'needs replicas=1'],
+    ['restore.from=/not/mounted,replicas=1', 'extraVolumeMounts'],
+    ['removedMember=etcd-2', 'does not fit'],
     ['backup.to=/not/mounted', 'backup'],
     ['tls.secretname=typo', 'secretname'],
     ['extraArgs[0]=--force-new-cluster', 'extraArgs'],
@@ -189,6 +273,18 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
     await expect(render(`--set=${setting}`)).rejects.toMatchObject({
       stderr: expect.stringContaining(named),
     });
+  });
+
+  it('has a ServiceMonitor that selects the metrics of the members', async () => {
+    const manifests = await render('--set=serviceMonitor.enabled=true,serviceMonitor.labels.a=b');
+    const objects = parseAllDocuments(manifests).map((document) => document.toJS());
+    const { metadata, spec } = objects.find(({ kind }) => kind === 'ServiceMonitor');
+    expect(metadata.labels.a).toBe('b');
+    const service = objects.find(({ metadata }) => metadata.name === 'etcd-members');
+    expect(service.metadata.labels).toMatchObject(spec.selector.matchLabels);
+    expect(service.spec.ports).toContainEqual(
+      expect.objectContaining({ name: spec.endpoints[0].port, port: PORTS.metrics }),
+    );
   });
 
   it("has the package's version", () => {

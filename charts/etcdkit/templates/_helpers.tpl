@@ -32,3 +32,24 @@ resources:
   requests:
     storage: {{ .size | quote }}
 {{- end -}}
+
+{{/* What the server's container and the one that restores have in common. */}}
+{{- define "etcdkit.container" -}}
+image: {{ printf "%s:%v" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+envFrom: {{ toJson .Values.envFrom }}
+resources: {{ toJson .Values.resources }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end -}}
+
+{{- define "etcdkit.mounts" -}}
+- {name: data, mountPath: /var/lib/etcd}
+- {name: tmp, mountPath: /tmp}
+{{- range .Values.extraVolumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end -}}

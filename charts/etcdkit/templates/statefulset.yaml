@@ -2,7 +2,20 @@
 {{- $domain := include "etcdkit.domain" . }}
 {{- $scheme := ternary "https" "http" .Values.tls.enabled }}
 {{- $secret := .Values.tls.secretName | default (printf "%s-tls" $name) }}
-{{- $hasBackupVolume := and .Values.backup.enabled (not .Values.backup.to) }}
+{{- include "etcdkit.checkValues" . }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $claims := dict "data" .Values.storage }}
+{{- if and .Values.backup.enabled (not .Values.backup.to) }}
+{{- $_ := set $claims "backups" .Values.backup.storage }}
+{{- end }}
+{{- /* A StatefulSet cannot lose a volume, and the earlier backups stay readable. */}}
+{{- range ($installed.spec).volumeClaimTemplates }}
+{{- if eq .metadata.name "backups" }}
+{{- $_ := set $claims "backups" $.Values.backup.storage }}
+{{- end }}
+{{- end }}
+{{- $hasBackupVolume := hasKey $claims "backups" }}
+{{- include "etcdkit.checkChange" (dict "chart" . "installed" $installed "claims" $claims) }}
 {{- $peers := list }}
 {{- $endpoints := list }}
 {{- range until (int .Values.replicas) }}
@@ -24,12 +37,21 @@ spec:
   template:
     metadata:
       labels: {{- include "etcdkit.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       # A Service named etcd would set ETCD_* variables, which the server reads as flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ . | quote }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
@@ -46,18 +68,31 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "etcdkit.selector" . | nindent 20 }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- if .Values.restore.from }}
+      {{- $peerUrl := printf "%s://%s-0.%s:2380" $scheme $name $domain }}
+      initContainers:
+        - name: restore
+          {{- include "etcdkit.container" . | nindent 10 }}
+          command: [/usr/local/bin/etcdkit]
+          args:
+            - backup
+            - restore
+            - {{ .Values.restore.from | quote }}
+            - --if-missing
+            - --data-dir=/var/lib/etcd/data
+            - --name={{ $name }}-0
+            - --initial-cluster={{ $name }}-0={{ $peerUrl }}
+            - --initial-advertise-peer-urls={{ $peerUrl }}
+            - --initial-cluster-token={{ $domain }}
+            {{- range .Values.restore.extraArgs }}
+            - {{ . | quote }}
+            {{- end }}
+          volumeMounts: {{- include "etcdkit.mounts" . | nindent 12 }}
+      {{- end }}
       containers:
         - name: etcd
-          image: {{ printf "%s:%v" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "etcdkit.container" . | nindent 10 }}
           command: [/usr/local/bin/etcd]
           args:
             - --name=$(POD_NAME)
@@ -104,7 +139,6 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-          envFrom: {{ toJson .Values.envFrom }}
           ports:
             - name: client
               containerPort: 2379
@@ -129,15 +163,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 10
             failureThreshold: 3
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/etcd}
-            - {name: tmp, mountPath: /tmp}
+          volumeMounts: {{- include "etcdkit.mounts" . | nindent 12 }}
             {{- if $hasBackupVolume }}
             - {name: backups, mountPath: /var/lib/etcd-backups}
             {{- end }}
@@ -146,6 +172,9 @@ spec:
             - {name: peer-tls, mountPath: /etc/etcd/peer-tls, readOnly: true}
             {{- end }}
       volumes:
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
         - name: tmp
           emptyDir: {}
         {{- if .Values.tls.enabled }}
