@@ -1,6 +1,6 @@
 /**
  * Packs the program, its packages and the Node.js that runs this script, for Linux machines without
- * Node.js. It needs `npm ci` first, and downloads nothing. See docs/installing.md.
+ * Node.js. It needs `npm ci` first, and downloads nothing. See docs/getting-started.md.
  *
  *   node scripts/archive.js [--to FILE]        a tar archive, compressed as its name says
  *   node scripts/archive.js --image DIRECTORY  the files that the Containerfile adds to its base

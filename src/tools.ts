@@ -1,4 +1,4 @@
-/** `etcdkit/tools`: the operations that other programs may import. See docs/tools.md. */
+/** `etcdkit/tools`: the operations for other programs. See docs/reference/tools.md. */
 export type { OperationOptions, StepProgress } from './base/operation.js';
 export { ToolError, type ToolErrorKind } from './base/tool-error.js';
 export { makeBackup, verifyBackup } from './tools/library/backups.js';

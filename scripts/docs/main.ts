@@ -1,7 +1,6 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { readManifest } from '../../src/cli/catalog/manifest.js';
-import { CHART_DATA, chartSvg } from './chart.js';
 import { commandReference } from './command-reference.js';
 import { measure } from './measure.js';
 import { serverReference } from './server-reference.js';
@@ -17,20 +16,12 @@ export async function main([part, ...args]: readonly string[]): Promise<void> {
       return write('docs/reference/server.md', serverReference());
     }
     case 'measure':
-      write(CHART_DATA.bench, `${JSON.stringify(await measure(args), null, 2)}\n`);
-      return drawChart();
-    case 'chart':
-      return drawChart();
+      return measure(args);
     case 'top':
       return write('docs/images/top.svg', terminalSvg('etcdkit top', await captureTop()));
     default:
-      throw new Error('name one of: reference, measure, chart, top');
+      throw new Error('name one of: reference, measure, top');
   }
-}
-
-function drawChart(): void {
-  const groups = Object.values(CHART_DATA).map((path) => JSON.parse(readFileSync(path, 'utf8')));
-  write('docs/images/figures.svg', chartSvg(groups));
 }
 
 function write(path: string, text: string): void {

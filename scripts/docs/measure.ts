@@ -1,72 +1,78 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { availableParallelism, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
 import type { BenchOptions } from '../../bench/options.js';
 import type { Figure } from '../../bench/results.js';
-import { ServerProcess, type ServerProgram } from '../../bench/server-process.js';
-import type { WorkloadName } from '../../bench/workloads.js';
-import type { ChartGroup, ChartRow } from './chart.js';
+import { figureTable, withFigures } from './figure-tables.js';
 
-/** The workloads of the chart, with their titles there. */
-const TITLES = {
-  'put-one': 'puts of one client',
-  put: 'puts, 1,000 in flight',
-  get: 'cached gets, 1,000 in flight',
-  'first-range': 'uncached ranges of 1,000 keys',
-} satisfies Partial<Record<WorkloadName, string>>;
-/** How long an empty server runs before its memory is read. */
-const SETTLE_MILLIS = 3000;
+const PAGE = 'docs/performance.md';
+
+interface Table {
+  /** Options of the bench. */
+  readonly args: string;
+  /** Matches the titles of the figures that the page leaves out. */
+  readonly without?: RegExp;
+}
+
+/** The tables of the page, by the names in its comments. */
+const TABLES: Readonly<Record<string, Table>> = {
+  'go-client': { args: '--only go-client --runs 3', without: /CPU/ },
+  apiserver: { args: '--only apiserver --runs 1', without: /idle|resident/ },
+  large: { args: '--only first-range,large --runs 1 --gigabytes 1', without: /file$/ },
+};
 
 /**
- * Measures the built etcdkit beside a real etcd.
- * @param args options of the bench, such as `--etcd PATH`
- * @throws Error if the bench fails, or measures only one of the servers
+ * Measures the built etcdkit beside a real etcd, and writes each table into the page as soon as it
+ * is complete.
+ * @param args `--tables LIST`, and after `--` options for the bench that replace the tables' own
+ * @throws Error if the bench fails
  */
-export async function measure(args: readonly string[]): Promise<ChartGroup> {
-  const directory = mkdtempSync(join(tmpdir(), 'etcdkit-chart-'));
+export function measure(args: readonly string[]): void {
+  const { values, positionals } = parseArgs({
+    args: [...args],
+    allowPositionals: true,
+    options: {
+      etcd: { type: 'string' },
+      benchmark: { type: 'string' },
+      tables: { type: 'string', default: Object.keys(TABLES).join() },
+    },
+  });
+  const { etcd, benchmark } = values;
+  if (etcd === undefined || benchmark === undefined) throw new Error('give --etcd and --benchmark');
+  const tables = values.tables.split(',').map((name) => {
+    const table = TABLES[name];
+    if (table === undefined) throw new Error(`no table ${name}: ${Object.keys(TABLES).join(', ')}`);
+    return { name, ...table };
+  });
+  for (const { name, args: own, without } of tables) {
+    const programs = ['--etcd', etcd, '--benchmark', benchmark];
+    const { options, figures } = runBench([...own.split(' '), ...programs, ...positionals]);
+    const shown = figures.filter(({ title }) => without?.test(title) !== true);
+    const text = `${figureTable(shown)}\n\n${conditions(options)}`;
+    writeFileSync(PAGE, withFigures(readFileSync(PAGE, 'utf8'), name, text));
+    console.log(`wrote the table ${name} into ${PAGE}`);
+  }
+}
+
+function runBench(args: readonly string[]): { options: BenchOptions; figures: Figure[] } {
+  const directory = mkdtempSync(join(tmpdir(), 'etcdkit-figures-'));
+  // This variable slows every start of Node.js.
+  const { NODE_EXTRA_CA_CERTS: _, ...env } = process.env;
   try {
     const file = join(directory, 'bench.json');
-    const only = Object.keys(TITLES).join();
-    const argv = ['bench/run.js', '--only', only, '--seconds', '3', ...args, '--json', file];
-    execFileSync(process.execPath, argv, { stdio: 'inherit' });
-    const { options, figures }: { options: BenchOptions; figures: Figure[] } = JSON.parse(
-      readFileSync(file, 'utf8'),
-    );
-    const empty: ChartRow = {
-      title: 'anonymous memory, empty server',
-      unit: 'MiB',
-      better: 'less',
-      ours: await emptyMebibytes({ command: process.execPath, args: ['bin/etcd.js'] }, directory),
-      etcd: await emptyMebibytes({ command: options.etcd, args: [] }, directory),
-    };
-    const version = /\d+\.\d+\.\d+/.exec(execFileSync(options.etcd, ['--version']).toString());
-    const keys = options.keys.toLocaleString('en-US');
-    return {
-      title: 'With our load generator, which packs many requests into few packets',
-      conditions: `etcd ${version?.[0]}, Node.js ${process.versions.node}, ${availableParallelism()} cores, ${keys} keys`,
-      rows: [...Object.entries(TITLES).map(([name, title]) => rate(figures, name, title)), empty],
-    };
+    const argv = ['bench/run.js', ...args, '--json', file];
+    execFileSync(process.execPath, argv, { stdio: 'inherit', env });
+    return JSON.parse(readFileSync(file, 'utf8'));
   } finally {
     rmSync(directory, { recursive: true });
   }
 }
 
-function rate(figures: readonly Figure[], name: string, title: string): ChartRow {
-  const { ours, etcd } = figures.find(({ workload }) => workload === name)?.values ?? {};
-  if (ours === undefined || etcd === undefined) throw new Error(`${name} lacks a figure`);
-  return { title, unit: '/s', better: 'more', ours: Math.round(ours), etcd: Math.round(etcd) };
-}
-
-async function emptyMebibytes(program: ServerProgram, parent: string): Promise<number> {
-  const directory = mkdtempSync(join(parent, 'empty-'));
-  const server = await ServerProcess.create({ program, directory });
-  await server.start();
-  try {
-    await setTimeout(SETTLE_MILLIS);
-    return Math.round(server.memory().anonymous / 2 ** 20);
-  } finally {
-    await server.stop();
-  }
+function conditions({ etcd, runs }: BenchOptions): string {
+  const version = /\d+\.\d+\.\d+/.exec(execFileSync(etcd, ['--version']).toString())?.[0];
+  const machine = `${availableParallelism()} cores and ${Math.round(totalmem() / 2 ** 30)} GiB`;
+  const kind = runs === 1 ? 'One run' : `Medians of ${runs} runs`;
+  return `${kind} beside etcd ${version}, with Node.js ${process.versions.node}, on ${machine}.`;
 }

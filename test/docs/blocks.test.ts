@@ -4,7 +4,8 @@ import { manualPages, ROOT, readDocument } from './markdown.js';
 import { type Block, isShell, missingLine, parseBlocks } from './shell-blocks.js';
 
 /** The languages of blocks that hold no commands. */
-const OTHER_LANGUAGES = 'crontab csv dockerfile ini js json jsonl text toml ts yaml'.split(' ');
+const OTHER_LANGUAGES =
+  'crontab csv dockerfile go ini js json jsonl python text toml ts yaml'.split(' ');
 const NEEDS = /\b(cluster|cloud|root|container|network)\b/;
 const COMMAND_LINE = /^(\$ |(etcdkit|etcdctl|etcdutl|npm|npx|curl|kubectl|helm) [a-z-]+( |$))/;
 /** One line that is not complete, and so cannot be run. */
@@ -16,10 +17,11 @@ function problemOf(page: string, block: Block): string | undefined {
   if (!isShell(block)) {
     if (!OTHER_LANGUAGES.includes(language)) return 'use sh, console or text as the language';
     // The reference shows the examples of the help pages.
-    if (page.startsWith('docs/reference/') || SYNOPSIS.test(text)) return undefined;
+    if (page === 'docs/reference/commands.md' || SYNOPSIS.test(text)) return undefined;
     return COMMAND_LINE.test(text) ? 'commands belong into a sh or console block' : undefined;
   }
-  if (mark === undefined) return undefined;
+  // test/e2e/recipes.test.ts finds its blocks on any page.
+  if (mark === undefined || mark.kind === 'recipe') return undefined;
   if (mark.kind === 'needs') return NEEDS.test(mark.text) ? undefined : `the mark lacks ${NEEDS}`;
   const test = existsSync(`${ROOT}/${mark.text}`) ? readDocument(mark.text) : '';
   return test.includes(page) ? undefined : `${mark.text} does not read this page`;

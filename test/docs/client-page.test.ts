@@ -10,7 +10,7 @@ import { WatchClient } from '../../src/client/watch-client.js';
 import * as exported from '../../src/index.js';
 import { codeSpans, ROOT, readDocument } from './markdown.js';
 
-const text = readDocument('docs/client.md').replace(/^```.*?^```/gms, '');
+const text = readDocument('docs/reference/client.md').replace(/^```.*?^```/gms, '');
 const spans = codeSpans(text);
 const words = new Set(spans.flatMap((span) => span.match(/[\w$]+/g) ?? []));
 
@@ -42,7 +42,7 @@ function fieldsOf(path: string, name: string): string[] {
   return [...body.matchAll(/^ {2}(?:readonly )?(\w+)\??:/gm)].map(([, field = '']) => field);
 }
 
-describe('docs/client.md', () => {
+describe('docs/reference/client.md', () => {
   it.each(Object.entries(CLASSES))('names each method of %s', (expression, { prototype }) => {
     const names = members(prototype);
     expect(names.length).toBeGreaterThan(1);

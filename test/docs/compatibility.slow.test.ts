@@ -1,4 +1,3 @@
-import { readdirSync } from 'node:fs';
 import {
   type ClientReadableStream,
   credentials,
@@ -8,18 +7,17 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { GLOBAL_FLAGS } from '../../src/cli/catalog/global-flags.js';
-import { type ManifestCommand, readManifest } from '../../src/cli/catalog/manifest.js';
+import { readManifest } from '../../src/cli/catalog/manifest.js';
 import { commandWords } from '../../src/cli/catalog/program-tree.js';
-import type { ProgramName } from '../../src/cli/catalog/programs.js';
 import { Client } from '../../src/client/client.js';
 import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { METHODS_BY_PATH, type RpcKind } from '../../src/protocol/proto/services.js';
 import { FEATURE_GATES } from '../../src/server/config/feature-gates.js';
-import { SECTIONS, SERVER_FLAGS } from '../../src/server/config/flag-table.js';
+import { SERVER_FLAGS } from '../../src/server/config/flag-table.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { type Feature, features, compatibilityRows as rows, SERVER_SECTIONS } from './features.js';
-import { ROOT, readDocument } from './markdown.js';
+import { sourceFiles } from '../repository/sources.js';
+import { compatibilityRows, differences, STATES } from './features.js';
+import { codeSpans, readDocument } from './markdown.js';
 
 /**
  * Timeout of a call in milliseconds. Some methods, such as Campaign, do not respond to an empty
@@ -27,85 +25,50 @@ import { ROOT, readDocument } from './markdown.js';
  */
 const CALL_MILLIS = 2_000;
 
-const STATES = ['yes', 'partly', 'no', 'n/a'];
+const lacking = (names: readonly string[], known: readonly string[]): string[] =>
+  names.filter((name) => !known.includes(name));
 
-/** The names of the features, sorted. */
-function names(list: readonly Feature[]): string[] {
-  return list.map(({ name }) => name).sort();
-}
-
-const inState = (list: readonly Feature[], ...states: string[]): Feature[] =>
-  list.filter(({ state }) => states.includes(state));
-
-const rpcs = features('RPC');
-const flags = features('flag', SERVER_SECTIONS);
-
-it('the column "state" contains only the four known values', () => {
-  const unknown = rows.filter(
-    ({ cells }) => 'note' in cells && !STATES.includes(cells.state ?? ''),
-  );
-  expect(unknown).toEqual([]);
+it('each row has a known state, and says what differs', () => {
+  const rows = compatibilityRows.filter(({ cells }) => 'note' in cells);
+  expect(rows.length).toBeGreaterThan(40);
+  const isValid = ({ cells }: (typeof rows)[number]): boolean =>
+    STATES.some((state) => state === cells.state) && cells.note !== '';
+  expect(rows.filter((row) => !isValid(row))).toEqual([]);
 });
 
-describe('the rows of server flags', () => {
-  it('list every flag once', () => {
-    expect(names(flags)).toEqual(
-      Object.keys(SERVER_FLAGS)
-        .map((name) => `--${name}`)
-        .sort(),
-    );
-  });
-
-  it('are in the same sections as in the help', () => {
-    for (const [section, declared] of Object.entries(SECTIONS)) {
-      const own = features('flag', new RegExp(`^${section}$`));
-      for (const name of Object.keys(declared)) {
-        expect(names(own), `section ${section}`).toContain(`--${name}`);
-      }
-    }
-  });
+it('the rows of server flags name flags that etcd has too', () => {
+  const ofEtcd = Object.entries<{ since?: string }>(SERVER_FLAGS)
+    .filter(([, { since }]) => since !== undefined)
+    .map(([name]) => `--${name}`);
+  expect(lacking(differences('flag'), ofEtcd)).toEqual([]);
 });
 
-it('every feature gate is listed', () => {
-  expect(names(features('gate'))).toEqual(
-    [...Object.keys(FEATURE_GATES), 'AllAlpha', 'AllBeta'].sort(),
-  );
+it('every feature gate is named', () => {
+  const gates = [...Object.keys(FEATURE_GATES), 'AllAlpha', 'AllBeta'];
+  expect(lacking(gates, codeSpans(readDocument('docs/compatibility.md')))).toEqual([]);
+  expect(lacking(differences('gate'), gates)).toEqual([]);
 });
 
-describe('the rows of commands', () => {
+it('the commands of the rows exist unless they are "missing"', () => {
   const manifest = readManifest(new URL('../../oclif.manifest.json', import.meta.url));
-  const commands = features('command');
-  const existing = new Map<string, ManifestCommand>();
-  for (const command of Object.values(manifest)) {
-    const programs: readonly ProgramName[] = command.programs.filter(
-      (program) => program !== 'etcdkit',
-    );
-    // A command that etcd does not have exists only in the `etcdkit` program.
-    for (const program of programs.length > 0 ? programs : (['etcdkit'] as const)) {
-      existing.set([program, ...commandWords(program, command.id)].join(' '), command);
-    }
-  }
+  const existing = Object.values(manifest).flatMap(({ id, programs }) =>
+    programs.map((program) => [program, ...commandWords(program, id)].join(' ')),
+  );
+  expect(lacking(differences('command'), existing)).toEqual(differences('command', 'missing'));
+});
 
-  it('have the state "yes" or "partly" for exactly the commands that exist', () => {
-    expect(names(inState(commands, 'yes', 'partly'))).toEqual([...existing.keys()].sort());
-    expect(new Set(names(commands)).size).toBe(commands.length);
-  });
-
-  it('list the flags of each command', () => {
-    for (const { name, flags: documented } of inState(commands, 'yes', 'partly')) {
-      const taken = Object.keys(existing.get(name)?.flags ?? {}).map((flag) => `--${flag}`);
-      expect([...documented].sort(), name).toEqual(taken.sort());
-    }
-  });
-
-  it('list the global flags of etcdctl', () => {
-    const documented = names(features('flag', /^Commands of etcdctl$/));
-    expect(documented).toEqual(
-      Object.keys(GLOBAL_FLAGS)
-        .map((flag) => `--${flag}`)
-        .sort(),
-    );
-  });
+it('the reference has exactly the metrics that etcdkit adds', () => {
+  const code = sourceFiles().map((file) => file.text);
+  const declared = code.flatMap((text) => text.match(/(?<=')etcdkit_\w+[a-z](?=')/g) ?? []);
+  const page = codeSpans(readDocument('docs/reference/metrics.md'));
+  const listed = page.filter((name) => /^etcdkit_\w+$/.test(name));
+  expect(declared.length).toBeGreaterThan(15);
+  expect(lacking(declared, listed)).toEqual([]);
+  // These names are put together from a prefix and the rest.
+  const composed = code.filter((text) => /etcdkit_(backup|follow)_/.test(text)).join('');
+  const isComposed = (name: string): boolean =>
+    composed.includes(`'${name.replace(/^etcdkit_(backup|follow)_/, '')}'`);
+  expect(lacking(listed, declared).filter((name) => !isComposed(name))).toEqual([]);
 });
 
 describe('compared with a running server', () => {
@@ -115,57 +78,39 @@ describe('compared with a running server', () => {
   });
   afterAll(() => etcd.stop());
 
-  it('every RPC is listed, with the state "no" if it is not implemented', async () => {
+  it('exactly the RPCs that are not implemented are "missing"', async () => {
     const channel = new GrpcChannel(etcd.endpoint, credentials.createInsecure());
     try {
       const methods = [...METHODS_BY_PATH.values()];
       const codes = await Promise.all(methods.map((method) => outcome(channel, method)));
-      const named = (wanted: (code: number) => boolean): string[] =>
-        methods
-          .filter((_, index) => wanted(codes[index] ?? status.OK))
-          .map(({ path }) => shortName(path))
-          .sort();
-      const isMissing = (code: number): boolean => code === status.UNIMPLEMENTED;
-      expect(names(rpcs)).toEqual(named(() => true));
-      expect(names(inState(rpcs, 'no'))).toEqual(named(isMissing));
+      const names = methods.map(({ path }) => shortName(path));
+      const missing = names.filter((_, at) => codes[at] === status.UNIMPLEMENTED);
+      expect(lacking(differences('RPC'), names)).toEqual([]);
+      expect(differences('RPC', 'missing').sort()).toEqual(missing.sort());
     } finally {
       channel.close();
     }
   });
 
-  it('HTTP paths have the state "no" if and only if they return 404', async () => {
-    const paths = features('path');
-    expect(paths.length).toBeGreaterThan(5);
-    for (const { name, state } of paths) {
-      const isGateway = name.startsWith('/v3/');
-      const response = await fetch(
-        etcd.url + name,
-        isGateway ? { method: 'POST', body: '{}' } : {},
-      );
-      expect(response.status === 404, name).toBe(state === 'no');
+  it('the HTTP paths of etcd return 404 if and only if they are "missing"', async () => {
+    const usual = ['/health', '/livez', '/readyz', '/metrics', '/version', '/debug/pprof/'];
+    for (const path of [...usual, '/v3/kv/range', ...differences('path')]) {
+      const request = path.startsWith('/v3/') ? { method: 'POST', body: '{}' } : {};
+      const response = await fetch(etcd.url + path, request);
+      expect(response.status === 404, path).toBe(differences('path', 'missing').includes(path));
     }
   });
 
-  it('every metric is listed, and those with the state "no" or "n/a" stay 0', async () => {
+  it('the rows name metrics of etcd, and those with "no effect" stay 0', async () => {
     await useTheServer(etcd);
     const families = scrape(await (await fetch(`${etcd.url}/metrics`)).text());
-    const metrics = features('metric');
-    const own = [...families.keys()].filter((name) =>
-      /^(etcd|grpc_server|os|promhttp)_/.test(name),
-    );
-    expect(names(metrics)).toEqual(expect.arrayContaining(own));
-    const moving = inState(metrics, 'no', 'n/a').filter(
-      ({ name }) => (families.get(name) ?? 0) > 0,
-    );
-    expect(names(moving)).toEqual([]);
-    const sources = [
-      ...readdirSync(`${ROOT}/src/server/metrics`).map((file) => `src/server/metrics/${file}`),
-      'src/server/peers/peer-metrics.ts',
-    ]
-      .map(readDocument)
+    const moving = differences('metric', 'no effect').filter((name) => families.get(name));
+    expect(moving).toEqual([]);
+    const code = sourceFiles()
+      .map((file) => file.text)
       .join('');
-    const unknown = inState(metrics, 'yes', 'partly').filter(({ name }) => !sources.includes(name));
-    expect(names(unknown)).toEqual([]);
+    const isKnown = (name: string): boolean => families.has(name) || code.includes(name);
+    expect(differences('metric').filter((name) => !isKnown(name))).toEqual([]);
   });
 });
 

@@ -1,33 +1,16 @@
 import { codeSpans, readDocument, tableRows } from './markdown.js';
 
-/** A row of docs/compatibility.md. */
-export interface Feature {
-  readonly name: string;
-  readonly state: string;
-  readonly note: string;
-  readonly flags: readonly string[];
-}
+export const STATES = ['differs', 'no effect', 'missing'] as const;
 
-/** All rows of the page. */
+/** All rows of docs/compatibility.md. */
 export const compatibilityRows = tableRows(readDocument('docs/compatibility.md'));
 
 /**
- * Returns the rows of all tables that have a column with the heading `column`. That column contains
- * the names of the features.
- *
- * @param section matches the headings of the sections to search; default: all
+ * Returns the names in the column `column` of the tables that give states.
+ * @param state default: any
  */
-export function features(column: string, section = /./): Feature[] {
+export function differences(column: string, state?: (typeof STATES)[number]): string[] {
   return compatibilityRows
-    .filter(({ section: heading, cells }) => column in cells && section.test(heading))
-    .map(({ cells }) => ({
-      name: codeSpans(cells[column] ?? '')[0] ?? '',
-      state: cells.state ?? '',
-      note: cells.note ?? '',
-      flags: codeSpans(cells.flags ?? ''),
-    }));
+    .filter(({ cells }) => 'note' in cells && (state === undefined || cells.state === state))
+    .flatMap(({ cells }) => codeSpans(cells[column] ?? ''));
 }
-
-/** Headings of the sections that list the server's flags. */
-export const SERVER_SECTIONS =
-  /^(Member|Clustering|Security|Logging, monitoring and tracing|Features|Other)$/;

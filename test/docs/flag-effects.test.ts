@@ -5,7 +5,7 @@ import { parseServerConfig } from '../../src/server/config/parse-server-config.j
 import type { ServerConfig } from '../../src/server/config/server-config.js';
 import { GATES, ORIGINS, URLS } from '../../src/server/config/value-types.js';
 import { sourceFiles } from '../repository/sources.js';
-import { type Feature, features, SERVER_SECTIONS } from './features.js';
+import { differences } from './features.js';
 
 type FlagSpec = Flag & { readonly name: string };
 
@@ -133,21 +133,13 @@ function isRead(field: string): boolean {
   return new RegExp(`[cC]onfig\\.${field}\\b`).test(serverCode);
 }
 
-const settings = new Map(
-  features('flag', SERVER_SECTIONS).map((feature): [string, Feature] => [
-    feature.name.slice(2),
-    feature,
-  ]),
-);
+const unused = differences('flag', 'no effect');
 
-describe('a flag has the effect that docs/compatibility.md says', () => {
+describe('a flag has an effect unless docs/compatibility.md says that it has none', () => {
   const specs = FLAG_SPECS.filter(
     ({ name, hidden }) => hidden !== true && !WITHOUT_SETTING.has(name),
   );
   it.each(specs.map((spec): [string, FlagSpec] => [spec.name, spec]))('--%s', (name, spec) => {
-    const { note = '', state = '' } = settings.get(name) ?? {};
-    const isUsed = changedFields(spec).some(isRead);
-    expect(isUsed).toBe(!/^Accepted with/.test(note));
-    if (isUsed) expect(['yes', 'partly']).toContain(state);
+    expect(changedFields(spec).some(isRead)).toBe(!unused.includes(`--${name}`));
   });
 });

@@ -13,7 +13,7 @@ it.skipIf(!hasRealEtcd)(
     onTestFinished(() => etcd.stop());
     const cwd = await tempDir();
     await symlink(etcd.dataDir, join(cwd, 'default.etcd'));
-    const blocks = shellBlocks('README.md', 'Why use it');
+    const blocks = shellBlocks('README.md', 'Four uses');
     expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain('2 keys restored');
   },
   PAGE_TIMEOUT_MILLIS,

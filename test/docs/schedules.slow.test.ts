@@ -9,19 +9,25 @@ import { runBlocks } from './run-blocks.js';
 import { parseBlocks } from './shell-blocks.js';
 
 it.each([
-  ['docs/scripting.md', /^(?:\S+ ){5}root (.*)$/m],
-  ['docs/examples/etcd-backup.service', /^ExecStart=\/usr\/local\/bin\/(.*)$/m],
-])('the scheduled command of %s makes an encrypted backup', async (path, pattern) => {
+  ['docs/backups.md', /^(?:\S+ ){5}root (.*)$/m, {}],
+  // systemd itself reads the variables.
+  [
+    'docs/examples/etcd-backup.service',
+    /^ExecStart=\/usr\/local\/bin\/(.*)$/m,
+    { BACKUP_TO: 'etcd' },
+  ],
+])('the scheduled command of %s makes an encrypted backup', async (path, pattern, environment) => {
   const etcd = await startEtcd();
   onTestFinished(() => etcd.stop());
   const cwd = await tempDir();
   const identity = await generateX25519Identity();
   await writeFile(join(cwd, 'key.txt'), identity);
   await writeFile(join(cwd, 'recipients.txt'), await identityToRecipient(identity));
+  await writeFile(join(cwd, 'backup.env'), "BACKUP_TO='etcd'\n");
   const command = pattern.exec(readDocument(path))?.[1] ?? '';
-  const local = command.replaceAll(/\/var\/backups\/|\/etc\/etcdkit\//g, '');
+  const local = command.replaceAll('/etc/etcdkit/', './');
   const script = [local, 'etcdkit backup verify etcd --identity key.txt', 'ls etcd'];
   const blocks = parseBlocks(path, ['```sh', ...script, '```'].join('\n'));
-  const output = await runBlocks(blocks, { cwd, endpoint: etcd.endpoint });
+  const output = await runBlocks(blocks, { cwd, environment, endpoint: etcd.endpoint });
   expect(output).toMatch(/: sound .*\n\S+\.db\.gz\.age\n/);
 });

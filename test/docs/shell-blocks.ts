@@ -9,9 +9,10 @@ export interface Block {
   readonly language: string;
   readonly text: string;
   /** The comment on the line before the block, which says why the test of the pages skips it. */
-  readonly mark?: { readonly kind: 'needs' | 'tested by'; readonly text: string };
+  readonly mark?: { readonly kind: (typeof MARKS)[number]; readonly text: string };
 }
 
+const MARKS = ['needs', 'tested by', 'recipe'] as const;
 const SHELL_LANGUAGES = ['sh', 'console', 'setup'];
 
 /** Finds the blocks of a Markdown text. */
@@ -36,8 +37,9 @@ export function parseBlocks(page: string, markdown: string): Block[] {
 }
 
 function markOf(line: string): Pick<Block, 'mark'> {
-  const [, kind, text = ''] = /^ *<!-- (needs|tested by): (.*) -->$/.exec(line) ?? [];
-  return kind === 'needs' || kind === 'tested by' ? { mark: { kind, text } } : {};
+  const [, name, text = ''] = /^ *<!-- ([a-z ]+): (.*) -->$/.exec(line) ?? [];
+  const kind = MARKS.find((known) => known === name);
+  return kind === undefined ? {} : { mark: { kind, text } };
 }
 
 export const isShell = (block: Block): boolean => SHELL_LANGUAGES.includes(block.language);

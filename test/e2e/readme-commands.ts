@@ -14,13 +14,13 @@ export function testReadmeIn(shell: 'bash' | 'zsh'): void {
   );
 
   it(
-    'leads to a tour and a cluster that work',
+    'leads to a tour of the four uses that works',
     async () => {
       const output = await runPage('docs/getting-started.md', shell);
-      expect(output).toContain('SUCCESS\n\nOK\n\ngreeting\nhello for the third time\n');
-      expect(output).toMatch(/attached keys\(\[here-today\]\)/);
-      expect(output).toContain('{"health":"true","reason":""}');
-      expect(output).toContain('\nOK\nthere\non all of them\n');
+      expect(output).toContain('sound, restored and used');
+      expect(output).toContain('2 keys restored');
+      expect(output).toContain('applied at revision 4');
+      expect(output).toContain('/app/color\nred\n');
       expect(output).not.toMatch(/Error|not found/);
     },
     PAGE_TIMEOUT_MILLIS,

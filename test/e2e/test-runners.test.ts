@@ -4,7 +4,8 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, expect, inject, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { startEtcd } from '../../src/testing.js';
-import { ROOT, readDocument } from '../docs/markdown.js';
+import { isBroken, linksOf } from '../docs/links.js';
+import { manualPages, ROOT, readDocument } from '../docs/markdown.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 const MODULES = join(ROOT, 'node_modules');
@@ -34,6 +35,12 @@ beforeAll(async () => {
   }
 });
 afterAll(() => project?.remove());
+
+it('the package has every page of the manual, and everything that they link to', () => {
+  const installed = join(project.path, 'node_modules/etcdkit');
+  const links = manualPages().flatMap((page) => [page, ...linksOf(page)]);
+  expect(links.filter((link) => isBroken(link, installed))).toEqual([]);
+});
 
 function write(file: string, runner: string, module: 'esm' | 'commonjs' = 'esm'): void {
   const code = (EXAMPLE ?? '').replace("'node:test'", `'${runner}'`);
@@ -82,7 +89,7 @@ it('the examples of etcdkit/tools have no type errors, and print what their comm
   onTestFinished(() => client.close());
   for (const color of ['red', 'blue']) await client.put('/app/color', color);
 
-  const examples = [...readDocument('docs/tools.md').matchAll(/```js\n([\s\S]*?)```/g)];
+  const examples = [...readDocument('docs/reference/tools.md').matchAll(/```js\n([\s\S]*?)```/g)];
   expect(examples).toHaveLength(4);
   const files = ['required.cts'];
   writeFileSync(

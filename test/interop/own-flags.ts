@@ -6,7 +6,7 @@ const FLAG_LINE = /^ *(?:-\w, )?--([a-z-]+)\b.*\n/gm;
 /**
  * Removes etcdkit's extra flags from the help pages and completions of our
  * etcdctl. Column padding depends on the longest flag, so the padding is removed from both outputs.
- * test/docs/compatibility.slow.test.ts checks that the added flags are documented.
+ * test/docs/reference.slow.test.ts checks that the added flags are documented.
  */
 export function withoutOwnFlags(
   ours: Outcome,

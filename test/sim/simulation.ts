@@ -119,7 +119,7 @@ class Simulation {
     this.#changes = profile;
     this.#network = new SimulatedNetwork(this.#scheduler, this.#random);
     this.#invariants = new Invariants(this.#scheduler, this.#chronicle);
-    // Beside etcd, a repair can wait forever once a removal has left two voters (docs/damage.md).
+    // Beside etcd, a repair can wait forever once a removal has left two voters.
     const { ignoresStateRequests, faults } = this.#profile;
     this.#network.ignoresStateRequests = ignoresStateRequests && !faults.includes('member-change');
     this.#network.onSent = (from, message) => {

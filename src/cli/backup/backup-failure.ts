@@ -5,7 +5,7 @@ import { ExitCode, toolFailure } from '../exit.js';
 
 /**
  * Turns a backup error into the failure that ends the command. The exit codes are documented in
- * docs/backups.md.
+ * docs/reference/commands.md.
  */
 export function backupFailure(error: unknown): unknown {
   if (!(error instanceof RpcError)) return toolFailure(backupError(error));

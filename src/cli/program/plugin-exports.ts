@@ -1,4 +1,4 @@
-/** `etcdkit/plugin`: what a plugin needs to add commands. See docs/plugins.md. */
+/** `etcdkit/plugin`: what a plugin needs to add commands. See docs/reference/plugins.md. */
 
 export { boolFlag, type Flags, valueFlag } from '../../base/flags/declaration.js';
 export { CallError } from '../../client/errors.js';

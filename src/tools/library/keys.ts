@@ -133,7 +133,7 @@ export interface ApplyOptions extends OperationOptions {
   readonly dryRun?: boolean | undefined;
   /**
    * Gets each key that differs. The outcome is `written` (or deleted), or says why the key is not
-   * restored; see docs/tools.md.
+   * restored; see docs/reference/tools.md.
    */
   readonly onKey?: ((key: Buffer, outcome: string) => void) | undefined;
 }

@@ -86,7 +86,7 @@ describe('the example plugin', () => {
 
   it('is the one in the documentation', () => {
     const read = (path: string): string => readFileSync(join(import.meta.dirname, path), 'utf8');
-    const page = read('../../../docs/plugins.md');
+    const page = read('../../../docs/reference/plugins.md');
     expect(page).toContain(read('example-plugin/commands/recent.js'));
     expect(page).toContain(read('example-plugin/package.json'));
   });

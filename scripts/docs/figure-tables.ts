@@ -1,0 +1,43 @@
+import type { Figure } from '../../bench/results.js';
+import { table } from './markdown.js';
+
+/** Figures that differ by less than this factor are within the noise of a run. */
+const LEVEL_FACTOR = 1.1;
+
+export type TableFigure = Pick<Figure, 'title' | 'unit' | 'values'>;
+
+/**
+ * Returns a table with a row for each figure.
+ * @throws Error if there is no figure, or one lacks the value of a program
+ */
+export function figureTable(figures: readonly TableFigure[]): string {
+  if (figures.length === 0) throw new Error('the bench has measured nothing');
+  return table(['', 'etcdkit', 'etcd', 'ratio', 'etcdkit is'], figures.map(row));
+}
+
+function row({ title, unit, values: { ours, etcd } }: TableFigure): string[] {
+  if (ours === undefined || etcd === undefined) throw new Error(`${title} lacks a value`);
+  const lead = unit.endsWith('/s') ? ours / etcd : etcd / ours;
+  const verdict = lead >= LEVEL_FACTOR ? 'ahead' : lead > 1 / LEVEL_FACTOR ? 'level' : '**behind**';
+  return [
+    // The bench indents a figure that belongs to the one before it.
+    title.replace(/^ +/, '… '),
+    ...[ours, etcd].map((value) => `${rounded(value, 3)} ${unit}`),
+    rounded(ours / etcd, 2),
+    verdict,
+  ];
+}
+
+function rounded(value: number, maximumSignificantDigits: number): string {
+  return value.toLocaleString('en-US', { maximumSignificantDigits });
+}
+
+/**
+ * Replaces the text between `<!-- figures: NAME -->` and `<!-- end -->` in a page.
+ * @throws Error if the page has no such place
+ */
+export function withFigures(page: string, name: string, text: string): string {
+  const place = new RegExp(`(?<=<!-- figures: ${name} -->\\n).*?(?=<!-- end -->)`, 's');
+  if (!place.test(page)) throw new Error(`the page has no place for the figures of ${name}`);
+  return page.replace(place, () => `\n${text}\n\n`);
+}

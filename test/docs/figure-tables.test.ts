@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { figureTable, withFigures } from '../../scripts/docs/figure-tables.js';
+
+it.each([
+  ['calls/s', 2, '| 2 | ahead |'],
+  ['calls/s', 0.5, '| 0.5 | **behind** |'],
+  ['s', 2, '| 2 | **behind** |'],
+  ['MiB', 0.5, '| 0.5 | ahead |'],
+  ['s', 0.95, '| 0.95 | level |'],
+])('in %s, a ratio of %d is shown as "%s"', (unit, ours, cells) => {
+  expect(figureTable([{ title: 'work', unit, values: { ours, etcd: 1 } }])).toContain(cells);
+});
+
+it('a figure of only one program is refused', () => {
+  expect(() => figureTable([{ title: 'work', unit: 's', values: { ours: 1 } }])).toThrow('work');
+});
+
+it('only the named table of a page is replaced', () => {
+  const place = (name: string, text: string) => `<!-- figures: ${name} -->\n${text}<!-- end -->\n`;
+  const page = place('a', 'old\n') + place('b', 'old\n');
+  expect(withFigures(page, 'a', 'new')).toBe(place('a', '\nnew\n\n') + place('b', 'old\n'));
+  expect(() => withFigures(page, 'c', 'new')).toThrow('no place');
+});
