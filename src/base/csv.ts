@@ -4,13 +4,22 @@ import { isPlainList, type PlainValue, plainJson } from './plain-value.js';
  * Matches text that a spreadsheet would treat as a formula, and text that starts with an
  * apostrophe, which would otherwise look as if it were already escaped.
  */
-const FORMULA = /^['=+\-@\t\r]/;
+const FORMULA = /^(?:['\t\r]|\s*[=+\-@＝＋－＠])/;
+const MONTHS_AND_DAYS =
+  'jan|feb|mar|mär|apr|may|mai|jun|jul|aug|sep|oct|okt|nov|dec|dez|mon|tue|wed|thu|fri|sat|sun';
 /**
- * Matches text that a spreadsheet would convert to a number, date or boolean, and might then
- * display differently.
+ * Matches text that a spreadsheet would convert to a number, an amount, a date, a boolean or an
+ * error, and might then display differently. It ignores spaces around such text.
  */
-const CONVERTED =
-  /^[\d.,$%(]|^(?:true|false)$|^(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\s./-]*\d+$/i;
+const CONVERTED = new RegExp(
+  `^\\s*(?:${[
+    '[\\p{Nd}\\p{Sc}.,%(\u2212]',
+    '(?:[a-z]{1,3}\\p{Sc}|usd|eur|gbp|chf|jpy|cny|inr|kr|rs|zł)[\\s.-]*\\d',
+    '(?:true|false|wahr|falsch|vrai|faux|verdadero|falso|#n/a|#[a-z/0]+[!?])\\s*$',
+    `(?:(?:${MONTHS_AND_DAYS})\\p{L}{0,7}[\\s.,/-]*){1,2}\\d(?:[\\d\\s.,:/-]|st|nd|rd|th|[ap]m|(?:${MONTHS_AND_DAYS})\\p{L}{0,7}){0,40}$`,
+  ].join('|')})`,
+  'iu',
+);
 /**
  * Matches characters that a terminal could interpret. Keys and values that contain them have
  * already been encoded, so this affects only other text, such as member names.

@@ -40,10 +40,11 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Import extends ClientCommand<typeof FLAGS> {
   static override summary = 'Writes keys from a file of JSON, YAML or CSV';
   static override description =
-    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
+    'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
   static override usage = 'import [options] <file>';
   static override examples = [
     '<%= config.bin %> import app.jsonl',
+    '# A plain map\necho \'{"/app/color": "green", "/app/port": 8080}\' | <%= config.bin %> import -',
     '# Copy keys to another cluster\n<%= config.bin %> get /app/ --prefix -w jsonl | <%= config.bin %> import - --endpoints other:2379',
   ];
   static override section: Section = 'Key-value commands';

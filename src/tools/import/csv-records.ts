@@ -11,6 +11,9 @@ const BATCH_ROWS = 100;
 const SEPARATOR_LINE = /^sep=(.)\r?\n/i;
 const UNKNOWN_FORMAT =
   'it is not a JSON object as "get -w jsonl" prints it, nor YAML, nor the heading of a table with the columns key and value';
+const QUOTES_KEPT = 'single quotes are stored with the text; only double quotes enclose a cell';
+const APOSTROPHE_REMOVED =
+  'the apostrophe that keeps a spreadsheet from converting a cell is not stored; write two to store one';
 
 interface Row {
   readonly record: string[];
@@ -48,7 +51,7 @@ export async function* csvRecords(
       if (record.every((cell) => cell.trim() === '')) continue;
       inLine(info.lines, () => {
         if (columns === undefined) columns = columnsOf(record);
-        else writes.push(decodeRow(record, columns, decoder));
+        else writes.push(decodeRow(record, columns, decoder, info.lines));
       });
       if (writes.length < BATCH_ROWS) continue;
       yield writes;
@@ -86,6 +89,7 @@ function decodeRow(
   cells: readonly string[],
   columns: readonly string[],
   decoder: RecordDecoder,
+  line: number,
 ): RecordWrite {
   if (cells.length !== columns.length) {
     throw new RecordError(`it has ${cells.length} cells, but the heading has ${columns.length}`);
@@ -95,9 +99,15 @@ function decodeRow(
   // get encodes a value that contains a carriage return, so in its tables an editor has added it.
   const isFromGet = columns.includes('value_encoding');
   const fields = columns.flatMap((name, at) => {
-    const cell = unprotectedText(cells[at] ?? '');
+    const written = cells[at] ?? '';
+    const plain = unprotectedText(written);
     if (name !== 'key' && name !== 'value') {
-      return cell.trim() === '' ? [] : [[name, cell.trim()] as const];
+      return plain.trim() === '' ? [] : [[name, plain.trim()] as const];
+    }
+    // People put text in single quotes, while get puts one apostrophe before it.
+    const cell = !isFromGet && /^'[^']*'$/.test(written) ? written : plain;
+    if (!isFromGet && plain !== written) {
+      decoder.doubt(line, cell === written ? QUOTES_KEPT : APOSTROPHE_REMOVED);
     }
     return [[name, isFromGet ? cell.replaceAll('\r\n', '\n') : cell] as const];
   });

@@ -1,11 +1,13 @@
 import { readJson } from '../../base/json-value.js';
-import type { PlainValue } from '../../base/plain-value.js';
+import { isPlainObject, type PlainObject, type PlainValue } from '../../base/plain-value.js';
+import { shownText } from '../../base/shown-key.js';
 import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import { isPlainMap } from './plain-map.js';
 import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
 /**
  * Reads JSON objects that follow each other, each on one line or on several, alone or as the items
- * of a list. Only one object is in memory at a time.
+ * of a list. Only one object is in memory at a time, and of a response only one key.
  * @throws RecordError
  */
 export async function* jsonRecords(
@@ -14,8 +16,10 @@ export async function* jsonRecords(
 ): AsyncGenerator<RecordWrite[]> {
   const splitter = new ObjectSplitter();
   for await (const piece of pieces) {
-    yield [...splitter.push(piece)].flatMap(({ text, line }) =>
-      inLine(line, () => decodeRecord(text, decoder)),
+    yield [...splitter.push(piece)].flatMap(({ text, line, isItem }) =>
+      inLine(line, () =>
+        isItem ? [decoder.decodeItem(parsed(text))] : decodeRecord(text, decoder),
+      ),
     );
   }
   splitter.end();
@@ -25,6 +29,19 @@ export async function* jsonRecords(
 const BETWEEN = /[^ \t\r\ufeff]/g;
 const IN_OBJECT = /["{}\n]/g;
 const IN_STRING = /["\\\n]/g;
+
+/** What precedes the first key of a response, and what stands between two keys. */
+const BEFORE_ITEMS = /"(?:prev_)?kvs"\s*:\s*\[\s*$/;
+const BETWEEN_ITEMS = /^\s*,\s*$/;
+/** {@link BEFORE_ITEMS} is searched in this many characters. */
+const BEFORE_ITEMS_LENGTH = 256;
+
+interface JsonText {
+  readonly text: string;
+  readonly line: number;
+  /** Whether this is a key of a response. The response follows, with an empty list of keys. */
+  readonly isItem: boolean;
+}
 
 /** Finds where objects begin and end. JSON.parse checks what is in them. */
 class ObjectSplitter {
@@ -37,8 +54,12 @@ class ObjectSplitter {
   /** Whether the last piece ended with the backslash of an escape. */
   #isEscaped = false;
   #isInList = false;
+  /** The text of the open response before its keys. */
+  #envelope = '';
+  /** Whether the last object that began directly in the open one is a key of a response. */
+  #isInItems = false;
 
-  *push(piece: string): Generator<{ text: string; line: number }> {
+  *push(piece: string): Generator<JsonText> {
     let start = 0;
     let at = this.#isEscaped ? 1 : 0;
     for (;;) {
@@ -55,15 +76,25 @@ class ObjectSplitter {
         start = at - 1;
       } else if (character === '\\') at++;
       else if (character === '"') this.#isInString = !this.#isInString;
-      else if (character === '{') this.#depth++;
-      else if (--this.#depth === 0) {
-        yield { text: this.#text + piece.slice(start, at), line: this.#firstLine };
+      else if (character === '{') {
+        if (++this.#depth > 2) continue;
+        this.#beginInner(this.#text + piece.slice(start, at - 1));
+        start = at - 1;
+      } else if (--this.#depth === 0) {
+        const text = this.#envelope + this.#text + piece.slice(start, at);
+        yield { text, line: this.#firstLine, isItem: false };
         this.#text = '';
+        this.#envelope = '';
+        this.#isInItems = false;
+      } else if (this.#depth === 1 && this.#isInItems) {
+        yield { text: this.#text + piece.slice(start, at), line: this.#firstLine, isItem: true };
+        this.#text = '';
+        start = at;
       }
     }
     this.#isEscaped = at > piece.length;
     if (this.#depth > 0) this.#text += piece.slice(start);
-    if (this.#text.length > MAX_RECORD_LENGTH) {
+    if (this.#envelope.length + this.#text.length > MAX_RECORD_LENGTH) {
       throw this.#fault(`it is longer than ${MAX_RECORD_LENGTH} characters; use -w jsonl`);
     }
   }
@@ -73,6 +104,16 @@ class ObjectSplitter {
     if (this.#isInList) {
       throw new RecordError(`line ${this.#line}: the file ends before the list does`);
     }
+  }
+
+  /** @param before the text since the last object that began directly in the open one, or its end */
+  #beginInner(before: string): void {
+    this.#text = '';
+    if (this.#isInItems && BETWEEN_ITEMS.test(before)) return;
+    // Without the key before it, the text would be valid.
+    if (this.#isInItems && before.trim() === '') throw this.#fault('damaged JSON');
+    this.#envelope += before;
+    this.#isInItems = BEFORE_ITEMS.test(before.slice(-BEFORE_ITEMS_LENGTH));
   }
 
   #between(character: string): void {
@@ -101,6 +142,11 @@ export function decodeRecord(
   text: string,
   decoder: RecordDecoder = new RecordDecoder(),
 ): RecordWrite[] {
+  const record = parsed(text);
+  return decoder.decode(isPlainObject(record) ? withTextValues(record, text) : record);
+}
+
+function parsed(text: string): PlainValue {
   let record: PlainValue;
   try {
     record = JSON.parse(text);
@@ -108,5 +154,33 @@ export function decodeRecord(
     // The message of JSON.parse would repeat a part of the text, which may be a secret.
     throw new RecordError('it is not a JSON object: damaged JSON');
   }
-  return decoder.decode(LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record);
+  return LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record;
+}
+
+/** Matches a string, with the colon that makes it a name, and a number or a boolean. */
+const SCALAR = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|(-?\d[\d.eE+-]*|true|false)/g;
+
+/**
+ * Turns values that are numbers or booleans into the text that was written, so that 1.10 and a
+ * number of twenty digits stay as they are.
+ * @throws RecordError if a plain map has a key twice, of which JSON.parse would keep the last
+ */
+function withTextValues(record: PlainObject, text: string): PlainObject {
+  const isMap = isPlainMap(record);
+  if (!isMap && !['number', 'bigint', 'boolean'].includes(typeof record.value)) return record;
+  const names = new Set<string>();
+  let twice: string | undefined;
+  const quoted = text.replace(SCALAR, (whole, colon?: string, bare?: string) => {
+    if (bare !== undefined) return `"${bare}"`;
+    const name: string | undefined = colon && JSON.parse(whole.slice(0, -colon.length));
+    if (name !== undefined && names.size === names.add(name).size) twice ??= name;
+    return whole;
+  });
+  const written: PlainObject = JSON.parse(quoted);
+  if (!isMap) return { ...record, value: written.value ?? null };
+  const isFlat = Object.values(written).every(
+    (value) => value === null || typeof value === 'string',
+  );
+  if (isFlat && twice !== undefined) throw new RecordError(`${shownText(twice)} occurs twice`);
+  return written;
 }

@@ -6,7 +6,8 @@ import { RecordDecoder, type RecordOptions, type RecordWrite } from './record-de
 /** Number of characters from which the format is recognized. */
 const HEAD_LENGTH = 4096;
 const JSON_START = /^\s*(?:[{[]|$)/;
-const YAML_START = /^\s*(?:---|#|%YAML|- |"?\w+"?:\s)/;
+/** The first line is a comment, a marker, an item, or a name with a colon. */
+const YAML_START = /^\s*(?:---|#|%YAML|- |(?:"[^"\n]*"|[^\s"][^,;\t\r\n]*?) *:(?:\s|$))/;
 
 /**
  * Reads a file of keys in JSON, YAML or CSV, and yields their writes. Some faults show only at the
@@ -30,14 +31,28 @@ export async function* readRecords(
       yield head;
       yield* stream;
     })();
-    if (JSON_START.test(head)) yield* jsonRecords(pieces, decoder);
-    else if (YAML_START.test(head)) {
-      yield* (await import('./yaml-records.js')).yamlRecords(pieces, decoder);
-    } else yield* (await import('./csv-records.js')).csvRecords(pieces, decoder, head);
+    let count = 0;
+    for await (const writes of await recordsOf(pieces, decoder, head)) {
+      count += writes.length;
+      yield writes;
+    }
     decoder.end();
+    if (count === 0)
+      options.warn?.(head.trim() === '' ? 'the input is empty' : 'the input has no keys');
   } finally {
     await stream.return(undefined);
   }
+}
+
+async function recordsOf(
+  pieces: AsyncIterable<string>,
+  decoder: RecordDecoder,
+  head: string,
+): Promise<AsyncIterable<RecordWrite[]>> {
+  if (JSON_START.test(head)) return jsonRecords(pieces, decoder);
+  if (YAML_START.test(head))
+    return (await import('./yaml-records.js')).yamlRecords(pieces, decoder);
+  return (await import('./csv-records.js')).csvRecords(pieces, decoder, head);
 }
 
 /** The first bytes of a database, and of gzip, zip, zstd and age, in hexadecimal. */

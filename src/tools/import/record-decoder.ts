@@ -4,6 +4,7 @@ import {
   type PlainObject,
   type PlainValue,
 } from '../../base/plain-value.js';
+import { shownText } from '../../base/shown-key.js';
 import type { GuardedWrite } from '../../client/bulk-write.js';
 import {
   bytesOf,
@@ -13,6 +14,7 @@ import {
   RecordError,
   revisionOf,
 } from './field-values.js';
+import { isPlainMap, mapValueFault } from './plain-map.js';
 
 /** What the user says about a file that does not say it itself. */
 export interface RecordOptions {
@@ -33,6 +35,7 @@ export interface RecordWrite extends GuardedWrite {
 }
 
 const RESPONSE_FIELDS = ['header', 'kvs', 'more', 'count', 'deleted', 'prev_kvs'];
+const NO_KEY = 'it has no "key" that is a string';
 const CHOOSE_ENCODING = 'say which it is with --encoding text or --encoding base64';
 const KEYS_ONLY =
   'as in the output of "get --keys-only"; if the values are empty, set --empty-values';
@@ -42,6 +45,7 @@ export const COUNT_ONLY = 'it has a count but no keys, as the output of "get --c
  * Turns the records of one file into writes:
  * - a key with its value, as `get` writes it in `jsonl`, `yaml` and `csv`;
  * - a response in etcd's JSON, or one item of its `kvs`, with keys and values in base64;
+ * - a plain map of keys to values;
  * - an entry of Consul, with the value in base64;
  * - a difference that `diff` printed.
  */
@@ -55,6 +59,13 @@ export class RecordDecoder {
   readonly #etcdForm = { encoded: 0, half: 0, text: 0 };
   #consulFlags = 0;
   #lacksSummary = false;
+  /** The keys of the open response that {@link decodeItem} has got. */
+  #items = { all: 0, withValue: 0 };
+  #records = 0;
+  /** The keys of all plain maps. Records with unknown names of fields would repeat them. */
+  readonly #mapKeys = new Set<string>();
+  /** The first line to which each doubt applies, and the number of all such places. */
+  readonly #doubts = new Map<string, { line: number; count: number }>();
 
   constructor(options: RecordOptions = {}) {
     this.#options = options;
@@ -63,19 +74,39 @@ export class RecordDecoder {
   /** Decodes a value of a JSON or YAML file. @throws RecordError */
   decode(record: PlainValue): RecordWrite[] {
     if (!isPlainObject(record)) throw new RecordError('it is not an object with a key and a value');
+    if (isPlainMap(record)) return this.#map(record);
+    this.#records++;
     if ('header' in record || 'kvs' in record) return this.#response(record);
     if ('Key' in record && 'Flags' in record) {
       return [this.#consulEntry(record.Key, record.Value, record.Flags)];
     }
     if (typeof record.key !== 'string') {
       if ('count' in record) throw new RecordError(COUNT_ONLY);
-      if (!('summary' in record)) throw new RecordError('it has no "key" that is a string');
+      if (!('summary' in record)) throw new RecordError(NO_KEY);
       this.#lacksSummary = false;
       return [];
     }
     return ['added', 'removed', 'changed'].includes(String(record.kind))
       ? [this.#difference(record)]
       : [this.#key(record)];
+  }
+
+  /**
+   * Decodes a key in the `kvs` of a response, before {@link decode} gets the rest of the response.
+   * @throws RecordError
+   */
+  decodeItem(item: PlainValue): RecordWrite {
+    if (!isPlainObject(item)) throw new RecordError('"kvs" has a member that is no key');
+    this.#items.all++;
+    if ((item.value ?? '') !== '') this.#items.withValue++;
+    // etcd's JSON omits empty values.
+    return { ...writeOf({ value: '', ...item }, 'base64', 10), isCopy: true };
+  }
+
+  /** Notes something that the writer may have meant otherwise. {@link end} warns of it once. */
+  doubt(line: number, text: string): void {
+    const known = this.#doubts.get(text) ?? { line, count: 0 };
+    this.#doubts.set(text, { line: known.line, count: known.count + 1 });
   }
 
   /** Decodes a row of a table, where `--keys-only` leaves the value empty. @throws RecordError */
@@ -100,6 +131,13 @@ export class RecordDecoder {
         `it has the form of etcd's JSON, but only some keys and values are base64; ${CHOOSE_ENCODING}`,
       );
     }
+    if (this.#mapKeys.size > 0 && this.#records > 0) {
+      const [name = ''] = this.#mapKeys;
+      throw new RecordError(`among the records, the object with ${shownText(name)} has no "key"`);
+    }
+    for (const [text, { line, count }] of this.#doubts) {
+      warn?.(`line ${line}${count > 1 ? ` and ${count - 1} more places` : ''}: ${text}`);
+    }
     if (this.#consulFlags > 0) {
       warn?.(`etcd has no place for Consul's flags; entries that have some: ${this.#consulFlags}`);
     }
@@ -112,23 +150,40 @@ export class RecordDecoder {
     const other = Object.keys(response).find((name) => !RESPONSE_FIELDS.includes(name));
     const items = response.kvs ?? response.prev_kvs ?? [];
     if (!isPlainList(items)) throw new RecordError('"kvs" is not a list');
-    if (items.length === 0 && (other !== undefined || 'deleted' in response)) {
+    const writes = items.map((item) => this.decodeItem(item));
+    const { all, withValue } = this.#items;
+    this.#items = { all: 0, withValue: 0 };
+    if (all === 0 && (other !== undefined || 'deleted' in response)) {
       throw new RecordError(`it is not a response of get: it has "${other ?? 'deleted'}"`);
     }
-    if (items.length === 0 && Number(response.count) > 0) throw new RecordError(COUNT_ONLY);
+    if (all === 0 && Number(response.count) > 0) throw new RecordError(COUNT_ONLY);
     if (String(response.more) === 'true') {
       throw new RecordError(
-        `it has only ${items.length} of ${response.count ?? 'the'} keys ("more" is true); export them without --limit, or import the output of "jq -c '.kvs[]'" to get just these`,
+        `it has only ${all} of ${response.count ?? 'the'} keys ("more" is true); export them without --limit, or import the output of "jq -c '.kvs[]'" to get just these`,
       );
     }
-    const keys = items.filter(isPlainObject);
-    if (keys.length < items.length) throw new RecordError('"kvs" has a member that is no key');
-    const lacksValues = keys.length > 0 && keys.every(({ value = '' }) => value === '');
-    if (lacksValues && !this.#options.hasEmptyValues) {
+    if (all > 0 && withValue === 0 && !this.#options.hasEmptyValues) {
       throw new RecordError(`no key has a value, ${KEYS_ONLY}`);
     }
-    // etcd's JSON omits empty values.
-    return keys.map((key) => ({ ...writeOf({ value: '', ...key }, 'base64', 10), isCopy: true }));
+    return writes;
+  }
+
+  #map(map: PlainObject): RecordWrite[] {
+    if (this.#records > 0) throw new RecordError(NO_KEY);
+    const { encoding = 'text', hasEmptyValues = false } = this.#options;
+    return Object.entries(map).map(([key, written]) => {
+      const value = written === null && hasEmptyValues ? '' : written;
+      const fault = mapValueFault(key, value);
+      if (fault !== undefined) throw new RecordError(fault);
+      if (this.#mapKeys.has(key)) {
+        throw new RecordError(
+          `${shownText(key)} occurs twice; a record has the fields "key" and "value"`,
+        );
+      }
+      this.#mapKeys.add(key);
+      // The encoding is that of the values: nobody writes the names of a map in base64.
+      return writeOf({ key, value, value_encoding: encoding }, 'text', 16);
+    });
   }
 
   #key(record: PlainObject): RecordWrite {

@@ -8,7 +8,7 @@ const DOCUMENT_START = /^---(?:\s|$)/;
 const PREAMBLE = /^(?:[#%].*|\s*)$/;
 
 /**
- * Reads YAML documents, each with a record or a list of records. Only one document is in memory at
+ * Reads YAML documents, each with a record, a list of records or a plain map. Only one document is in memory at
  * a time.
  * @throws RecordError
  */
@@ -46,22 +46,31 @@ export async function* yamlRecords(
   }
   document += rest;
   inLine(firstLine, () => refuseCutOff(document, rest, hasCopies));
+  // The output of `get` begins like this, and has nothing else to show a cut in its first value.
+  if (rest.trim() !== '' && /^---\nkey: /.test(document) && !/^version: /m.test(document)) {
+    decoder.doubt(lineNumber + 1, 'it has no line break; if get wrote the file, it is cut off');
+  }
   yield decodeDocument(document, firstLine, decoder);
 }
 
 /**
  * YAML that is cut off is still YAML. But `get` writes the version after the value, and ends each
- * line.
+ * line, which people and their editors may not.
  * @param rest the text after the last newline
  * @param hasCopies whether `get` has written earlier documents
  */
 function refuseCutOff(document: string, rest: string, hasCopies: boolean): void {
   if (/\r./.test(rest)) throw new RecordError('lines must end with LF or CRLF, not CR');
   const has = (name: string): boolean => new RegExp(`^${name}: \\S`, 'm').test(document);
-  if (has('key') && !has('version') && (hasCopies || has('create_revision'))) {
+  const isFromGet = hasCopies || (has('key') && has('create_revision'));
+  if (isFromGet && has('key') && !has('version')) {
     throw new RecordError('the last key has no "version", so the file seems to be cut off');
   }
-  if (rest.trim() !== '' && !/^(?:version: \d+|lease: "?-?[\da-f]{16}"?)\s*$/.test(rest)) {
+  if (
+    isFromGet &&
+    rest.trim() !== '' &&
+    !/^(?:version: \d+|lease: "?-?[\da-f]{16}"?)\s*$/.test(rest)
+  ) {
     throw new RecordError('the file seems to be cut off; if it is not, end it with a line break');
   }
 }

@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { parse } from 'csv-parse/sync';
 import fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { withRepeatableInput } from '../../../src/cli/keys/repeatable-input.js';
@@ -121,6 +122,110 @@ it.each([
   expect(await load(file)).toEqual({ stdout: '1 key written\n', stderr: '', exitCode: 0 });
   expect(await texts()).toEqual({ a: 'green' });
 });
+
+describe('input as people write it', () => {
+  it.each<[string, Record<string, string>]>([
+    [
+      '{"/a": "x", "/b": 1.10, "/c": true, "/d": 12345678901234567890}',
+      { '/a': 'x', '/b': '1.10', '/c': 'true', '/d': '12345678901234567890' },
+    ],
+    [
+      '{"count": 1, "header": "a \\"1\\": 2", "__proto__": -1e3}',
+      JSON.parse('{"count":"1","header":"a \\"1\\": 2","__proto__":"-1e3"}'),
+    ],
+    [
+      '/app/a: 007\n"/app/b, c": no\napp.url: http://x',
+      { '/app/a': '007', '/app/b, c': 'no', 'app.url': 'http://x' },
+    ],
+    ['- /a: 1\n- /b: ""', { '/a': '1', '/b': '' }],
+    ['key: /a\nvalue: 5', { '/a': '5' }],
+    ['{"key":"/a","value":8080}\n{"key":"/b","value":false}', { '/a': '8080', '/b': 'false' }],
+    ["key,value\n/a,'tis\n/b,'x'", { '/a': "'tis", '/b': "'x'" }],
+  ])('%j is stored as written', async (file, expected) => {
+    expect(await load(file)).toMatchObject({ stderr: '', exitCode: 0 });
+    expect(Object.entries(await texts()).sort()).toEqual(Object.entries(expected).sort());
+  });
+
+  it.each<[string, string, Record<string, string>]>([
+    ['', 'the input is empty', {}],
+    ['key,value\n', 'the input has no keys', {}],
+    ['# nothing\n', 'the input has no keys', {}],
+    ['{}', 'the input has no keys', {}],
+    ["key,value\n/a,'5 minutes'\n", 'line 2: single quotes are stored', { '/a': "'5 minutes'" }],
+    [
+      "key,value\n/a,'007\n/b,''7\n",
+      'line 2 and 1 more places: the apostrophe',
+      { '/a': '007', '/b': "'7" },
+    ],
+    ['---\nkey: /a\nvalue: hel', 'line 3: it has no line break', { '/a': 'hel' }],
+  ])('%j causes a warning', async (file, warning, expected) => {
+    expect(await load(file)).toMatchObject({
+      stderr: expect.stringContaining(warning),
+      exitCode: 0,
+    });
+    expect(await texts()).toEqual(expected);
+  });
+
+  it.each([
+    ['{"/a": "1", "/a": "2"}', '/a occurs twice'],
+    ['{"name":"/a","data":"1"}\n{"name":"/b","data":"2"}', 'line 2: name occurs twice'],
+    ['{"name":"/a","value":"1"}', 'it has no "key"'],
+    ['{"key":"/a","value":"1"}\n{"kye":"/b"}', 'line 2: it has no "key"'],
+    ['{"kye":"/b"}\n{"key":"/a","value":"1"}', 'the object with kye has no "key"'],
+    ['{"error":"etcdserver: user name is empty","code":3}', 'it has no "key"'],
+    ['app:\n  color: green\n', 'the value of app is a list or a map'],
+    ['/a: 1\n/b:\n', '/b has no value'],
+    ['{"header":{},"kvs":[{"key":"YQ==","value":"YQ=="},]}', 'damaged JSON'],
+    ['{"header":{},"kvs":[{"key":"YQ==","value":"YQ=="} {"key":"Yg=="}]}', 'damaged JSON'],
+  ])('%j is refused', async (file, reason) => {
+    const { stderr, exitCode } = await load(file);
+    expect([stderr, exitCode]).toEqual([expect.stringContaining(reason), 3]);
+    expect(await texts()).toEqual({});
+  });
+});
+
+it('get -w csv protects what a spreadsheet would convert, and import restores it', async () => {
+  const converted = [
+    '€5',
+    ' 007',
+    'March 4, 2024',
+    'Mon, 4 Mar 2024',
+    'R$ 5',
+    'CHF 5',
+    ' TRUE',
+    '#N/A',
+    '５',
+    '\u22125',
+    ' =1',
+    'Dec 1st 5:30 pm',
+  ];
+  const kept = ['monitor-of-1', 'marketing', 'user 5', 'europe-west1', '# a', '7'];
+  for (const value of [...converted, ...kept])
+    await client.put(`/${Buffer.from(value).toString('hex')}`, value);
+  const before = await contents();
+  const file = await get('-w csv');
+  const cells = parse(file, { columns: true }).map((row) => (row as { value: string }).value);
+  expect(cells.toSorted()).toEqual([...converted.map((text) => `'${text}`), ...kept].sort());
+  await clear();
+  expect(await load(file)).toMatchObject({ stderr: '', exitCode: 0 });
+  expect(await contents()).toEqual(before);
+});
+
+it('a response that is longer than the longest string is read key by key', async () => {
+  const item = `{"key":"YQ==","value":"${'QUFB'.repeat(250_000)}"}`;
+  let sent = 0;
+  async function* response() {
+    yield `{"header":{"revision":2},"kvs":[${item}`;
+    for (sent = 1; sent < 560; sent++) yield `,${item}`;
+    yield '],"count":560}';
+  }
+  let received = 0;
+  for await (const writes of readRecords(response())) {
+    received += writes.length;
+    expect(sent - received).toBeLessThan(3);
+  }
+  expect(received).toBe(560);
+}, 300_000);
 
 describe('import writes nothing', () => {
   it.each([
