@@ -4,7 +4,8 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { BaseCommand, type BatchContext } from '../cli/bases/base-command.js';
 import { BatchTerminal, KeptOutput, outputFields } from '../cli/batch/batch-terminal.js';
 import { checkedLines } from '../cli/batch/checked-lines.js';
-import { LineError, splitLine } from '../cli/batch/split-line.js';
+import { commandWordsOf, lineCheck } from '../cli/batch/line-check.js';
+import { LineError } from '../cli/batch/split-line.js';
 import { unsuitability } from '../cli/batch/unsuitable-commands.js';
 import { programTree } from '../cli/catalog/program-tree.js';
 import type { Section } from '../cli/catalog/programs.js';
@@ -35,7 +36,7 @@ interface Outcome {
 export default class Batch extends BaseCommand<typeof FLAGS> {
   static override summary = 'Runs many commands, one a line, over one connection';
   static override description =
-    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
+    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. So are unknown commands and flags, unless --keep-going is set. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
   static override usage = 'batch [options] [file]';
   static override examples = [
     '<%= config.bin %> batch commands.txt',
@@ -59,6 +60,8 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     const clients = new SharedClients();
     const keepsOutput = flags.results || jobs > 1;
     const run = this.#runner({ input: shared, clients }, keepsOutput);
+    // With --keep-going a command that cannot run is one of the failures to go on after.
+    const check = flags['keep-going'] ? commandWordsOf : lineCheck(this.invocation);
     const failed: Outcome[] = [];
     const isOver = (): boolean => failed.length > 0 && !flags['keep-going'];
     const finish = async (started: Promise<Outcome>): Promise<void> => {
@@ -71,7 +74,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     let last = Promise.resolve();
     try {
       let line = 0;
-      for await (const text of checkedLines(path, this.terminal, flags.results)) {
+      for await (const text of checkedLines(path, this.terminal, flags.results, check)) {
         if (isOver()) break;
         const outcome = run(text, ++line);
         if (outcome === undefined) continue;
@@ -158,11 +161,9 @@ async function withPassword(
   return { ...input, flags: { ...flags, password }, given: new Set([...given, 'password']) };
 }
 
-/** Splits a line into words. A leading program name, as written in a shell script, is dropped. */
 function wordsOf(text: string): string[] | LineError {
   try {
-    const words = splitLine(text);
-    return words[0] === 'etcdctl' || words[0] === 'etcdkit' ? words.slice(1) : words;
+    return commandWordsOf(text);
   } catch (error) {
     if (error instanceof LineError) return error;
     throw error;

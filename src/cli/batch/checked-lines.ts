@@ -8,7 +8,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { LineError, splitLine } from './split-line.js';
+import { LineError } from './split-line.js';
 
 /** Maximum length of a line in bytes. This is far above etcd's default request size limit. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
@@ -21,28 +21,36 @@ const PAUSE_MILLIS = 250;
 const MAX_AHEAD_MILLIS = 5_000;
 const MAX_AHEAD_LENGTH = 64 * 1024 * 1024;
 
+type CheckLine = (text: string) => void;
 type Groups = AsyncGenerator<string[]>;
 
 /**
- * Yields the lines of a batch, after it has checked the syntax of as many as can be known: all of a
+ * Yields the lines of a batch, after it has checked as many as can be known: all of a
  * file, and those that a pipe has delivered. Where each line gets an answer before the next one is
  * written, the lines are not checked here, so that a wrong one fails like any other command.
  * @param hasResults whether a program can read the outcome of each line
+ * @param checkLine throws a LineError for a line that cannot be run
  * @throws CommandFailure if a line is refused, or the input cannot be read
  */
 export async function* checkedLines(
   path: string,
   terminal: Terminal,
   hasResults: boolean,
+  checkLine: CheckLine,
 ): AsyncGenerator<string> {
   const groups = readLines(path, terminal);
   const isTyped = path === '-' && 'isTTY' in terminal.stdin && terminal.stdin.isTTY === true;
   if (path !== '-' && (await isFile(path))) {
     let count = 0;
-    for await (const lines of readLines(path, terminal)) count = check(lines, count, 0);
+    for await (const lines of readLines(path, terminal)) count = check(lines, count, 0, checkLine);
   } else if (!isTyped) {
     // Node gives standard input this class if it is a file, which has no pauses to wait for.
-    yield* pipedLines(groups, path === '-' && terminal.stdin instanceof ReadStream, hasResults);
+    yield* pipedLines(
+      groups,
+      path === '-' && terminal.stdin instanceof ReadStream,
+      hasResults,
+      checkLine,
+    );
     return;
   }
   for await (const lines of groups) yield* lines;
@@ -52,6 +60,7 @@ async function* pipedLines(
   groups: Groups,
   endsSurely: boolean,
   hasResults: boolean,
+  checkLine: CheckLine,
 ): AsyncGenerator<string> {
   const ahead: string[][] = [];
   let length = 0;
@@ -70,7 +79,7 @@ async function* pipedLines(
   const isDialogue = hasResults && arrived === undefined;
   let count = 0;
   const checked = (lines: string[]): string[] => {
-    if (!isDialogue) count = check(lines, count, count);
+    if (!isDialogue) count = check(lines, count, count, checkLine);
     return lines;
   };
   yield* checked(ahead.splice(0).flat());
@@ -94,10 +103,15 @@ function unlessPaused<Result>(result: Promise<Result>): Promise<Result | undefin
  * @param started the number of lines that have been run
  * @returns the number of the last line
  */
-function check(lines: readonly string[], before: number, started: number): number {
+function check(
+  lines: readonly string[],
+  before: number,
+  started: number,
+  checkLine: CheckLine,
+): number {
   for (const [index, line] of lines.entries()) {
     try {
-      splitLine(line);
+      checkLine(line);
     } catch (error) {
       if (!(error instanceof LineError)) throw error;
       const message = `line ${before + index + 1}: ${error.message}`;

@@ -199,6 +199,8 @@ function syntaxAtStart([first = '', second = '']: readonly string[]): string | u
   if (ASSIGNMENT.test(first) || (first === 'export' && ASSIGNMENT.test(second))) {
     return 'batch does not set variables; set them for batch itself, or use flags';
   }
+  // The shell's `wait` takes nothing but ids of processes and jobs.
+  if (first === 'wait' && !/^%?\d*$/.test(second)) return undefined;
   return SHELL_WORDS.has(first) ? `"${first}" belongs to the shell, and batch is none` : undefined;
 }
 

@@ -62,6 +62,21 @@ describe('batch', () => {
     expect((await batch(['get b'])).stdout).toBe('b\n1\n');
   });
 
+  it.each([
+    ['ptu kept new', 'unknown command "ptu"'],
+    ['put kept new --lese=1', 'unknown flag: --lese'],
+    ['get kept --limit=many', 'invalid argument "many"'],
+    ['get kept --rev', 'flag needs an argument'],
+    ['lease grnat 5', '"etcdctl lease" needs one of the commands grant'],
+    ['watch kept', 'runs until it is interrupted'],
+  ])('runs nothing if a later line is %s', async (line, message) => {
+    await batch(['put kept old']);
+    const { stdout, stderr, exitCode } = await batch(['del kept', line]);
+    expect([stdout, exitCode]).toEqual(['', 128]);
+    for (const text of ['line 2: ', message, 'no command was run']) expect(stderr).toContain(text);
+    expect((await batch(['get kept'])).stdout).toBe('kept\nold\n');
+  });
+
   it('continues with --keep-going, and exits with the code of the first failure', async () => {
     const lines = ['get', 'nonsense', 'put c 1'];
     const { stdout, stderr, exitCode } = await batch(lines, '--keep-going');
