@@ -26,7 +26,7 @@ const AGE_UNITS = [
 export default class BackupList extends OfflineCommand<NoFlags> {
   static override summary = 'Lists backups with their age, size and last check';
   static override description =
-    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored the changes since a backup, also shows until when. Reads only the manifests.';
+    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored the changes since a backup, also shows until when. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
   static override usage = 'backup list <directory or s3://bucket/prefix>';
   static override examples = ['<%= config.bin %> backup list backups'];
   static override section: Section = 'Cluster maintenance commands';
@@ -39,6 +39,8 @@ export default class BackupList extends OfflineCommand<NoFlags> {
     const { openStore } = await import('../../tools/backup/open-store.js');
     const { readCatalog } = await import('../../tools/backup/catalog.js');
     const { storedChanges } = await import('../../tools/backup/segments/stored-changes.js');
+    const { readChains } = await import('../../tools/backup/segments/recovery-plan.js');
+    const { changeText, historyChanges } = await import('../../tools/backup/history-change.js');
     const read = async () => {
       const store = await openStore(path);
       const entries = await readCatalog(store);
@@ -51,15 +53,19 @@ export default class BackupList extends OfflineCommand<NoFlags> {
       const manifests = entries.flatMap(({ manifest }) =>
         manifest instanceof Error ? [] : [manifest],
       );
-      return { entries, changes: await storedChanges(store, manifests) };
+      const breaks = historyChanges(await readChains(store, entries));
+      for (const each of breaks) this.terminal.error(`Warning: ${changeText(store, each)}\n`);
+      return { entries, breaks, changes: await storedChanges(store, manifests) };
     };
-    const { entries, changes } = await read().catch((error: unknown) => {
+    const { entries, breaks, changes } = await read().catch((error: unknown) => {
       throw backupFailure(error);
     });
     if (format === 'json') {
       for (const entry of entries) {
         const later = changes.get(entry.name);
-        const json = { ...jsonOf(entry), ...(later === undefined ? {} : { changes: later }) };
+        const found = breaks.find(({ after }) => after.name === entry.name);
+        const history_change = found && { kind: found.kind, last_backup_before: found.before.name };
+        const json = { ...jsonOf(entry), changes: later, history_change };
         await this.write(`${JSON.stringify(json)}\n`);
       }
       return;

@@ -57,13 +57,18 @@ export async function readManifest(store: BackupStore, name: string): Promise<Ma
 
 /**
  * Returns all backups, oldest first, including those with a damaged or missing manifest.
+ * @param limit read only this many of the latest
  * @throws StoreError
  */
-export async function readCatalog(store: BackupStore): Promise<readonly CatalogEntry[]> {
+export async function readCatalog(
+  store: BackupStore,
+  limit: number = Number.POSITIVE_INFINITY,
+): Promise<readonly CatalogEntry[]> {
   const sizes = await sizesIn(store);
   const names = new Set([...sizes.keys()].flatMap((file) => backupOf(file) ?? []));
   const entries: CatalogEntry[] = [];
-  for (const name of [...names].sort()) entries.push(await readEntry(store, name, sizes));
+  for (const name of [...names].sort().slice(-limit))
+    entries.push(await readEntry(store, name, sizes));
   return entries;
 }
 

@@ -3,17 +3,23 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { backupOutcome, type Outcome } from './backup-metrics.js';
+import { readCatalog } from './catalog.js';
 import type { EncryptionKeys } from './encryption-keys.js';
+import { changeText, historyChanges, unrecoveredChange } from './history-change.js';
 import { machineSecret, machineSecretPath } from './machine-secret.js';
 import type { Manifest } from './manifest.js';
 import { snapshotPath } from './open-store.js';
 import { type KeepRule, removeExpired } from './retention.js';
 import { type RunBackupOptions, runBackup } from './run-backup.js';
 import { backupSince } from './schedule.js';
+import { readChains } from './segments/recovery-plan.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import type { BackupStore } from './store.js';
 
-/** What a backup tells its user, in this order. */
+/** A new backup is compared with this many of the latest, each of which costs a request. */
+const COMPARED_BACKUPS = 32;
+
+/** What a backup tells its user. */
 export type BackupEvent =
   | { readonly kind: 'warning'; readonly warning: string }
   | { readonly kind: 'saved'; readonly manifest: Manifest }
@@ -69,11 +75,23 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const remember = (error: unknown): void => void laterFailures.push(error);
   await record(backupOutcome(manifest)).catch(remember);
   if (isNew) onEvent({ kind: 'saved', manifest });
+  const warning = isNew ? await historyWarning(store, manifest) : undefined;
+  if (warning !== undefined) onEvent({ kind: 'warning', warning });
   if (isNew && rules !== undefined) {
     const removed = await removeExpired(store, rules, manifest).catch(remember);
     if (removed?.length) onEvent({ kind: 'removed', count: removed.length });
   }
   return { manifest, laterFailures };
+}
+
+async function historyWarning(store: BackupStore, latest: Manifest): Promise<string | undefined> {
+  try {
+    const chains = await readChains(store, await readCatalog(store, COMPARED_BACKUPS));
+    const change = unrecoveredChange(historyChanges(chains), latest);
+    return change && changeText(store, change);
+  } catch (error) {
+    return `the backup was not compared with the earlier ones: ${errorMessage(error)}`;
+  }
 }
 
 async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: boolean }> {

@@ -1,5 +1,7 @@
 import { type CatalogEntry, readCatalog } from './catalog.js';
+import { backupsAroundChanges, historyChanges } from './history-change.js';
 import { type Manifest, ManifestError, problemOf } from './manifest.js';
+import { chainOf } from './segments/chain.js';
 import { parseSegment } from './segments/segment.js';
 import { type BackupStore, StoreError } from './store.js';
 
@@ -79,7 +81,7 @@ export function expiredBackups(
 
 /**
  * Removes the backups that no rule keeps, except the one that `backup follow` extends and those
- * with a later revision than the new backup. Returns the removed backups.
+ * that have what the cluster has lost. Returns the removed backups.
  * @param latest the backup that was just made. It stays, even if the clock went back
  * @throws StoreError, also if the store does not have the new backup or a later one
  */
@@ -103,14 +105,18 @@ export async function removeExpired(
   const names = new Set(ofCluster.map(({ name }) => name));
   // Keep the backup that `backup follow` extends: its segments may have changes that the new backup
   // lacks.
-  const followed = (await store.list())
-    .flatMap((file) => parseSegment(file) ?? [])
-    .findLast(({ backup }) => names.has(backup))?.backup;
+  const segments = (await store.list()).flatMap((file) => parseSegment(file) ?? []);
+  const followed = segments.findLast(({ backup }) => names.has(backup))?.backup;
+  const chains = ofCluster.flatMap(({ manifest }) =>
+    manifest instanceof ManifestError ? [] : [chainOf(manifest, segments)],
+  );
+  const kept = new Set([latest.name, followed, ...backupsAroundChanges(historyChanges(chains))]);
   // Keep backups with a later revision. They have data that the cluster has since lost, for example
-  // because it was restarted with an empty data directory.
+  // because it was restarted with an empty data directory. A backup without keys displaces only
+  // others without keys.
   const expired = expiredBackups(ofCluster, rules).filter(
-    ({ name, revision }) =>
-      name !== latest.name && name !== followed && revision <= latest.revision,
+    ({ name, revision, keys }) =>
+      !kept.has(name) && revision <= latest.revision && (latest.keys > 0 || keys === 0),
   );
   for (const { name } of expired) await store.removeBackup(name);
   return expired;

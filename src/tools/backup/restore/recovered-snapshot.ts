@@ -8,6 +8,7 @@ import { refuseUnusedDatabase } from '../../offline/database/unused-database.js'
 import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';
+import { changeText, historyChanges, unrecoveredChange } from '../history-change.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { type Chain, chainOf } from '../segments/chain.js';
@@ -87,6 +88,12 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
     options.onNotice?.(
       `Warning: the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`,
     );
+  }
+  if (state.revision === undefined && latest.isNamed !== true) {
+    const changes = historyChanges(chains).filter(({ after }) => after.name <= manifest.name);
+    const change = unrecoveredChange(changes, manifest) ?? changes.at(-1);
+    if (change)
+      options.onNotice?.(`Warning: ${changeText(store, change)}; name that file to use it`);
   }
   const path = await unpackPlan(store, plan, options);
   // Consider all backups in the store, because clients have seen their revisions too. This includes

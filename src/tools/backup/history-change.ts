@@ -1,0 +1,97 @@
+import { type Manifest, problemOf } from './manifest.js';
+import { type Chain, completeMillis } from './segments/chain.js';
+import type { BackupStore } from './store.js';
+
+/** The backups around this many of the latest changes are kept, whatever the rules say. */
+const KEPT_CHANGES = 5;
+
+/** Two backups of which the later one does not continue the earlier one. */
+export interface HistoryChange {
+  /** The last sound backup before the change. */
+  readonly before: Manifest;
+  readonly after: Manifest;
+  readonly kind: 'went-back' | 'emptied' | 'other-cluster';
+}
+
+/**
+ * Returns where a cluster has lost its data, was restored, or was replaced, oldest first.
+ * @param chains the backups of a store, oldest first
+ */
+export function historyChanges(chains: readonly Chain[]): HistoryChange[] {
+  const changes: HistoryChange[] = [];
+  const lastOfCluster = new Map<string, Chain>();
+  let last: Chain | undefined;
+  for (const chain of chains) {
+    const { manifest: after } = chain;
+    if (problemOf(after) !== undefined) continue;
+    const before = lastOfCluster.get(after.clusterId) ?? last;
+    const kind = before && kindOfChange(before, after);
+    if (before && kind) changes.push({ before: before.manifest, after, kind });
+    lastOfCluster.set(after.clusterId, chain);
+    last = chain;
+  }
+  return changes;
+}
+
+function kindOfChange(
+  { manifest: before, segments }: Chain,
+  after: Manifest,
+): HistoryChange['kind'] | undefined {
+  if (before.clusterId !== after.clusterId) return 'other-cluster';
+  const started = Date.parse(after.startedAt);
+  const stored = segments.findLast(({ untilMillis }) => untilMillis < started);
+  // Of two backups that overlap in time, either may have the later state.
+  const hasGoneBack =
+    completeMillis(before) <= started &&
+    (after.revision < (stored?.end.revision ?? before.revision) ||
+      after.compactRevision < before.compactRevision ||
+      // A restore starts the Raft log again, even if it raises the revision.
+      after.raftIndex < before.raftIndex ||
+      after.raftTerm < before.raftTerm);
+  if (hasGoneBack) return 'went-back';
+  return after.keys === 0 && before.keys > 0 ? 'emptied' : undefined;
+}
+
+/**
+ * Returns the names of the backups on both sides of the latest changes, and of the change with the
+ * most keys before it: a member that loses its data again and again must not push that one out. The
+ * backup after a change is what shows the change when later ones have caught up.
+ */
+export function backupsAroundChanges(changes: readonly HistoryChange[]): ReadonlySet<string> {
+  const largest = changes.toSorted((a, b) => a.before.keys - b.before.keys).slice(-1);
+  const kept = [...largest, ...changes.slice(-KEPT_CHANGES)];
+  return new Set(kept.flatMap(({ before, after }) => [before.name, after.name]));
+}
+
+/**
+ * Returns the change that a new backup should mention: the one that it shows first, or one from
+ * which the cluster has not recovered. Later backups are silent, because cron mails each warning.
+ */
+export function unrecoveredChange(
+  changes: readonly HistoryChange[],
+  latest: Manifest,
+): HistoryChange | undefined {
+  return changes.findLast(
+    ({ before, after, kind }) =>
+      after.name === latest.name ||
+      (after.clusterId === latest.clusterId &&
+        after.name < latest.name &&
+        (latest.keys === 0 ? before.keys > 0 : kind === 'went-back' && isBehind(latest, before))),
+  );
+}
+
+function isBehind(latest: Manifest, before: Manifest): boolean {
+  return latest.revision < before.revision && latest.keys < before.keys;
+}
+
+/** Says what has happened, and names the file of the last backup before that. */
+export function changeText(store: BackupStore, { before, after, kind }: HistoryChange): string {
+  const what = {
+    'went-back': 'the cluster has lost its data or was restored',
+    emptied: 'all keys were deleted',
+    'other-cluster': 'the cluster has another id',
+  }[kind];
+  const state = ({ revision, keys }: Manifest): string =>
+    `revision ${revision} and ${keys} ${keys === 1 ? 'key' : 'keys'}`;
+  return `the history has changed: ${what}. The backup ${after.name} has ${state(after)}; the last one before that, with ${state(before)}, is ${store.locate(before.file.name)}`;
+}
