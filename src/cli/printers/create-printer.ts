@@ -22,9 +22,9 @@ export async function createPrinter(
         const { EncodedPrinter } = await import('./encoded-printer.js');
         return new EncodedPrinter(bytes);
       }
-      if (isTerminal && !hex) {
+      if (isTerminal) {
         const { TerminalPrinter } = await import('./terminal-printer.js');
-        return new TerminalPrinter();
+        return new TerminalPrinter(hex);
       }
       return new SimplePrinter(hex);
     case 'json': {
@@ -41,7 +41,7 @@ export async function createPrinter(
     }
     case 'table': {
       const { TablePrinter } = await import('./table-printer.js');
-      return new TablePrinter();
+      return new TablePrinter(isTerminal);
     }
     case 'raw': {
       const { RawPrinter } = await import('./value-printers.js');

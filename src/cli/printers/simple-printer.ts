@@ -56,6 +56,7 @@ const TITLES: Readonly<Record<Reason, string>> = {
   elsewhere: 'nearest: ',
 };
 
+type ShowKey = (key: Buffer) => Buffer;
 type HasHeader = { readonly header: ResponseHeader | undefined };
 
 const NEWLINE = Buffer.from('\n');
@@ -263,7 +264,7 @@ export class SimplePrinter extends Printer {
   }
 
   override roleGet(role: string, response: AuthRoleGetResponse): Buffer {
-    return rolePermissionLines(role, response.perm);
+    return rolePermissionLines(role, response.perm, (key) => this.permissionKey(key));
   }
 
   override roleList(response: AuthRoleListResponse): Buffer {
@@ -279,7 +280,7 @@ export class SimplePrinter extends Printer {
   }
 
   override roleRevokePermission(role: string, range: Pick<Permission, 'key' | 'rangeEnd'>): Buffer {
-    return revokedPermissionText(role, range);
+    return revokedPermissionText(role, range, (key) => this.permissionKey(key));
   }
 
   override access(answer: AccessAnswer): Buffer {
@@ -328,6 +329,11 @@ export class SimplePrinter extends Printer {
     return this.#hex ? Buffer.from(hexBytes(key)) : key;
   }
 
+  /** As in etcdctl, `--hex` does not apply to the keys of permissions. */
+  protected permissionKey(key: Buffer): Buffer {
+    return key;
+  }
+
   protected value(_key: Buffer, value: Buffer): Buffer {
     return this.#hex ? Buffer.from(hexBytes(value)) : value;
   }
@@ -368,7 +374,11 @@ function ruleText({ role, permission }: Rule): string {
 }
 
 /** Formats the permissions of a role for `role get`. */
-function rolePermissionLines(role: string, permissions: readonly Permission[]): Buffer {
+function rolePermissionLines(
+  role: string,
+  permissions: readonly Permission[],
+  show: ShowKey,
+): Buffer {
   const { READ, WRITE, READWRITE } = Permission_Type;
   const unlimited = role === ROOT_ROLE && permissions.length === 0;
   const section = (title: string, types: readonly number[]): Buffer[] => [
@@ -377,7 +387,7 @@ function rolePermissionLines(role: string, permissions: readonly Permission[]): 
       ? [lines(['\t[, <open ended>'])]
       : permissions
           .filter((permission) => types.includes(permission.permType))
-          .map(permissionLine)),
+          .map((permission) => permissionLine(permission, show))),
   ];
   return Buffer.concat([
     lines([`Role ${role}`]),
@@ -386,20 +396,26 @@ function rolePermissionLines(role: string, permissions: readonly Permission[]): 
   ]);
 }
 
-function permissionLine({ key, rangeEnd }: KeyRange): Buffer {
+function permissionLine({ key, rangeEnd }: KeyRange, show: ShowKey): Buffer {
   const tab = Buffer.from('\t');
-  if (rangeEnd.length === 0) return Buffer.concat([tab, key, Buffer.from('\n')]);
+  if (rangeEnd.length === 0) return Buffer.concat([tab, show(key), Buffer.from('\n')]);
   const prefix = isPrefixRange(key, rangeEnd)
-    ? [Buffer.from(' (prefix '), key, Buffer.from(')')]
+    ? [Buffer.from(' (prefix '), show(key), Buffer.from(')')]
     : [];
-  return Buffer.concat([tab, interval(key, rangeEnd), ...prefix, Buffer.from('\n')]);
+  return Buffer.concat([tab, interval(key, rangeEnd, show), ...prefix, Buffer.from('\n')]);
 }
 
 /** Formats an interval: `[k, e)`. For an open end etcdctl prints no closing bracket. */
-function interval(key: Buffer, rangeEnd: Buffer): Buffer {
+function interval(key: Buffer, rangeEnd: Buffer, show: ShowKey): Buffer {
   return rangeEnd.equals(FROM_KEY_END)
-    ? Buffer.concat([Buffer.from('['), key, Buffer.from(', <open ended>')])
-    : Buffer.concat([Buffer.from('['), key, Buffer.from(', '), rangeEnd, Buffer.from(')')]);
+    ? Buffer.concat([Buffer.from('['), show(key), Buffer.from(', <open ended>')])
+    : Buffer.concat([
+        Buffer.from('['),
+        show(key),
+        Buffer.from(', '),
+        show(rangeEnd),
+        Buffer.from(')'),
+      ]);
 }
 
 function isPrefixRange(key: Buffer, rangeEnd: Buffer): boolean {
@@ -407,11 +423,11 @@ function isPrefixRange(key: Buffer, rangeEnd: Buffer): boolean {
 }
 
 /** Formats the message of `role revoke-permission`. */
-function revokedPermissionText(role: string, { key, rangeEnd }: KeyRange): Buffer {
+function revokedPermissionText(role: string, { key, rangeEnd }: KeyRange, show: ShowKey): Buffer {
   const what =
     rangeEnd.length === 0
-      ? Buffer.concat([Buffer.from('key '), key])
-      : Buffer.concat([Buffer.from('range '), interval(key, rangeEnd)]);
+      ? Buffer.concat([Buffer.from('key '), show(key)])
+      : Buffer.concat([Buffer.from('range '), interval(key, rangeEnd, show)]);
   return Buffer.concat([
     Buffer.from('Permission of '),
     what,

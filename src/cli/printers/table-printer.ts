@@ -23,6 +23,7 @@ import {
   snapshotRow,
   statusRow,
 } from './rows.js';
+import { shownMember } from './terminal-printer.js';
 
 /**
  * Draws tables like etcd 3.7. Import this file only for `-w table`, because it loads the table
@@ -30,9 +31,16 @@ import {
  */
 export class TablePrinter extends Printer {
   override readonly format = 'table';
+  readonly #isTerminal: boolean;
+
+  constructor(isTerminal = false) {
+    super();
+    this.#isTerminal = isTerminal;
+  }
 
   override memberList(response: MemberListResponse): Buffer {
-    return table(MEMBER_COLUMNS, response.members.map(memberRow));
+    const members = this.#isTerminal ? response.members.map(shownMember) : response.members;
+    return table(MEMBER_COLUMNS, members.map(memberRow));
   }
 
   override endpointHealth(entries: readonly EndpointHealth[]): SplitOutput {

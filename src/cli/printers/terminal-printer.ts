@@ -1,6 +1,16 @@
 import { quoteGo } from '../../base/go-format.js';
-import { plainText, shownKey } from '../../base/shown-key.js';
-import type { LeaseTimeToLiveResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { plainText, shownKey, shownText } from '../../base/shown-key.js';
+import type {
+  AuthRoleGetResponse,
+  AuthRoleListResponse,
+  AuthUserGetResponse,
+  AuthUserListResponse,
+  LeaseTimeToLiveResponse,
+  Member,
+  MemberAddResponse,
+  MemberListResponse,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { AccessAnswer, NewMember } from './printer.js';
 import { SimplePrinter } from './simple-printer.js';
 
 /**
@@ -8,20 +18,77 @@ import { SimplePrinter } from './simple-printer.js';
  * terminal could interpret is printed as a quoted string with escapes.
  */
 export class TerminalPrinter extends SimplePrinter {
-  constructor() {
-    super(false);
+  readonly #hex: boolean;
+
+  constructor(hex = false) {
+    super(hex);
+    this.#hex = hex;
   }
 
   override leaseTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): Buffer {
-    const keys = response.keys.map((key) => this.key(key));
+    const keys = response.keys.map(shown);
     return super.leaseTimeToLive({ ...response, keys }, withKeys);
   }
 
-  protected override key(key: Buffer): Buffer {
-    return Buffer.from(shownKey(key, 'text'));
+  override memberList(response: MemberListResponse): Buffer {
+    return super.memberList({ ...response, members: response.members.map(shownMember) });
   }
 
-  protected override value(_key: Buffer, value: Buffer): Buffer {
+  override memberAdd(response: MemberAddResponse, added: NewMember): Buffer {
+    return super.memberAdd({ ...response, members: response.members.map(shownMember) }, added);
+  }
+
+  override userGet(user: string, response: AuthUserGetResponse): Buffer {
+    return super.userGet(shownName(user), { ...response, roles: response.roles.map(shownName) });
+  }
+
+  override userList(response: AuthUserListResponse): Buffer {
+    return super.userList({ ...response, users: response.users.map(shownName) });
+  }
+
+  override roleGet(role: string, response: AuthRoleGetResponse): Buffer {
+    return super.roleGet(shownName(role), response);
+  }
+
+  override roleList(response: AuthRoleListResponse): Buffer {
+    return super.roleList({ ...response, roles: response.roles.map(shownName) });
+  }
+
+  override access({ user, verdict, ...rest }: AccessAnswer): Buffer {
+    const rules = verdict.rules.map((rule) => ({ ...rule, role: shownName(rule.role) }));
+    return super.access({ ...rest, user: shownName(user), verdict: { ...verdict, rules } });
+  }
+
+  protected override key(key: Buffer): Buffer {
+    return this.#hex ? super.key(key) : shown(key);
+  }
+
+  protected override permissionKey(key: Buffer): Buffer {
+    // The permission for all keys begins with the empty key.
+    return key.length === 0 ? key : shown(key);
+  }
+
+  protected override value(key: Buffer, value: Buffer): Buffer {
+    if (this.#hex) return super.value(key, value);
     return plainText(value) === undefined ? Buffer.from(quoteGo(value)) : value;
   }
+}
+
+function shown(key: Buffer): Buffer {
+  return Buffer.from(shownKey(key, 'text'));
+}
+
+/** A member that has not started has an empty name. */
+function shownName(name: string): string {
+  return name === '' ? name : shownText(name);
+}
+
+export function shownMember(member: Member): Member {
+  const { name, peerURLs, clientURLs } = member;
+  return {
+    ...member,
+    name: shownName(name),
+    peerURLs: peerURLs.map(shownName),
+    clientURLs: clientURLs.map(shownName),
+  };
 }
