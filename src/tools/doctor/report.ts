@@ -63,12 +63,10 @@ function healthyLines(facts: Facts): readonly Line[] {
   const versions = new Set(servers.map(({ status }) => status?.version));
   const sizes = servers.map(({ status }) => status?.databaseBytes ?? 0);
   const asked = servers.length === 1 ? '1 member' : `${servers.length} members`;
-  const isUnlisted = facts.omissions.some((text) => text.startsWith('list of members'));
-  const members = isUnlisted ? `${asked} of an unknown number` : asked;
   const database = humanizeBytes(Math.max(...sizes));
   return [
     {
-      text: `No problem found: ${members}, version ${[...versions].join(' and ')}, database ${database}.`,
+      text: `No problem found: ${asked}, version ${[...versions].join(' and ')}, database ${database}.`,
       colour: 'green',
     },
   ];

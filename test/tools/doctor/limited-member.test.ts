@@ -16,12 +16,14 @@ it('learns the names of the rules in force', async () => {
   expect(facts.servers[0].limits.ruleNames).toEqual(['a', 'b']);
 });
 
-it('does not report the refusal of its own requests', async () => {
+it('is incomplete if it may not list the members, and does not blame its own refusal', async () => {
   const { etcd, connect } = await limitedMember(`{name: all, ${ONCE}}`);
   await connect().put('takes', 'the only request');
-  const { stdout } = await runCommand(Doctor, [etcd.endpoint, '-w=json']);
+  const { stdout, exitCode } = await runCommand(Doctor, [etcd.endpoint, '-w=json']);
+  expect(exitCode).toBe(1);
   expect(JSON.parse(stdout)).toMatchObject({
-    verdicts: [],
+    healthy: false,
+    verdicts: [{ id: 'incomplete' }],
     omissions: [expect.stringMatching(/^list of members: .*too many requests/)],
   });
 });

@@ -53,7 +53,8 @@ export async function examineCluster(
   const others = (await Promise.all(unnamed.map((member) => askMember(member, access)))).flat();
   const current = listed ?? (await listMembers(others, access, refusals));
   if (current === undefined && refusals.length > 0) {
-    omissions.addError('list of members', refusals.at(-1));
+    // Whatever the reason, the other members were not examined.
+    omissions.add(`list of members: ${errorText(refusals.at(-1))}`, true);
   }
   const members = current ?? known;
   // Prefer a member's advertised URL. An address that no member advertises may belong to a load
