@@ -1,5 +1,7 @@
 import { once } from 'node:events';
+import { fstatSync, writeSync } from 'node:fs';
 import type { Readable } from 'node:stream';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { EXIT_BROKEN_PIPE, ExitCode } from '../exit.js';
 import { StatusLineWriter } from './status-line.js';
 
@@ -22,6 +24,8 @@ export interface Terminal {
   readonly outDrained?: () => Promise<void>;
 }
 
+const STDERR = 2;
+
 type StreamName = 'stdout' | 'stderr';
 
 /** The streams that have been used. Node.js creates a stream on first use, which takes time. */
@@ -37,8 +41,25 @@ function use(name: StreamName): NodeJS.WriteStream {
   const stream = process[name];
   // oclif has a listener that throws most errors, so this one must run first.
   stream.prependListener('error', exitForStreamError);
+  if (name === 'stdout') completeWrites(process.stdout);
   used.set(name, stream);
   return stream;
+}
+
+/**
+ * Node.js takes a short write to a file for a complete one. If the disk filled up during the last
+ * write, the command would succeed with a part of its output.
+ */
+function completeWrites(stream: typeof process.stdout): void {
+  if (stream.fd === undefined || !fstatSync(stream.fd).isFile()) return;
+  stream._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      for (let at = 0; at < chunk.length; ) at += writeSync(stream.fd, chunk, at);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done();
+  };
 }
 
 const outputOf = (name: StreamName) => ({
@@ -96,5 +117,11 @@ function flush(stream: NodeJS.WriteStream, done: () => void): void {
 }
 
 function exitForStreamError(error: NodeJS.ErrnoException): never {
-  process.exit(error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : ExitCode.Error);
+  if (error.code === 'EPIPE') process.exit(EXIT_BROKEN_PIPE);
+  try {
+    writeSync(STDERR, `Error: ${fileErrorText('write', 'standard output', error)}\n`);
+  } catch {
+    // It is stderr that cannot be written, so only the exit code is left.
+  }
+  process.exit(ExitCode.Error);
 }
