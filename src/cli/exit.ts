@@ -13,6 +13,12 @@ export const ExitCode = {
   Io: 6,
   /** Only etcdkit: a part of the work was done, and the command has said what is missing. */
   Incomplete: 7,
+  /** Only `lock --try`: another holds the lock. This is EX_TEMPFAIL of sysexits.h. */
+  LockBusy: 75,
+  /** Only `lock`: the lock was lost while the program ran. */
+  LockLost: 76,
+  /** `--timeout` of `lock` or `wait` has run out. timeout(1) uses the same code. */
+  TimedOut: 124,
   BadArguments: 128,
 } as const;
 

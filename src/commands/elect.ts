@@ -1,4 +1,3 @@
-import { aborted } from '../base/aborted.js';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
@@ -74,7 +73,7 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
     const response = await work.wait(client.kv.range({ key: election.key }), EXPIRED);
     if (response.kvs.length === 0) throw new CommandFailure(ExitCode.Error, EXPIRED);
     this.terminal.out(printer.get(response));
-    await work.wait(aborted(signal), EXPIRED);
+    await work.hold(response, EXPIRED);
     await work.finish(election.resign());
   }
 

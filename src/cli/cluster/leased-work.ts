@@ -1,8 +1,10 @@
 import { aborted } from '../../base/aborted.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
+import { isLostBefore } from '../../client/concurrency/key-loss.js';
 import type { Session as Lease } from '../../client/concurrency/session.js';
 import { deadlineError } from '../../client/errors.js';
+import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { abortedBySignals } from '../terminal/interruption.js';
 
@@ -36,6 +38,21 @@ export class LeasedWork {
     });
     const late = aborted(this.interrupted).then(() => this.#limit());
     return Promise.race([work, lost, late]);
+  }
+
+  /**
+   * Holds a key until a signal arrives.
+   * @param read the response that shows the key
+   * @throws CommandFailure with `lostText` if the lease or the key is lost first
+   */
+  async hold({ header, kvs: [held] }: RangeResponse, lostText: string): Promise<void> {
+    const isLost =
+      held === undefined ||
+      (await this.wait(
+        isLostBefore(this.interrupted, this.#client, held, header?.revision ?? 0),
+        lostText,
+      ));
+    if (isLost) throw new CommandFailure(ExitCode.Error, lostText);
   }
 
   /**

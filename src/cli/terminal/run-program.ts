@@ -3,6 +3,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import { isErrno } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { HAS_PROCESS_GROUPS, ProcessGroup } from '../../base/platform/process/process-group.js';
 import { ExitCode } from '../exit.js';
 
 /** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */
@@ -27,6 +28,11 @@ export interface RunOptions {
   readonly stdin?: 'ignore' | 'inherit' | undefined;
   /** Whether to pass on SIGTERM, which reaches only this process. Default: false. */
   readonly passesTermination?: boolean | undefined;
+  /**
+   * When the signal is aborted, the program and all that it has started get SIGTERM, and SIGKILL
+   * after `graceMillis`. They then run in a process group of their own, which gets our signals.
+   */
+  readonly stop?: { readonly signal: AbortSignal; readonly graceMillis: number } | undefined;
 }
 
 /**
@@ -37,7 +43,7 @@ export interface RunOptions {
 export async function runProgram(
   [program = '', ...rest]: readonly string[],
   environment: NodeJS.ProcessEnv,
-  { stdin = 'ignore', passesTermination = false }: RunOptions = {},
+  { stdin = 'ignore', passesTermination = false, stop }: RunOptions = {},
 ): Promise<ProgramFailure | undefined> {
   const child = execa(program, rest, {
     env: environment,
@@ -48,7 +54,15 @@ export async function runProgram(
     reject: false,
     // As in Go, the child keeps running if this process is killed.
     cleanup: false,
+    detached: stop !== undefined && HAS_PROCESS_GROUPS,
   });
+  const group = stop && child.pid !== undefined ? new ProcessGroup(child.pid) : undefined;
+  let stopped: Promise<void> | undefined;
+  const stopGroup = (): void => {
+    stopped = group?.stop(stop?.graceMillis ?? 0);
+  };
+  if (stop?.signal.aborted) stopGroup();
+  stop?.signal.addEventListener('abort', stopGroup);
   const terminate = (): void => void child.kill('SIGTERM');
   if (passesTermination) process.on('SIGTERM', terminate);
   // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
@@ -56,6 +70,9 @@ export async function runProgram(
     (error: Ending & { readonly failed: boolean }) => error,
   );
   process.removeListener('SIGTERM', terminate);
+  stop?.signal.removeEventListener('abort', stopGroup);
+  await stopped;
+  group?.release();
   return result.failed ? failureOf(program, result) : undefined;
 }
 

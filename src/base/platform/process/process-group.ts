@@ -1,0 +1,72 @@
+import { spawn } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isErrno } from '../errno.js';
+
+/** Whether a child that is spawned with `detached` leads a group, which holds its own children. */
+export const HAS_PROCESS_GROUPS: boolean = process.platform !== 'win32';
+
+/** A group of its own no longer gets these from the terminal, or from whoever stops this process. */
+const PASSED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const;
+const POLL_MILLIS = 50;
+
+/** A child process with all that it has started. It must not outlive this process. */
+export class ProcessGroup {
+  readonly #leader: number;
+  readonly #dismissGuard: () => void;
+  readonly #pass = (signal: NodeJS.Signals): void => void this.#signal(signal);
+
+  /** @param leader a child for which `detached` was {@link HAS_PROCESS_GROUPS} */
+  constructor(leader: number) {
+    this.#leader = leader;
+    this.#dismissGuard = HAS_PROCESS_GROUPS ? guard(leader) : () => {};
+    if (HAS_PROCESS_GROUPS) for (const signal of PASSED_SIGNALS) process.on(signal, this.#pass);
+  }
+
+  /** Sends SIGTERM, and SIGKILL to what is left after `graceMillis`. */
+  async stop(graceMillis: number): Promise<void> {
+    if (!HAS_PROCESS_GROUPS) return killTree(this.#leader);
+    const deadline = performance.now() + graceMillis;
+    this.#signal('SIGTERM');
+    while (this.#signal(0) && performance.now() < deadline) await sleep(POLL_MILLIS);
+    this.#signal('SIGKILL');
+  }
+
+  /** Leaves the group to itself. */
+  release(): void {
+    for (const signal of PASSED_SIGNALS) process.off(signal, this.#pass);
+    this.#dismissGuard();
+  }
+
+  /** Returns false if no process is left that this user may signal. */
+  #signal(signal: NodeJS.Signals | 0): boolean {
+    try {
+      return process.kill(-this.#leader, signal);
+    } catch (error) {
+      if (isErrno(error, 'ESRCH', 'EPERM')) return false;
+      throw error;
+    }
+  }
+}
+
+/**
+ * Starts a shell that ends the group when this process was killed, which it notices by its closed
+ * standard input. Returns a function that stops the shell.
+ */
+function guard(leader: number): () => void {
+  const shell = spawn('/bin/sh', ['-c', 'read _; kill -s TERM -- "-$0"', String(leader)], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  // On a system without a shell, the group outlives a SIGKILL to this process.
+  shell.on('error', () => {});
+  shell.unref();
+  return () => shell.kill('SIGKILL');
+}
+
+function killTree(root: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    spawn('taskkill', ['/pid', String(root), '/t', '/f'], { stdio: 'ignore' })
+      .once('error', reject)
+      .once('close', () => resolve());
+  });
+}
