@@ -66,7 +66,16 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   history: { 1: 'the output may be incomplete, or an error', 7: PARTIAL_LOG },
   import: { 3: 'the file is refused, and nothing was written', 7: DELETED_AGAIN },
   link: { 1: 'another program has one of the names' },
-  lock: { other: 'the code of the program that ran under the lock' },
+  'lease keep-alive': {
+    0: 'the cluster says that the lease has expired or was revoked',
+    2: 'the lease cannot be renewed, and may still exist',
+  },
+  lock: {
+    75: 'with `--try`, another holds the lock',
+    76: 'the lock was lost while the program ran',
+    124: 'another still held the lock after `--timeout`',
+    other: 'the code of the program that ran under the lock',
+  },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': { 1: 'none of the members can start with its data' },
@@ -85,6 +94,10 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   },
   undelete: { 7: `${INCOMPLETE}; or the log that was read may lack keys` },
   verify: SOUND,
+  wait: {
+    0: 'the condition holds',
+    124: 'the condition did not hold in time, or the cluster did not answer',
+  },
   'wal follow': { 7: PARTIAL_LOG },
   'wal grep': { 0: 'an entry was found', 1: 'no entry was found', 2: 'an error', 7: PARTIAL_LOG },
   'wal replay': { 1: 'the user may not make all writes of the log, or an error', 7: PARTIAL_LOG },

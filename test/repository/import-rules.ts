@@ -101,6 +101,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/sources',
   ],
   'tools/maintain': ['base/platform', 'protocol/proto', 'client'],
+  'tools/waiting': ['base/platform', 'protocol/proto', 'client'],
   'tools/mirror': ['base/platform', 'protocol/proto', 'client', 'tools/sources'],
   'tools/monitor': [
     'base/platform',
@@ -251,6 +252,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/kubernetes',
     'tools/kubernetes/restore',
     'tools/maintain',
+    'tools/waiting',
     'tools/mirror',
     'tools/offline',
     'tools/outcomes',

@@ -7,6 +7,7 @@ import { leaseIdArgument } from '../../cli/cluster/lease-id.js';
 import { callFailure } from '../../cli/connection/session.js';
 import { ExitCode } from '../../cli/exit.js';
 import { leaseId } from '../../cli/printers/go-text.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 
 const FLAGS = {
   once: boolFlag('renew the lease one time, then exit'),
@@ -38,9 +39,20 @@ export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
     this.terminal.out(printer.leaseKeepAlive(await client.lease.keepAliveOnce(id)));
   }
 
-  async #renewUntilGone(id: bigint, { client, printer }: ClientContext): Promise<void> {
-    for await (const response of client.lease.keepAlive(id)) {
-      this.terminal.out(printer.leaseKeepAlive(response));
+  async #renewUntilGone(id: bigint, { client, printer, session }: ClientContext): Promise<void> {
+    for (;;) {
+      for await (const response of client.lease.keepAlive(id)) {
+        this.terminal.out(printer.leaseKeepAlive(response));
+      }
+      // The renewals also end if no server answers. Only the cluster can say that the lease is gone.
+      try {
+        const response = await client.lease.keepAliveOnce(id, session.deadline());
+        this.terminal.out(printer.leaseKeepAlive(response));
+      } catch (error) {
+        if (isEtcdError(error, 'LeaseNotFound')) break;
+        const text = (reason: string) => `lease ${leaseId(id)} cannot be renewed: ${reason}`;
+        throw callFailure(error, ExitCode.BadConnection, text);
+      }
     }
     if (printer.format === 'simple') {
       this.terminal.out(`lease ${leaseId(id)} expired or revoked.\n`);

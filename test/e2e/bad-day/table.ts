@@ -97,6 +97,7 @@ export const TABLE: readonly Row[] = [
     result: json(({ source_revision }) => source_revision),
   }),
   cluster('delete-moved', '--yes -w=json', { follower: 'promoted', changes: '/app/' }),
+  cluster('wait', '/app/10 --timeout=10s'),
   cluster('auth can-i', 'alice read /app/10'),
   cluster('wal replay', 'IN/data --to=LINK --speed=max -w=json', {
     changes: '/',

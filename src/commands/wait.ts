@@ -1,0 +1,87 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { formatGoMillis } from '../base/go-format.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { ClientCommand } from '../cli/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { callFailure } from '../cli/connection/session.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { healthCondition, type KeyState, keyCondition } from '../tools/waiting/conditions.js';
+import { waitUntil } from '../tools/waiting/wait-until.js';
+
+const FLAGS = {
+  healthy: boolFlag('wait until all endpoints answer a linearizable read, and no alarm is set'),
+  cluster: boolFlag('with --healthy, ask all voting members instead of the endpoints'),
+  gone: boolFlag('wait until the key does not exist'),
+  value: valueFlag('string', '', 'wait until the key has exactly this value'),
+  prefix: boolFlag('wait for any key with this prefix; with --gone, until there is none'),
+  timeout: valueFlag('duration', '1m0s', 'give up after this time with the code 124; 0 tests once'),
+};
+
+type Input = ParsedArguments<typeof FLAGS>;
+
+/** `wait`, which only etcdkit has: waits for a cluster or a key. */
+export default class Wait extends ClientCommand<typeof FLAGS> {
+  static override summary = 'Waits for a healthy cluster, or for a key or its value';
+  static override description =
+    'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. It keeps trying while the cluster cannot be reached, but ends at once if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
+  static override usage = 'wait [options] [key]';
+  static override examples = [
+    '<%= config.bin %> wait --healthy --timeout 30s',
+    '<%= config.bin %> wait /jobs/migration --value done --timeout 10m',
+    '<%= config.bin %> wait /workers/ --prefix --gone',
+  ];
+  static override section: Section = 'Concurrency commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override readonly loggerName = undefined;
+
+  protected override async execute(input: Input): Promise<void> {
+    const { timeout, cluster } = input.flags;
+    if (timeout < 0) throw badArguments('--timeout must not be negative');
+    const state = keyState(input);
+    await this.withSession(async (session) => {
+      const condition = state
+        ? keyCondition(state)
+        : healthCondition(cluster ? 'members' : session.endpoints);
+      const unmet = await waitUntil(condition, {
+        timeoutMillis: timeout,
+        callMillis: session.flags['command-timeout'],
+        open() {
+          const own = session.another();
+          return {
+            connect: (endpoint) => own.client(endpoint === undefined ? undefined : [endpoint]),
+            close: () => own.close(),
+          };
+        },
+      });
+      if (unmet === undefined) return;
+      const { message, hint } =
+        'error' in unmet ? callFailure(unmet.error) : { message: unmet.reason, hint: undefined };
+      const text =
+        timeout === 0 ? message : `timed out after ${formatGoMillis(timeout)}: ${message}`;
+      throw new CommandFailure(ExitCode.TimedOut, text, { hint });
+    });
+  }
+}
+
+/** Returns undefined for `--healthy`. @throws CommandFailure */
+function keyState({ flags, positionals }: Input): KeyState | undefined {
+  const { healthy, cluster, gone, value, prefix } = flags;
+  const [key] = positionals;
+  if (positionals.length !== (healthy ? 0 : 1)) {
+    throw badArguments('wait needs either one key or --healthy');
+  }
+  if (key === undefined) {
+    if (gone || prefix || value !== '')
+      throw badArguments('--gone, --prefix and --value need a key');
+    return undefined;
+  }
+  if (cluster) throw badArguments('--cluster needs --healthy');
+  if (value !== '' && (gone || prefix)) {
+    throw badArguments('--value cannot be combined with --gone or --prefix');
+  }
+  const wanted = value !== '' ? argumentBytes(value) : gone ? 'gone' : 'exists';
+  return { key: argumentBytes(key), isPrefix: prefix, wanted };
+}
