@@ -12,13 +12,14 @@
  *   dist/commonjs/, dist/types/              the exports of the package and their types
  *   dist/node/                               the same exports for Node.js, with the compile cache
  *   dist/index.js, testing.js, tools.js      the same exports as ES modules, for bundlers
+ *   dist/aws-sdk.cjs                         the parts of Amazon's SDK that buckets need
+ *   dist/LICENSES.txt                        the licences of the bundled packages
  *   dist/chunks/...                          code that is shared or loaded on demand
  *
  * With --no-types no type declarations are written; tests don't need them.
  */
 import { spawnSync } from 'node:child_process';
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -29,7 +30,9 @@ import {
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build, transform } from 'esbuild';
+import { build as esbuild, transform } from 'esbuild';
+import { removeUnusedDeclarations } from './packing/declarations.js';
+import { licenceNotices } from './packing/licences.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
@@ -37,10 +40,11 @@ process.chdir(root);
 /**
  * Packages that can't be bundled, because they load native modules or their own files by path.
  * bcrypt, koffi and similar packages need not be listed: they are loaded in a way that esbuild does
- * not follow. Amazon's SDK stays outside because of its size: every bundle would get a copy.
- * Plugins must use the same oclif as the program.
+ * not follow. Plugins must use the same oclif as the program.
  */
-const EXTERNAL = ['lmdb', '@aws-sdk/*', '@smithy/*', '@oclif/core'];
+const EXTERNAL = ['lmdb', '@oclif/core'];
+/** A large package that is installed anyway. Only the files for bundlers get a copy. */
+const GRPC = '@grpc/grpc-js';
 
 /** Programs that run in worker threads, started through `worker-program.ts`. */
 const WORKERS = [
@@ -69,14 +73,17 @@ const BUNDLE = {
   write: false,
   bundle: true,
   minifySyntax: true,
-  external: EXTERNAL,
+  external: [...EXTERNAL, GRPC],
+  // Only of ES modules can the unused parts be left out.
+  mainFields: ['module', 'main'],
   format: 'esm',
   outbase: 'src',
   outdir: 'dist',
-  metafile: true,
 };
 const ES_MODULES = {
   ...BUNDLE,
+  external: EXTERNAL,
+  sourcemap: false,
   // Bundled CommonJS packages use `require` for Node.js modules.
   banner: {
     js: "import{createRequire as $createRequire}from'node:module';import{pathToFileURL as $toUrl}from'node:url';const $url=import.meta.url??$toUrl(__filename).href,require=$createRequire($url);",
@@ -98,7 +105,9 @@ const TO_COMMONJS = {
 };
 
 const written = new Set();
+const metafiles = [];
 await Promise.all([
+  buildAwsSdk(),
   buildProgram(),
   buildLibrary(),
   buildCommonJs('server', SERVER, {
@@ -110,8 +119,31 @@ await Promise.all([
     entryPoints: [...WORKERS, { in: 'src/cli/drop-in-names.ts', out: 'cli/drop-in-names' }],
   }),
 ]);
+writeOutput('dist/LICENSES.txt', licenceNotices(metafiles));
 removeOthers();
 if (!process.argv.includes('--no-types')) writeTypes();
+
+/** Runs esbuild, and notes which packages it has bundled. */
+async function build(settings) {
+  const result = await esbuild({ ...settings, metafile: true });
+  metafiles.push(result.metafile);
+  return result;
+}
+
+/**
+ * The SDK's packages take 110 MB, and their later releases will not run on every Node.js that
+ * etcdkit supports.
+ */
+function buildAwsSdk() {
+  return buildModules({
+    entryPoints: { 'aws-sdk': 'src/tools/backup/s3/aws-packages.ts' },
+    outExtension: { '.js': '.cjs' },
+    format: 'cjs',
+    supported: TO_COMMONJS.supported,
+    banner: {},
+    define: {},
+  });
+}
 
 async function buildProgram() {
   const commandFiles = readdirSync('src/commands', { recursive: true })
@@ -289,12 +321,19 @@ function removeOthers(directory = 'dist') {
 
 /**
  * Writes the type declarations of the exports. TypeScript decides by the nearest package.json
- * whether a declaration file belongs to an ES module or a CommonJS one, so each kind gets a copy.
+ * whether a declaration file belongs to an ES module or a CommonJS one, so each kind has its own
+ * entry points.
  */
 function writeTypes() {
-  const tsc = 'node_modules/typescript/bin/tsc';
-  const argv = [tsc, '-p', 'tsconfig.types.json'];
+  const folder = 'dist/commonjs/types';
+  const entryPoints = [...LIBRARY, 'cli/program/plugin-exports'];
+  for (const old of [folder, 'dist/types']) rmSync(old, { recursive: true, force: true });
+  const argv = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.types.json'];
   const outcome = spawnSync(process.execPath, argv, { stdio: 'inherit' });
   if (outcome.status !== 0) process.exitCode = outcome.status ?? 1;
-  cpSync('dist/types', 'dist/commonjs/types', { recursive: true });
+  removeUnusedDeclarations(folder, entryPoints);
+  for (const name of entryPoints) {
+    const up = '../'.repeat(name.split('/').length);
+    writeOutput(`dist/types/${name}.d.ts`, `export * from '${up}commonjs/types/${name}.js';\n`);
+  }
 }

@@ -1,60 +1,72 @@
 /**
  * Builds the program after `npm ci`. esbuild and the packages that it bundles into the program are
- * development dependencies. If they were not installed (`--omit=dev`, NODE_ENV=production), this
- * script downloads them from the registry for this build only.
+ * development dependencies. If they were not installed (`--omit=dev`, NODE_ENV=production, a global
+ * installation from git), this script downloads them from the registry for this build only.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import {
+  isInnerInstall,
+  linkToTemporaryClone,
+  restoreGlobalDirectory,
+} from './packing/global-git-install.js';
+import { installIn } from './packing/npm.js';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const ESBUILD = 'node_modules/esbuild';
-/** Development dependencies that the build needs. */
-const NEEDED = /^(esbuild$|@opentelemetry\/)/;
+/** Large development dependencies that the build does not need. */
+const NOT_NEEDED =
+  /^(@(azure|biomejs|bufbuild|googleapis|types)\/|(axe-core|etcd3|fast-check|knip|playwright-core|ts-proto|typescript|vitest)$)/;
 const BUILT_PROGRAM = 'dist/cli/start.cjs';
 
-if (existsSync(ESBUILD)) {
-  process.exitCode = run(process.execPath, ['scripts/build.js']);
-} else {
-  process.exitCode = await buildWithBorrowedPackages();
+const link = linkToTemporaryClone();
+if (link === undefined) {
+  process.exitCode = existsSync(ESBUILD) ? build() : await buildWithBorrowedPackages();
+} else if (!isInnerInstall()) {
+  // The build goes first, so that npm has finished unpacking through the link.
+  process.exitCode = (await buildWithBorrowedPackages()) || (restoreGlobalDirectory(link) ? 0 : 1);
 }
 
 async function buildWithBorrowedPackages() {
-  const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const needed = Object.entries(devDependencies).filter(([name]) => NEEDED.test(name));
+  const { name, version, ...manifest } = JSON.parse(readFileSync('package.json', 'utf8'));
+  const needed = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies }).filter(
+    ([each]) => !NOT_NEEDED.test(each),
+  );
   const directory = await mkdtemp(join(tmpdir(), 'etcdkit-build-'));
   const links = [];
   try {
-    const install = ['install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error'];
-    const packages = needed.map(([name, version]) => `${name}@${version}`);
-    if (run('npm', [...install, '--prefix', directory, ...packages], cleanEnvironment()) !== 0) {
-      return reportMissingPackages();
-    }
-    for (const [name] of needed) {
-      const link = join('node_modules', name);
-      if (existsSync(link)) continue;
-      mkdirSync(dirname(link), { recursive: true });
-      symlinkSync(join(directory, link), link);
-      links.push(link);
+    const dependencies = Object.fromEntries(needed);
+    writeFileSync(join(directory, 'package.json'), JSON.stringify({ name, version, dependencies }));
+    // Newer releases of the packages may not run on this Node.js.
+    copyFileSync('package-lock.json', join(directory, 'package-lock.json'));
+    if (!installIn(directory, '--prefer-offline')) return reportMissingPackages();
+    // In npm's temporary clone, this has only parts of packages.
+    if (link !== undefined) rmSync('node_modules', { recursive: true, force: true });
+    for (const [each] of needed) {
+      const path = join('node_modules', each);
+      if (existsSync(path)) continue;
+      mkdirSync(dirname(path), { recursive: true });
+      symlinkSync(join(directory, path), path, 'junction');
+      links.push(path);
     }
     // Declarations need the TypeScript compiler, but running the program doesn't need declarations.
-    return run(process.execPath, ['scripts/build.js', '--no-types']);
+    return build('--no-types');
   } finally {
-    for (const link of links) rmSync(link, { force: true });
+    for (const path of links) rmSync(path, { force: true });
     await rm(directory, { recursive: true, force: true });
   }
-}
-
-/**
- * Removes the settings that npm passes to its scripts. They would make the inner `npm install`
- * install into this project.
- */
-function cleanEnvironment() {
-  const own = Object.entries(process.env).filter(([name]) => !/^npm_(config|package)_/i.test(name));
-  return { ...Object.fromEntries(own), NODE_ENV: 'development' };
 }
 
 function reportMissingPackages() {
@@ -68,6 +80,7 @@ function reportMissingPackages() {
   return 1;
 }
 
-function run(command, argv, env = process.env) {
-  return spawnSync(command, argv, { stdio: 'inherit', env }).status ?? 1;
+function build(...flags) {
+  const argv = ['scripts/build.js', ...flags];
+  return spawnSync(process.execPath, argv, { stdio: 'inherit' }).status ?? 1;
 }

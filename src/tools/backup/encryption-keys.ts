@@ -81,12 +81,18 @@ export async function encryptionKeys(
   return passphrase === undefined ? undefined : { passphrase };
 }
 
-/** Returns a recipient in the form that the age library takes. */
+/**
+ * Returns a recipient in the form that the age library takes.
+ * @internal users do not have the library's types
+ */
 export async function ageRecipient(text: string): Promise<string | Recipient> {
   return SSH_RECIPIENT.test(text) ? (await import('./ssh-key.js')).sshRecipient(text) : text;
 }
 
-/** Returns an identity in the form that the age library takes. */
+/**
+ * Returns an identity in the form that the age library takes.
+ * @internal users do not have the library's types
+ */
 export async function ageIdentity(text: string): Promise<string | Identity> {
   return SSH_IDENTITY.test(text) ? (await import('./ssh-key.js')).sshIdentity(text) : text;
 }

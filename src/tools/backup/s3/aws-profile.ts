@@ -39,7 +39,7 @@ const SOURCE_PROFILE = /^([ \t]*source_profile[ \t]*=[ \t]*)(.*?)(?:[ \t]+[;#].*
  */
 export async function readProfiles(options: AwsFileOptions): Promise<AwsProfiles> {
   const { environment, homeDirectory, readText } = options;
-  const sdk = loadSdk('@smithy/core/config');
+  const sdk = loadSdk();
   const load = async (given: string | undefined, name: string): Promise<string> => {
     // An empty variable counts as missing.
     const spelling = given || join(homeDirectory, '.aws', name);

@@ -1,21 +1,45 @@
 import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { isErrno } from '../../../base/platform/errno.js';
 import { nodeEnvironment } from '../../../base/platform/process/node-environment.js';
+import { workerProgram } from '../../../base/platform/process/worker-program.js';
+import type * as awsPackages from './aws-packages.js';
 
-interface SdkPackages {
-  '@aws-sdk/client-s3': typeof import('@aws-sdk/client-s3');
-  '@aws-sdk/credential-providers': typeof import('@aws-sdk/credential-providers');
-  '@smithy/core/config': typeof import('@smithy/core/config');
-  '@smithy/node-http-handler': typeof import('@smithy/node-http-handler');
-}
+type Sdk = typeof awsPackages;
+
+/** The build of `aws-packages.ts`, within the output folder. */
+const BUNDLE = 'aws-sdk.cjs';
+const PACKAGES = [
+  '@aws-sdk/client-s3',
+  '@aws-sdk/credential-providers',
+  '@smithy/core/config',
+  '@smithy/node-http-handler',
+];
+
+let loaded: Sdk | undefined;
 
 /**
- * Loads a package of Amazon's SDK. `import` would take twice as long, and would put the SDK into
- * the bundle of every program that uses etcdkit as a library.
+ * Loads Amazon's SDK. `import` would put a copy into each of our bundles, and into that of every
+ * program that uses etcdkit as a library.
  */
-export function loadSdk<Name extends keyof SdkPackages>(name: Name): SdkPackages[Name] {
+export function loadSdk(): Sdk {
   // Otherwise the SDK prints a notice about the versions of Node.js that its later releases support.
   Object.assign(nodeEnvironment, { AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' });
-  return createRequire(import.meta.url)(name);
+  loaded ??= findSdk();
+  return loaded;
+}
+
+function findSdk(): Sdk {
+  const load = createRequire(import.meta.url);
+  const bundle = workerProgram(BUNDLE);
+  if (bundle !== undefined) return load(fileURLToPath(bundle));
+  // A user has bundled the library, or the sources run without a build.
+  try {
+    return load(load.resolve('etcdkit/package.json').replace(/package\.json$/, `dist/${BUNDLE}`));
+  } catch (error) {
+    if (!isErrno(error, 'MODULE_NOT_FOUND')) throw error;
+    return Object.assign({}, ...PACKAGES.map((name) => load(name)));
+  }
 }
 
 const ignore = (): void => {};

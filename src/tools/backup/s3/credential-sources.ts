@@ -33,7 +33,7 @@ export interface CredentialSource {
   fetch(): Promise<S3Credentials>;
 }
 
-const providers = () => loadSdk('@aws-sdk/credential-providers');
+const providers = () => loadSdk();
 
 /**
  * Returns the first source that is configured, without asking any service. This replaces the SDK's

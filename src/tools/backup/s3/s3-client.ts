@@ -127,7 +127,7 @@ export class S3Client {
   }
 
   #newSdk(credentials: S3Credentials): S3 {
-    const { S3 } = loadSdk('@aws-sdk/client-s3');
+    const { S3 } = loadSdk();
     const { location, transport } = this.#options;
     const scheme = {
       name: 'sigv4',

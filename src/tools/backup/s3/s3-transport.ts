@@ -57,7 +57,7 @@ export class S3Transport {
   }
 
   #handler(isWrite: boolean, tunnel: HttpProxy | undefined): NodeHttpHandler {
-    const { NodeHttpHandler } = loadSdk('@smithy/node-http-handler');
+    const { NodeHttpHandler } = loadSdk();
     const { clock, timeoutMillis } = this.#options;
     const kind = `${isWrite} ${tunnel !== undefined}`;
     const handler =
