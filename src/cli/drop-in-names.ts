@@ -1,4 +1,12 @@
-import { lstatSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 
 /** Names of etcd's programs that this package can replace. */
@@ -47,7 +55,8 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
     if (!force) return 'taken';
     rmSync(link);
   }
-  symlinkSync(relative(directory, program), link);
+  mkdirSync(directory, { recursive: true });
+  symlinkSync(relative(realpathSync(directory), program), link);
   return 'linked';
 }
 
@@ -71,7 +80,7 @@ export function unlinkName(name: DropInName, { programs, directory }: LinkOption
 function linkTarget(path: string): string | undefined {
   const stats = lstatSync(path, { throwIfNoEntry: false });
   if (stats === undefined) return undefined;
-  return stats.isSymbolicLink() ? resolve(dirname(path), readlinkSync(path)) : path;
+  return stats.isSymbolicLink() ? resolve(realpathSync(dirname(path)), readlinkSync(path)) : path;
 }
 
 /**
