@@ -23,6 +23,7 @@ const OPTIONAL_PROGRAMS = [
   'fish',
   'gcc',
   'jq',
+  'pytest-3',
   'ssh-keygen',
   'systemd-analyze',
   'tmux',
