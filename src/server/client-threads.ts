@@ -36,16 +36,19 @@ export async function openClientThreads(
   const duplicate = await openSocketDuplication();
   if (program === undefined || duplicate === undefined) {
     if (!isDefault)
-      logger.warn('--threads has no effect: it needs Linux and the npm package koffi');
+      logger.warn('--threads has no effect: it needs Node.js on Linux, and the npm package koffi');
     return undefined;
   }
-  const startThreads: CreateTransport = ({ http, ...options }) => {
+  const createLocal = await transportFactory('builtin');
+  const startThreads: CreateTransport = (all) => {
+    const { http, ...options } = all;
     logger.info('serving client connections on threads', { threads });
     return new ThreadedTransport({
       ...options,
       threads,
       program,
       duplicate,
+      createLocal: () => createLocal(all),
       logger,
       room,
       tls: tls && threadTls(tls, config.clientTls),
@@ -53,6 +56,5 @@ export async function openClientThreads(
     });
   };
   if (!isDefault) return startThreads;
-  const createLocal = await transportFactory('builtin');
   return (options) => new OverflowTransport(createLocal(options), () => startThreads(options));
 }

@@ -2,6 +2,7 @@ import { availableParallelism, cpus } from 'node:os';
 import { join } from 'node:path';
 import { formatGoDuration, formatGoMillis } from '../base/go-format.js';
 import type { LogFields } from '../base/logger.js';
+import { SYSTEM_NAME } from '../base/platform/process/system-name.js';
 import { ETCD_VERSION } from '../base/version.js';
 import type { ClusterDiscovery } from '../member/bootstrap/cluster-discovery.js';
 import type { LocalMember } from '../member/local-member.js';
@@ -27,7 +28,7 @@ export function startFields(
     'etcd-version': ETCD_VERSION,
     'git-sha': '',
     'go-version': `node${process.versions.node}`,
-    'go-os': process.platform,
+    'go-os': SYSTEM_NAME,
     'go-arch': process.arch,
     'max-cpu-set': availableParallelism(),
     'max-cpu-available': cpus().length,

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { execa } from 'execa';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { binaryPath } from '../support/binary.js';
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -57,6 +59,20 @@ describe('etcdkit exec', () => {
     expect(damaged).toMatchObject({ exitCode: 1, stdout: Buffer.alloc(0) });
     expect(damaged.stderr).toMatch(/^Error: .+\n$/);
   });
+
+  it.each(['SIGHUP', 'SIGQUIT', 'SIGTERM'] as const)(
+    'passes %s on to the program',
+    async (name) => {
+      // The program also ends with its input, so that it does not outlive a failed test.
+      const script = `process.on('${name}', () => process.exit(9)); process.stdin.resume(); console.log()`;
+      const argv = [binaryPath('etcdkit'), 'exec', '--', process.execPath, '-e', script];
+      const child = execa(process.execPath, argv, { reject: false });
+      onTestFinished(() => void child.stdin?.end());
+      if (child.stdout !== null) await once(child.stdout, 'data');
+      child.kill(name, { forceKillAfterTimeout: false });
+      expect(await once(child, 'exit')).toEqual([9, null]);
+    },
+  );
 
   it.each([
     [['--', 'no-such-program'], 127, /executable file not found/],

@@ -1,11 +1,16 @@
+import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { withBrokenModule } from '../support/broken-module.js';
 import { datagramSocket } from '../support/datagram-socket.js';
 import { spawnEtcd } from '../support/etcd-process.js';
+import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const onLinux = process.platform === 'linux' ? it : it.skip;
+const hasSystemd = spawnSync('systemd-notify', ['--version']).error === undefined;
 
 describe('a server started by systemd', () => {
   onLinux.each([
@@ -26,6 +31,27 @@ describe('a server started by systemd', () => {
       await server.kill('SIGKILL');
     }
   });
+
+  it.skipIf(!hasSystemd)(
+    'reports without koffi through a child, which its units allow',
+    async () => {
+      const directory = await tempDir();
+      const name = join(directory, 'notify');
+      const manager = await datagramSocket(name);
+      const environment = {
+        NOTIFY_SOCKET: name,
+        ...withBrokenModule(directory, 'koffi', 'missing'),
+      };
+      const server = spawnEtcd(join(directory, 'data'), [], undefined, environment);
+      onTestFinished(async () => void (await server.kill('SIGKILL')));
+      expect((await manager.next()).text).toBe('READY=1');
+      const files = join(directory, 'files');
+      await runBinary('etcdkit', ['cluster', 'init', 'a=127.0.0.1', `--to=${files}`]);
+      for (const unit of [join(files, 'members/a/etcd.service'), 'docs/examples/etcd.service']) {
+        expect(readFileSync(unit, 'utf8')).toMatch(/^NotifyAccess=all$/m);
+      }
+    },
+  );
 
   it('starts even if nobody listens on the socket', async () => {
     const directory = await tempDir();

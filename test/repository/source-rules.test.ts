@@ -78,8 +78,6 @@ const FILE_FOLDERS = [
   'src/storage/backend/',
   'src/server/config/',
   'src/server/logging/',
-  // Reads statistics from /proc.
-  'src/server/metrics/process-metrics.ts',
   'src/base/platform/',
   'src/cli/',
   // These need the owners, modes and links of files.
@@ -89,6 +87,12 @@ const FILE_FOLDERS = [
   // Creates and removes temporary data directories.
   'src/testing.ts',
 ];
+
+/** What tells one operating system or runtime from another, or exists on only some of them. */
+const SYSTEM_CODE =
+  /\bprocess\.(platform|get(e?[ug]id|groups)|versions\.(?!node\b)\w+)\b|\b(Bun|Deno)\.|\bwin32\b/;
+const SYSTEM_TEXT =
+  /['"`](win32|darwin|linux|freebsd|\/(proc|sys)\/.*|\/bin\/sh|cmd\.exe)['"`]|import \{[^}]*\b(platform|EOL)\b[^}]*\} from 'node:(os|process)'/;
 
 function isBelow(file: SourceFile, folders: readonly string[]): boolean {
   return folders.some((folder) => file.path.startsWith(folder));
@@ -247,6 +251,19 @@ describe('the source files', () => {
         /\bprocess\.(exit|argv|env|stdout|stderr|stdin|on)\b|\bconsole\./.test(code),
       )
       .map(({ path }) => path);
+    expect(wrong).toEqual([]);
+  });
+
+  it('tell operating systems and runtimes apart only in the platform', () => {
+    const wrong = files
+      .filter((file) => !isBelow(file, ['src/base/platform/']))
+      .flatMap(({ path, imports, code, text }) =>
+        [
+          SYSTEM_CODE.exec(code)?.[0],
+          SYSTEM_TEXT.exec(text.replace(/^ *(\/?\*|\/\/).*/gm, ''))?.[0],
+          imports.find(({ target }) => target === 'src/base/platform/system.ts')?.target,
+        ].flatMap((found) => (found === undefined ? [] : `${path} uses ${found}`)),
+      );
     expect(wrong).toEqual([]);
   });
 

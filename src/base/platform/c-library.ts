@@ -1,5 +1,6 @@
 import { fsyncSync } from 'node:fs';
 import { isErrno } from './errno.js';
+import { IS_LINUX } from './system.js';
 
 /** Looks up functions of the C library by their C declaration. */
 interface CLibrary {
@@ -25,7 +26,7 @@ let isExitGuarded = false;
  * koffi is not installed or cannot be loaded.
  */
 export async function loadCLibrary(): Promise<CCalls | undefined> {
-  if (process.platform !== 'linux') return undefined;
+  if (!IS_LINUX) return undefined;
   // Putting the package name in a variable keeps TypeScript from requiring the package's types.
   const optionalPackage = 'koffi';
   let koffi: Koffi;

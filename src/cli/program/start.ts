@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
-import { restoreArguments } from '../../base/argument-bytes.js';
 import { CodeLoader, type Require } from '../../base/platform/process/code-loader.js';
+import { programArguments } from '../../base/platform/process/program-arguments.js';
+import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import type { ProgramName } from '../catalog/programs.js';
 import type * as serverProgram from '../serve/server-program.js';
 import { wantsDebug } from './debug-flag.js';
@@ -45,7 +45,7 @@ export async function start(program: ProgramName): Promise<void> {
   // ended. Otherwise the exit code of the command replaces this one.
   process.exitCode = 13;
   endBySignals(process);
-  const argv = commandLine();
+  const argv = programArguments();
   const plugins = process.env.ETCDKIT_PLUGINS ?? '';
   if (wantsDebug(argv)) process.setSourceMapsEnabled(true);
   // Only Node's own loader reads source maps, and shares its modules with plugins.
@@ -99,13 +99,6 @@ function likelyCommand(ids: readonly string[], argv: readonly string[]): string 
   return '';
 }
 
-/** Returns the arguments. On Linux, bytes that are not UTF-8 are preserved. */
-function commandLine(): string[] {
-  const argv = process.argv.slice(2);
-  if (process.platform !== 'linux' || !argv.some((word) => word.includes('\ufffd'))) return argv;
-  return restoreArguments(argv, readFileSync('/proc/self/cmdline'));
-}
-
 /**
  * Replaces the functions with which oclif examines the system at each start; it has no setting for
  * them. They fail for a user who is not in /etc/passwd, as in many containers, start PowerShell on
@@ -120,7 +113,7 @@ function skipSystemProbes(load: Require): void {
   }
   const file = join(load.resolve('@oclif/core/package.json'), '../lib/util/os.js');
   Object.assign(load(file) as object, {
-    getPlatform: async () => process.platform,
+    getPlatform: async () => SYSTEM_NAME,
     getShell: async () => basename(process.env.SHELL ?? 'unknown'),
   });
 }

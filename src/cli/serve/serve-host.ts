@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import type { NotifyServiceManager } from '../../base/platform/process/service-manager.js';
+import { raise } from '../../base/platform/process/signals.js';
+import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
 import type { ProgramName } from '../catalog/programs.js';
 
@@ -25,7 +27,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     build: {
       gitSha: '',
       runtime: `node${process.versions.node}`,
-      platform: `${process.platform}/${process.arch}`,
+      platform: `${SYSTEM_NAME}/${process.arch}`,
     },
     readFile: (path) => readFileSync(path),
     connectDiscovery: async (settings) =>
@@ -73,7 +75,7 @@ export async function exitAs(end: ServeEnd): Promise<never> {
   if (end.kind === 'exit') process.exit(end.code);
   // In a container, PID 1 is not terminated by a signal that it sends to itself.
   if (process.pid === 1) process.exit(0);
-  process.kill(process.pid, end.signal);
+  raise(end.signal);
   return new Promise(() => {});
 }
 

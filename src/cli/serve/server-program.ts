@@ -1,6 +1,6 @@
-import { writeFileSync } from 'node:fs';
 import { loadCLibrary } from '../../base/platform/c-library.js';
 import { trimHeapWhenIdle } from '../../base/platform/process/heap-trimmer.js';
+import { nameProcess } from '../../base/platform/process/process-name.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { exitAs, processServeHost } from './serve-host.js';
@@ -10,26 +10,10 @@ import { exitAs, processServeHost } from './serve-host.js';
  * server as `dist/cli/server.cjs`.
  */
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
-  nameProcess();
+  nameProcess('etcd');
   const calls = await loadCLibrary();
   tuneRuntime();
   const { runServe } = await import('../../server/serve.js');
   if (calls !== undefined) trimHeapWhenIdle(calls);
   return exitAs(await runServe(argv, processServeHost(program)));
-}
-
-/**
- * Names this process `etcd` for ps, top, pgrep and killall. The command line does not change, so
- * `ps -f` still shows the flags.
- */
-function nameProcess(): void {
-  if (process.platform !== 'linux') {
-    process.title = 'etcd';
-    return;
-  }
-  try {
-    writeFileSync('/proc/self/comm', 'etcd');
-  } catch {
-    // Without /proc the process keeps the name `node`, which is harmless.
-  }
 }

@@ -4,6 +4,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { isErrno } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { HAS_PROCESS_GROUPS, ProcessGroup } from '../../base/platform/process/process-group.js';
+import { forwardEndingSignals } from '../../base/platform/process/signals.js';
 import { ExitCode } from '../exit.js';
 
 /** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */
@@ -26,7 +27,7 @@ export interface RunOptions {
    * `inherit` if the program reads the stdin of this process; by default the program has no stdin.
    */
   readonly stdin?: 'ignore' | 'inherit' | undefined;
-  /** Whether to pass on SIGTERM, which reaches only this process. Default: false. */
+  /** Whether to pass on SIGTERM, SIGHUP and SIGQUIT. Default: false. */
   readonly passesTermination?: boolean | undefined;
   /**
    * When the signal is aborted, the program and all that it has started get SIGTERM, and SIGKILL
@@ -63,16 +64,15 @@ export async function runProgram(
   };
   if (stop?.signal.aborted) stopGroup();
   stop?.signal.addEventListener('abort', stopGroup);
-  const terminate = (): void => void child.kill('SIGTERM');
-  if (passesTermination) process.on('SIGTERM', terminate);
+  const stopForwarding = passesTermination ? forwardEndingSignals(child) : undefined;
   // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
   const result: Ending & { readonly failed: boolean } = await child.catch(
     (error: Ending & { readonly failed: boolean }) => error,
   );
-  process.removeListener('SIGTERM', terminate);
   stop?.signal.removeEventListener('abort', stopGroup);
   await stopped;
   group?.release();
+  stopForwarding?.();
   return result.failed ? failureOf(program, result) : undefined;
 }
 

@@ -1,3 +1,4 @@
+import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 
 /** The release of bbolt whose commands and file format `etcdutl bbolt` follows. */
@@ -12,7 +13,7 @@ export default class BboltVersion extends BboltCommand<Record<string, never>> {
   protected override async execute(): Promise<void> {
     await this.write(`bbolt Version: ${BBOLT_VERSION}
 Go Version: node${process.versions.node}
-Go OS/Arch: ${process.platform}/${process.arch}
+Go OS/Arch: ${SYSTEM_NAME}/${process.arch}
 `);
   }
 }

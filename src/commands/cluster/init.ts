@@ -1,6 +1,7 @@
-import { join, resolve } from 'node:path';
+import { join, posix, resolve } from 'node:path';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
+import { absoluteUnixPath } from '../../base/platform/files/paths.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { BaseCommand } from '../../cli/bases/base-command.js';
@@ -99,10 +100,10 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new authorit
     }
     const { configDir, dataDir, user } = installation;
     const steps = [
-      `copy its files to ${join(configDir, 'NAME')}, owned by the user ${user}`,
+      `copy its files to ${posix.join(configDir, 'NAME')}, owned by the user ${user}`,
       ...(isStateDirectory(installation)
         ? []
-        : [`create ${join(dataDir, 'NAME')}, owned by the user ${user}`]),
+        : [`create ${posix.join(dataDir, 'NAME')}, owned by the user ${user}`]),
       `copy etcd.service to /etc/systemd/system, and run: systemctl enable --now --no-block etcd`,
     ];
     const heading = ['NAME', 'CLIENT URL', 'PEER URL', 'FILES'];
@@ -121,7 +122,10 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new authorit
 /** @throws CommandFailure for a value that a systemd unit cannot hold */
 function installationOf(flags: FlagValues<typeof FLAGS>): Installation {
   const path = (flag: 'config-dir' | 'data-dir' | 'program'): string => {
-    const absolute = resolve(flags[flag]);
+    const absolute = absoluteUnixPath(flags[flag]);
+    if (absolute === undefined) {
+      throw badArguments(`--${flag} is a path on the members' machines, and must begin with "/"`);
+    }
     if (isPrintable(absolute) && !/["'\\$]/.test(absolute)) return absolute;
     throw badArguments(
       `--${flag} ${quoteGo(absolute)} has a quotation mark, a backslash, a "$" or an unprintable character`,

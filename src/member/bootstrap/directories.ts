@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { missingDirectories } from '../../base/platform/files/paths.js';
 
 /** The directories in which a member keeps its files. */
 export interface MemberDirectories {
@@ -54,8 +55,7 @@ export async function makeDirectories(fs: Fs, directories: MemberDirectories): P
  * remove the directory and all files in it, even files that were synced.
  */
 export async function makeDurableDirectory(fs: Fs, path: string): Promise<void> {
-  const made: string[] = [];
-  for (let at = path; (await fs.stat(at)) === undefined; at = dirname(at)) made.push(at);
+  const made = await missingDirectories(fs, path);
   await fs.makeDirectory(path, { recursive: true, mode: DIRECTORY_MODE });
   for (const directory of made.reverse()) await fs.syncDirectory(dirname(directory));
 }

@@ -1,3 +1,4 @@
+import { HAS_SECURITY_LEVELS } from '../../base/platform/network/tls-library.js';
 import { nodeTls } from './node-tls.js';
 
 /**
@@ -11,5 +12,5 @@ export function ciphersForGoKeys(ciphers: string | undefined): string {
   const list = ciphers ?? nodeTls().DEFAULT_CIPHERS;
   // OpenSSL rejects a security level in a list without TLS 1.2 suites.
   const hasOlderSuites = list.split(':').some((name) => !name.startsWith('TLS_'));
-  return hasOlderSuites ? `${list}:@SECLEVEL=1` : list;
+  return HAS_SECURITY_LEVELS && hasOlderSuites ? `${list}:@SECLEVEL=1` : list;
 }

@@ -1,3 +1,4 @@
+import { join, parse } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Logger } from '../../base/logger.js';
@@ -175,18 +176,13 @@ interface PathParts {
 }
 
 function splitPath(path: string): PathParts {
-  const slash = path.lastIndexOf('/');
-  const name = path.slice(slash + 1);
+  const { dir, base: name } = parse(path);
   const dot = name.lastIndexOf('.');
   return {
-    directory: slash < 0 ? '.' : path.slice(0, slash) || '/',
+    directory: dir || '.',
     stem: dot < 0 ? name : name.slice(0, dot),
     extension: dot < 0 ? '' : name.slice(dot),
   };
-}
-
-function join(directory: string, name: string): string {
-  return directory.endsWith('/') ? directory + name : `${directory}/${name}`;
 }
 
 /** Returns the name for a rotated file: `name-2006-01-02T15-04-05.000.ext`. */

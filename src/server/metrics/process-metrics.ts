@@ -1,9 +1,6 @@
-import { readdir, readFile } from 'node:fs/promises';
 import type { MetricRegistry } from '../../base/metrics/registry.js';
+import { resourceUse } from '../../base/platform/process/resource-use.js';
 import type { DescriptorUse } from './descriptor-watch.js';
-
-/** Go's Prometheus library reports the maximum unsigned 64-bit number if there is no limit. */
-const UNLIMITED = 2 ** 64;
 
 export type ProcessMetrics = ReturnType<typeof processMetrics>;
 
@@ -42,47 +39,20 @@ export function processMetrics(registry: MetricRegistry) {
 export async function refreshProcessMetrics(metrics: ProcessMetrics): Promise<DescriptorUse> {
   const { user, system } = process.cpuUsage();
   metrics.cpuSeconds.set((user + system) / 1e6);
-  if (process.platform !== 'linux') return { used: 0, limit: 0 };
-  const [limits, netstat, descriptors] = await Promise.all([
-    readFile('/proc/self/limits', 'utf8').catch(() => ''),
-    readFile('/proc/self/net/netstat', 'utf8').catch(() => ''),
-    readdir('/proc/self/fd').catch(() => []),
-  ]);
-  // Do not count the descriptor that was used to read the directory.
-  const used = Math.max(descriptors.length - 1, 0);
-  const limit = softLimit(limits, 'Max open files') ?? 0;
-  // If no file descriptor is free, these files cannot be read. The gauges then keep their last
+  const {
+    descriptors: used,
+    descriptorLimit: limit,
+    addressSpaceLimit,
+    traffic,
+  } = await resourceUse();
+  // If no file descriptor is free, the values cannot be read. The gauges then keep their last
   // values.
   if (used > 0) metrics.descriptorsUsed.set(used);
   if (limit > 0) metrics.descriptorLimit.set(limit);
-  const addressSpace = softLimit(limits, 'Max address space');
-  if (addressSpace !== undefined) metrics.virtualMemoryLimit.with().set(addressSpace);
-  const octets = ipOctets(netstat);
-  if (octets !== undefined) {
-    metrics.receivedBytes.with().set(octets.received);
-    metrics.sentBytes.with().set(octets.sent);
+  if (addressSpaceLimit !== undefined) metrics.virtualMemoryLimit.with().set(addressSpaceLimit);
+  if (traffic !== undefined) {
+    metrics.receivedBytes.with().set(traffic.received);
+    metrics.sentBytes.with().set(traffic.sent);
   }
   return { used, limit };
-}
-
-/** Returns a soft limit from /proc/self/limits; undefined if it is missing. */
-export function softLimit(limits: string, name: string): number | undefined {
-  const line = limits.split('\n').find((text) => text.startsWith(`${name} `));
-  const value = line?.slice(name.length).trim().split(/ +/)[0];
-  if (value === undefined) return undefined;
-  return value === 'unlimited' ? UNLIMITED : Number(value);
-}
-
-/**
- * Returns the bytes of IP traffic from /proc/self/net/netstat, which has a line of names and a line
- * of values. As in Go's library, the numbers cover the whole network namespace.
- */
-export function ipOctets(netstat: string): { received: number; sent: number } | undefined {
-  const [names = [], values = []] = netstat
-    .split('\n')
-    .filter((line) => line.startsWith('IpExt: '))
-    .map((line) => line.split(' '));
-  const received = Number(values[names.indexOf('InOctets')]);
-  const sent = Number(values[names.indexOf('OutOctets')]);
-  return Number.isNaN(received) || Number.isNaN(sent) ? undefined : { received, sent };
 }

@@ -21,6 +21,8 @@ export interface ThreadedTransportOptions extends RpcTransportOptions {
   /** URL of the program that the threads run. */
   readonly program: URL;
   readonly duplicate: DuplicateSocket;
+  /** Creates the transport for connections that no thread can take. */
+  readonly createLocal: () => RpcTransport;
   readonly logger: Logger;
   /** Undefined if clients do not use TLS. */
   readonly tls?: ThreadTls | undefined;
@@ -31,11 +33,14 @@ export interface ThreadedTransportOptions extends RpcTransportOptions {
 
 /**
  * Serves connections on worker threads, which handle TLS, HTTP/2 and compression. The RPC handlers
- * run on this thread. Each connection stays on one thread.
+ * run on this thread. Each connection stays on one thread. If it cannot move there, for example
+ * because no descriptor is free, this thread serves it.
  */
 export class ThreadedTransport implements RpcTransport {
   readonly #options: ThreadedTransportOptions;
   readonly #threads: ConnectionThread[] = [];
+  #local: RpcTransport | undefined;
+  #hasWarned = false;
   #closing: Promise<unknown> | undefined;
 
   constructor(options: ThreadedTransportOptions) {
@@ -60,35 +65,43 @@ export class ThreadedTransport implements RpcTransport {
   }
 
   accept(socket: Socket): void {
-    this.#handOver(socket, false);
+    if (this.#handOver(socket, false)) return;
+    this.#local ??= this.#options.createLocal();
+    this.#local.accept(socket);
   }
 
   acceptTls(socket: Socket): boolean {
-    if (this.#options.tls === undefined) return false;
-    this.#handOver(socket, true);
-    return true;
+    return this.#options.tls !== undefined && this.#handOver(socket, true);
   }
 
   async close(graceMillis: number): Promise<void> {
-    this.#closing ??= Promise.all(this.#threads.map((thread) => thread.close(graceMillis)));
+    this.#closing ??= Promise.all(
+      [...this.#threads, this.#local].map((each) => each?.close(graceMillis)),
+    );
     await this.#closing;
   }
 
-  /** Passes a connection to the thread with the fewest connections. */
-  #handOver(socket: Socket, isSecure: boolean): void {
+  /** Passes a connection to the thread with the fewest connections. Returns false if it cannot. */
+  #handOver(socket: Socket, isSecure: boolean): boolean {
     if (this.#closing !== undefined || socket.destroyed) {
       socket.destroy();
-      return;
+      return true;
     }
+    // `acceptTls` has refused this connection, and its state is now on this thread.
+    if ('encrypted' in socket) return false;
     let descriptor: number;
     try {
       descriptor = this.#options.duplicate(socket);
     } catch (error) {
-      this.#options.logger.warn('failed to serve a connection', { error: errorMessage(error) });
-      socket.destroy();
-      return;
+      const level = this.#hasWarned ? 'debug' : 'warn';
+      this.#hasWarned = true;
+      this.#options.logger[level]('a connection stays on the main thread', {
+        error: errorMessage(error),
+      });
+      return false;
     }
     const thread = this.#threads.reduce((best, next) => (next.open < best.open ? next : best));
     thread.accept(socket, descriptor, isSecure);
+    return true;
   }
 }

@@ -169,7 +169,7 @@ export async function removeLmdbFile(fs: Fs, path: string): Promise<void> {
   await removeLmdbLock(fs, path);
 }
 
-async function removeLmdbLock(fs: Fs, path: string): Promise<void> {
+export async function removeLmdbLock(fs: Fs, path: string): Promise<void> {
   const lock = path + LOCK_SUFFIX;
   if ((await fs.stat(lock)) !== undefined) await fs.remove(lock);
 }

@@ -397,12 +397,19 @@ export class LmdbEnvironment {
   /** Closes the file after its last snapshot is closed. */
   async closeWhenUnused(): Promise<void> {
     this.current.close();
-    if (this.#snapshots.size > 0) {
-      await new Promise<void>((resolve) => {
-        this.#onLastSnapshotClosed = resolve;
-      });
-    }
+    if (this.hasSnapshots) await this.lastSnapshotClosed();
     await this.#closeRoot();
+  }
+
+  get hasSnapshots(): boolean {
+    return this.#snapshots.size > 0;
+  }
+
+  /** Resolves when the number of open snapshots next falls to zero. Only the last call is served. */
+  lastSnapshotClosed(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onLastSnapshotClosed = resolve;
+    });
   }
 
   #closeRoot(): Promise<void> {

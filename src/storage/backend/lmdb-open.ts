@@ -9,6 +9,7 @@ import { errnoError, isErrno } from '../../base/platform/errno.js';
 import { failureText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { freeAddressSpace } from '../../base/platform/process/address-space.js';
+import { nativeModuleFailure } from '../../base/platform/process/native-module.js';
 import { BackendOpenError } from './backend.js';
 import { diskRefusal } from './disk-refusal.js';
 import { ADDRESS_SPACE_ADVICE, mapBytesFor } from './lmdb-map.js';
@@ -40,7 +41,8 @@ const READER_SLOTS_BYTES = MAX_READERS * 64;
  */
 export async function openLmdb(path: string, options: RootDatabaseOptions): Promise<LmdbRoot> {
   const { open } = await import('lmdb').catch((error: unknown) => {
-    const reason = `the native module of lmdb is not installed (npm treats it as optional) or cannot be loaded: ${errorMessage(error).split('\n')[0]}`;
+    // Without V8's own API the module also fits later releases of Node.js.
+    const reason = nativeModuleFailure('lmdb', error, ['ENABLE_V8_FUNCTIONS=false']);
     throw new BackendOpenError(path, reason, { cause: error });
   });
   const file = await stat(path).catch((error: unknown) => {

@@ -28,13 +28,20 @@ import { hasCleanStop, recordCleanStop, removeCleanStop } from './clean-stop.js'
 import { CommitQueue } from './commit-queue.js';
 import { ForeignReaders } from './foreign-readers.js';
 import { FORMAT } from './format-record.js';
-import { buildingPath, buildLmdbFile, compactLmdbFile, removeLmdbFile } from './lmdb-builder.js';
+import {
+  buildingPath,
+  buildLmdbFile,
+  compactLmdbFile,
+  removeLmdbFile,
+  removeLmdbLock,
+} from './lmdb-builder.js';
 import { openLmdbCopy } from './lmdb-copy.js';
 import { LmdbEnvironment, type LmdbEnvironmentOptions } from './lmdb-environment.js';
 import { checkLmdbFile } from './lmdb-file-check.js';
 import { Migration } from './lmdb-migration.js';
 import { openFailure } from './lmdb-open.js';
 import { LOCK_SUFFIX } from './lmdb-page.js';
+import { LmdbStandIn } from './lmdb-stand-in.js';
 import { explainCommit } from './lmdb-writes.js';
 import { type Layer, mergeRows } from './merge-rows.js';
 import { SCRUB_REST_MILLIS, Scrub, verifySmallBuckets } from './scrub.js';
@@ -109,6 +116,8 @@ export const LMDB_FILE_NAME = 'db.lmdb';
  * next start.
  */
 const DEFRAGMENT_FILE_NAME = 'db.lmdb.defragment';
+/** How long commits wait for snapshots to close, where the file must be closed to be replaced. */
+export const SNAPSHOT_WAIT_MILLIS = 10_000;
 
 /**
  * Removes what a crash left behind, and checks the database file before LMDB maps it.
@@ -159,6 +168,8 @@ export class LmdbBackend implements Backend {
   readonly #environmentOptions: LmdbEnvironmentOptions;
   readonly #queue: CommitQueue;
   #environment: LmdbEnvironment;
+  /** Answers the reads while LMDB has no file open. */
+  #standIn: LmdbStandIn | undefined;
   #size: BackendSize;
   #defragmenting: Promise<void> | undefined;
   /** Settles when the last defragmentation or replacement of the file is done. */
@@ -248,11 +259,11 @@ export class LmdbBackend implements Backend {
     this.#requireSound();
     const buffered = this.#queue.get(bucket, key);
     if (buffered !== undefined) return buffered ?? undefined;
-    return this.#environment.current.get(bucket, key);
+    return this.#committed.get(bucket, key);
   }
 
   readTogether<Result>(read: () => Result): Result {
-    return this.#environment.current.readTogether(read);
+    return this.#committed.readTogether(read);
   }
 
   range(bucket: Bucket, start: Uint8Array, end?: Uint8Array, limit?: number): Iterable<Row> {
@@ -266,7 +277,7 @@ export class LmdbBackend implements Backend {
         layers.push({ buffer, cursor });
       }
     }
-    const view = this.#environment.current;
+    const view = this.#committed;
     return layers.length === 0
       ? view.range(bucket, start, end, limit)
       : mergeRows(
@@ -356,6 +367,10 @@ export class LmdbBackend implements Backend {
     await this.#closing;
   }
 
+  get #committed(): Pick<LmdbStandIn, 'get' | 'range' | 'readTogether'> {
+    return this.#standIn ?? this.#environment.current;
+  }
+
   /** Runs defragmentations and replacements one after another. */
   #exclusively(work: () => Promise<void>): Promise<void> {
     const done = this.#fileWork.then(work);
@@ -368,7 +383,7 @@ export class LmdbBackend implements Backend {
     const { directory, logger = silentLogger } = this.#options;
     const path = buildingPath(join(directory, LMDB_FILE_NAME));
     logger.info('adding checksums to the database', { directory, format: FORMAT });
-    const adopt = () => this.#replaceFile(path, () => {});
+    const adopt = () => this.#replaceFile(path);
     const source = this.#environment;
     this.#migration = new Migration({ fs: this.#fs, source, queue: this.#queue, path, adopt });
     try {
@@ -418,7 +433,7 @@ export class LmdbBackend implements Backend {
     await this.#queue.pause();
     try {
       await compactLmdbFile(this.#fs, this.#environment, copyPath);
-      await this.#replaceFile(copyPath, () => {});
+      await this.#replaceFile(copyPath);
     } catch (error) {
       await removeLmdbFile(this.#fs, copyPath);
       throw error;
@@ -455,11 +470,14 @@ export class LmdbBackend implements Backend {
   }
 
   /**
-   * Replaces the database file with a new one that is already synced. The old file stays open until
-   * its last snapshot is closed. `adopt` is called in the turn in which reads switch to the new
-   * file.
+   * Replaces the database file with a new one that is already synced. The queue must be paused. The
+   * old file stays open until its last snapshot is closed.
+   *
+   * @param adopt called in the turn in which reads switch to the new file; absent if both files have
+   *   the same rows
    */
-  async #replaceFile(newPath: string, adopt: () => void): Promise<void> {
+  async #replaceFile(newPath: string, adopt?: () => void): Promise<void> {
+    if (this.#fs.guardsOpenFiles === true) return this.#replaceClosedFile(newPath, adopt);
     const { directory } = this.#options;
     const path = join(directory, LMDB_FILE_NAME);
     // Open the new file before the rename, because the reader table under the final name is still
@@ -480,7 +498,7 @@ export class LmdbBackend implements Backend {
     void old.closeWhenUnused().finally(() => this.#retired.delete(old));
     this.#refreshSize();
     try {
-      adopt();
+      adopt?.();
       await this.#fs.syncDirectory(directory);
     } catch (error) {
       // Either the caller has loaded only a part of the new state, or a power failure may bring the
@@ -488,6 +506,57 @@ export class LmdbBackend implements Backend {
       this.#queue.fail(error as Error);
       throw error;
     }
+  }
+
+  /**
+   * Does the same under Windows' rules, where LMDB must have neither file open during the rename.
+   * Snapshots of rows that are being replaced end at once.
+   */
+  async #replaceClosedFile(newPath: string, adopt: (() => void) | undefined): Promise<void> {
+    const { directory } = this.#options;
+    const path = join(directory, LMDB_FILE_NAME);
+    if (adopt === undefined) await this.#awaitSnapshots();
+    await removeLmdbLock(this.#fs, newPath);
+    const standIn = new LmdbStandIn(newPath, (error) => this.#noteDamage(error));
+    this.#standIn = standIn;
+    this.#environmentOptions.readers?.leaveFile();
+    let renaming: Promise<void>;
+    try {
+      try {
+        adopt?.();
+      } finally {
+        await this.#environment.close();
+      }
+      renaming = this.#fs.rename(newPath, path);
+      // Another program may have the old file open. If it has the same rows, it stays in use.
+      await (adopt === undefined ? Promise.allSettled([renaming]) : renaming);
+      await this.#fs.syncDirectory(directory);
+      this.#environment = await LmdbEnvironment.open(path, this.#environmentOptions);
+    } catch (error) {
+      this.#queue.fail(error as Error);
+      throw error;
+    } finally {
+      this.#standIn = undefined;
+      standIn.close();
+    }
+    this.#refreshSize();
+    await renaming;
+  }
+
+  /** @throws Error if a snapshot stays open for too long */
+  async #awaitSnapshots(): Promise<void> {
+    if (!this.#environment.hasSnapshots) return;
+    await new Promise<void>((resolve, reject) => {
+      const timer = this.#options.clock.setTimer(SNAPSHOT_WAIT_MILLIS, () => {
+        const reason =
+          'a snapshot of the database is being read, and this system cannot replace an open file';
+        reject(new Error(`${reason}; try again when the snapshot or backup is complete`));
+      });
+      void this.#environment.lastSnapshotClosed().then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
   }
 
   async #close(): Promise<void> {

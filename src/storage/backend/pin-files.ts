@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { statSync } from 'node:fs';
-import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { ownPidNamespace } from '../../base/platform/process/pid-namespace.js';
 
 /*
  * A tool asks a running server to keep the pages of its database by creating an empty file, named
@@ -50,15 +50,5 @@ export function hasOwnerEnded({ pid, pidNamespace }: PinFile): boolean {
     return false;
   } catch (error) {
     return isErrno(error, 'ESRCH');
-  }
-}
-
-/** Zero if the system has no PID namespaces, or does not show them. */
-function ownPidNamespace(): number {
-  try {
-    return statSync('/proc/self/ns/pid').ino;
-  } catch (error) {
-    if (isSystemError(error)) return 0;
-    throw error;
   }
 }

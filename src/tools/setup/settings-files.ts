@@ -82,6 +82,8 @@ export function unitFile(member: PlannedMember, installation: Installation): str
     '',
     '[Service]',
     'Type=notify',
+    '# Without the package koffi, the program systemd-notify reports that the member is ready.',
+    'NotifyAccess=all',
     `User=${installation.user}`,
     ...(isStateDirectory(installation) ? state : []),
     `ExecStart=${startCommand(member, installation).map(unitWord).join(' ')}`,

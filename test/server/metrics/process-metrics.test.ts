@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest';
 import { MetricRegistry } from '../../../src/base/metrics/registry.js';
+import { ipOctets, softLimit } from '../../../src/base/platform/process/resource-use.js';
 import {
-  ipOctets,
   processMetrics,
   refreshProcessMetrics,
-  softLimit,
 } from '../../../src/server/metrics/process-metrics.js';
 
 const LIMITS = `Limit                     Soft Limit           Hard Limit           Units

@@ -68,6 +68,11 @@ export interface FileHandle {
  * reject with an `ErrnoException`, whose `code` is ENOENT, EEXIST, ENOSPC, EACCES and so on.
  */
 export interface Fs {
+  /**
+   * Whether Windows' rules apply: a file that LMDB has open cannot be renamed or removed, no open
+   * file can be replaced, and a directory cannot be renamed while a file in it is open.
+   */
+  readonly guardsOpenFiles?: boolean;
   open(path: string, options: OpenOptions): Promise<FileHandle>;
   /** Returns the names in a directory, sorted bytewise. */
   readDirectory(path: string): Promise<string[]>;

@@ -3,6 +3,7 @@ import { errnoError } from '../errno.js';
 import type { FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 import { MemoryDirectory, type MemoryNode } from './memory-directory.js';
 import { MemoryFile } from './memory-file.js';
+import { withSlashes } from './paths.js';
 
 /** The operations that a simulated disk can delay or make fail. */
 export type FsOperation =
@@ -26,8 +27,8 @@ const DEFAULT_DIRECTORY_MODE = 0o777;
 /**
  * A file system in the memory of this process.
  *
- * Paths are POSIX paths; a relative path starts at the root. Moving a file to another directory is
- * not atomic.
+ * Paths have the separators of this system; a relative path starts at the root. Moving a file to
+ * another directory is not atomic.
  */
 export class MemoryFs implements Fs {
   protected root: MemoryDirectory = this.newDirectory(DEFAULT_DIRECTORY_MODE);
@@ -259,5 +260,8 @@ class MemoryFileHandle implements FileHandle {
 }
 
 function partsOf(path: string): string[] {
-  return posix.normalize(`/${path}`).split('/').filter(Boolean);
+  return posix
+    .normalize(`/${withSlashes(path)}`)
+    .split('/')
+    .filter(Boolean);
 }

@@ -2,9 +2,11 @@ import * as fs from 'node:fs';
 import * as fsPromises from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
+import { IS_LINUX, IS_WINDOWS } from '../system.js';
 import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
+import { retryWhileInUse, syncWindowsDirectory } from './windows-files.js';
 
 const DEFAULT_FILE_MODE = 0o600;
 const PERMISSION_BITS = 0o7777;
@@ -14,13 +16,17 @@ const PERMISSION_BITS = 0o7777;
  * achieves 10 to 33 percent more 300-byte appends per second. O_DSYNC is used only on Linux, where
  * it is known to flush the drive's cache as well.
  */
-const HAS_DURABLE_WRITES = process.platform === 'linux' && fs.constants.O_DSYNC !== undefined;
+const HAS_DURABLE_WRITES = IS_LINUX && fs.constants.O_DSYNC !== undefined;
+
+const whenUnused: typeof retryWhileInUse = IS_WINDOWS ? retryWhileInUse : (change) => change();
 
 /**
  * The file system of the machine. Uses file descriptors directly, because that is faster than
  * Node's FileHandle.
  */
 export const nodeFs: Fs = {
+  guardsOpenFiles: IS_WINDOWS,
+
   async open(path, options) {
     const descriptor = await openDescriptor(path, options);
     const syncsAfterWrite = options.durableWrites === true && !HAS_DURABLE_WRITES;
@@ -37,12 +43,12 @@ export const nodeFs: Fs = {
     else await fsPromises.mkdir(path, options);
   },
 
-  rename: (from, to) => fsPromises.rename(from, to),
+  rename: (from, to) => whenUnused(() => fsPromises.rename(from, to)),
   placeOf,
   removeAtExit,
   link: (from, to) => fsPromises.link(from, to),
-  remove: (path) => fsPromises.unlink(path),
-  removeTree: (path) => fsPromises.rm(path, { recursive: true, force: true }),
+  remove: (path) => whenUnused(() => fsPromises.unlink(path)),
+  removeTree: (path) => whenUnused(() => fsPromises.rm(path, { recursive: true, force: true })),
 
   async stat(path) {
     try {
@@ -68,6 +74,7 @@ export const nodeFs: Fs = {
   },
 
   async syncDirectory(path) {
+    if (IS_WINDOWS) return syncWindowsDirectory(path);
     const directory = await fsPromises.open(path, 'r');
     try {
       await directory.sync();

@@ -1,4 +1,5 @@
 import { rmSync } from 'node:fs';
+import { raise } from '../process/signals.js';
 
 /** Signals that end a process without an `exit` event if there is no listener. */
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
@@ -47,5 +48,5 @@ function endBy(signal: NodeJS.Signals): void {
   if (process.listenerCount(signal) > 1) return;
   removeAll();
   stopListening();
-  process.kill(process.pid, signal);
+  raise(signal);
 }

@@ -1,8 +1,14 @@
 import { spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { IS_WINDOWS } from '../system.js';
+import { nodeFs } from './node-fs.js';
 import { removeAtExit } from './removal-at-exit.js';
+
+/** The guard for Windows, which has no such shell. Files stay open a moment longer than the pipe. */
+const GUARD_SCRIPT = `process.stdin.resume().on('close', () => require('node:fs').rmSync(
+  process.argv[1], { recursive: true, force: true, maxRetries: 10 }))`;
 
 /** A private directory that is removed when the process ends, in whatever way. */
 export interface TemporaryDirectory {
@@ -18,7 +24,7 @@ export async function temporaryDirectory(prefix: string): Promise<TemporaryDirec
   return {
     path,
     async remove() {
-      await rm(path, { recursive: true, force: true });
+      await nodeFs.removeTree(path);
       dismissGuard();
       keepAtExit();
     },
@@ -31,7 +37,15 @@ export async function temporaryDirectory(prefix: string): Promise<TemporaryDirec
  * standard input. Returns a function that stops the shell.
  */
 function guard(path: string): () => void {
-  const shell = spawn('/bin/sh', ['-c', 'read _; exec rm -rf -- "$0"', path], {
+  const [program, argv] = IS_WINDOWS
+    ? [process.execPath, ['-e', GUARD_SCRIPT]]
+    : ['/bin/sh', ['-c', 'read _; exec rm -rf -- "$0"']];
+  const shell = spawn(program, [...argv, resolve(path)], {
+    // Windows could not remove a directory that the guard works in.
+    cwd: tmpdir(),
+    // The options may load a debugger or a test runner.
+    env: { ...process.env, NODE_OPTIONS: '' },
+    windowsHide: true,
     stdio: ['pipe', 'ignore', 'ignore'],
     // In a session of its own, so that signals to this process group do not reach it.
     detached: true,

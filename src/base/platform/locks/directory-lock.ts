@@ -2,8 +2,10 @@ import * as fs from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from '../errno.js';
+import { IS_WINDOWS } from '../system.js';
 import { type Flock, hasExclusiveFlock, tryFlock } from './flock.js';
 import { acquireSocketLock, clearSocketLocks, hasSocketLock } from './socket-lock.js';
+import { WindowsLocks } from './windows-locks.js';
 
 /** Thrown if another server uses the directory, whether in this process or in another process. */
 export class DirectoryLockedError extends Error {
@@ -41,14 +43,14 @@ type Release = () => Promise<void>;
  * The lock is flock(2) on the directory itself, so the directory holds nothing that a program could
  * not copy. Where flock is unavailable, it is a socket in the directory (`socket-lock.ts`). Each
  * kind of holder first announces itself and then looks for the other kind, so two never both succeed.
+ * Windows has a lock of its own (`windows-locks.ts`).
  *
  * @throws DirectoryLockedError if another server has the lock
  * @throws ErrnoException
  */
 export async function acquireDirectoryLock(directory: string): Promise<DirectoryLock> {
   const path = resolve(directory);
-  const flock = await takeFlock(path);
-  const release = flock === undefined ? await lockWithoutFlock(path) : await announce(path, flock);
+  const release = await (IS_WINDOWS ? lockOnWindows(path) : lockOnUnix(path));
   let released: Promise<void> | undefined;
   return { directory: path, release: () => (released ??= release()) };
 }
@@ -59,7 +61,19 @@ export async function acquireDirectoryLock(directory: string): Promise<Directory
  */
 export async function isDirectoryLocked(directory: string): Promise<boolean> {
   const path = resolve(directory);
+  if (IS_WINDOWS) return new WindowsLocks().isDirectoryLocked(path);
   return (await hasSocketLock(path)) || hasExclusiveFlock(path);
+}
+
+async function lockOnWindows(path: string): Promise<Release> {
+  const lock = await new WindowsLocks().lockDirectory(path);
+  if (lock === undefined) throw new DirectoryLockedError(path);
+  return lock.release;
+}
+
+async function lockOnUnix(path: string): Promise<Release> {
+  const flock = await takeFlock(path);
+  return flock === undefined ? lockWithoutFlock(path) : announce(path, flock);
 }
 
 /** Returns undefined if flock is unavailable. */

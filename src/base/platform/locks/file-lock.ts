@@ -1,7 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { IS_WINDOWS } from '../system.js';
 import { tryFlock } from './flock.js';
 import { LOCKS_FILE, nameInLocks } from './kernel-locks.js';
+import { WindowsLocks } from './windows-locks.js';
 
 /** Thrown if another process has locked the file, or if the lock state cannot be determined. */
 export class FileLockError extends Error {
@@ -44,6 +46,7 @@ export async function lockFile(path: string, timeoutMillis: number): Promise<Fil
 
 /** Returns undefined if another process has the lock. */
 async function tryLock(path: string): Promise<FileLock | undefined> {
+  if (IS_WINDOWS) return new WindowsLocks().lockFile(path);
   const lock = await tryFlock(path, 'exclusive');
   if (lock === 'busy') return undefined;
   if (lock !== 'unavailable') return { release: async () => lock.release() };

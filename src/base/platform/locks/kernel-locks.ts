@@ -1,6 +1,8 @@
 import * as fs from 'node:fs/promises';
 import { isErrno } from '../errno.js';
+import { IS_WINDOWS } from '../system.js';
 import { hasExclusiveFlock } from './flock.js';
+import { WindowsLocks } from './windows-locks.js';
 
 /**
  * The kernel's list of file locks, available only on Linux. It contains only locks of processes
@@ -16,9 +18,11 @@ const EXCLUSIVE_LOCK = /^\d+: \S+\s+\S+\s+WRITE\s+-?\d+\s+([0-9a-f]+:[0-9a-f]+:\
 /**
  * Whether a process has an exclusive kernel lock on a file, as etcd has on its database and its
  * log. The list of Linux shows locks of every kind; trying flock(2) also finds a process in another
- * container. Returns false if the file does not exist or neither way is available.
+ * container. Returns false if the file does not exist or neither way is available. On Windows every
+ * open file counts as locked.
  */
 export async function isFileLocked(path: string): Promise<boolean> {
+  if (IS_WINDOWS) return new WindowsLocks().isFileOpen(path);
   const isFound = (search: Promise<boolean>): Promise<boolean> =>
     search.catch((error: unknown) => {
       if (isErrno(error, 'ENOENT', 'EACCES')) return false;

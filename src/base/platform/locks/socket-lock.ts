@@ -4,6 +4,7 @@ import * as net from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from '../errno.js';
+import { IS_LINUX } from '../system.js';
 
 /** A socket that holds the lock of a directory. */
 export interface SocketLock {
@@ -249,7 +250,7 @@ class SocketDirectory {
     this.path = path;
     const longest = join(path, `etcdkit-${'0'.repeat(16)}.lock`);
     const tooLong = Buffer.byteLength(longest) > MAX_SOCKET_PATH_BYTES;
-    this.#prefix = tooLong && process.platform === 'linux' ? `/proc/self/fd/${handle.fd}` : path;
+    this.#prefix = tooLong && IS_LINUX ? `/proc/self/fd/${handle.fd}` : path;
   }
 
   socketPath(name: string): string {

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { loadCLibrary } from '../c-library.js';
+import { IS_NODE } from '../system.js';
 
 /** The fcntl(2) command that duplicates a descriptor and closes the copy in child processes. */
 const F_DUPFD_CLOEXEC = 1030;
@@ -19,7 +20,8 @@ export type DuplicateSocket = (socket: Socket) => number;
  * if sockets cannot be duplicated on this machine.
  */
 export async function openSocketDuplication(): Promise<DuplicateSocket | undefined> {
-  const calls = await loadCLibrary();
+  // Other runtimes do not show the descriptor of a socket, or cannot make a socket of one.
+  const calls = IS_NODE ? await loadCLibrary() : undefined;
   if (calls === undefined) return undefined;
   const control = calls.library.func('int fcntl(int descriptor, int command, ...)');
   return (socket) => {

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
+import { IS_LINUX, IS_WINDOWS } from '../system.js';
 
 /** Timeout of the shell command that reads the limit, in milliseconds. */
 const SHELL_TIMEOUT_MILLIS = 5000;
@@ -10,8 +11,8 @@ const SHELL_TIMEOUT_MILLIS = 5000;
  * limit or it cannot be determined. Node.js raises the soft limit to the hard limit at startup.
  */
 export async function descriptorLimit(): Promise<number | undefined> {
-  if (process.platform === 'win32') return undefined;
-  if (process.platform === 'linux') {
+  if (IS_WINDOWS) return undefined;
+  if (IS_LINUX) {
     const limits = await readFile('/proc/self/limits', 'utf8').catch(() => '');
     const soft = /^Max open files +(\S+)/m.exec(limits)?.[1];
     if (soft !== undefined) return parseLimit(soft);

@@ -1,5 +1,6 @@
 import { emitKeypressEvents, type Interface, type Key } from 'node:readline';
 import type { ReadStream, WriteStream } from 'node:tty';
+import { suspendProcessGroup } from '../../../base/platform/process/signals.js';
 import type { Line, Size } from '../view/line.js';
 import { ansiLine } from './ansi.js';
 
@@ -86,7 +87,7 @@ export class FullScreen {
    */
   suspend(): void {
     this.#release();
-    process.kill(0, 'SIGTSTP');
+    suspendProcessGroup();
     if (!this.#isTaken) this.#take();
   }
 

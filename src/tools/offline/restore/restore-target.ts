@@ -2,6 +2,7 @@ import { dirname, isAbsolute, join, relative } from 'node:path';
 import { quoteGo } from '../../../base/go-format.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { missingDirectories, withoutEndingSeparators } from '../../../base/platform/files/paths.js';
 
 /** A restore was refused or failed. `message` is etcd's text, if etcd has this error. */
 export class RestoreError extends Error {
@@ -133,7 +134,9 @@ interface StagePlan {
 
 async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> {
   const exists = (await fs.stat(data)) !== undefined;
-  const stage = exists ? join(data, STAGE_SUFFIX) : `${trimSlashes(data)}${STAGE_SUFFIX}`;
+  const stage = exists
+    ? join(data, STAGE_SUFFIX)
+    : `${withoutEndingSeparators(data)}${STAGE_SUFFIX}`;
   const root = exists ? join(data, 'member') : data;
   const made = join(stage, 'made');
   const member = exists ? made : join(made, 'member');
@@ -143,7 +146,7 @@ async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> 
     const moves = [{ from: made, to: root }];
     return { stages: [stage], snapDirectory, walDirectory: join(made, below), moves };
   }
-  const walStage = `${trimSlashes(wal)}${STAGE_SUFFIX}`;
+  const walStage = `${withoutEndingSeparators(wal)}${STAGE_SUFFIX}`;
   const walDirectory = join(walStage, 'made');
   const moves = [
     { from: walDirectory, to: wal },
@@ -173,7 +176,7 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
 async function makeDirectory(fs: Fs, path: string): Promise<void> {
   const made: string[] = [];
   try {
-    for (let at = path; (await fs.stat(at)) === undefined; at = dirname(at)) made.push(at);
+    made.push(...(await missingDirectories(fs, path)));
     await fs.makeDirectory(path, { recursive: true, mode: DIRECTORY_MODE });
     for (const directory of made.toReversed()) await fs.syncDirectory(dirname(directory));
   } catch (error) {
@@ -181,8 +184,4 @@ async function makeDirectory(fs: Fs, path: string): Promise<void> {
     if (top !== undefined) await fs.removeTree(top);
     throw new RestoreError(fileErrorText('mkdir', path, error), error);
   }
-}
-
-function trimSlashes(path: string): string {
-  return path.replace(/(?<=.)\/+$/, '');
 }

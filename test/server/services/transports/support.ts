@@ -23,7 +23,8 @@ class OneThreadTransport extends ThreadedTransport {
       '../dist/server/threads/connection-worker.js',
       pathToFileURL(binaryPath('etcd')),
     );
-    super({ ...options, threads: 1, program, duplicate, logger: silentLogger });
+    const createLocal = () => new Http2Transport(options);
+    super({ ...options, threads: 1, program, duplicate, createLocal, logger: silentLogger });
   }
 }
 

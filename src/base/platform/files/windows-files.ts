@@ -1,0 +1,34 @@
+import { open } from 'node:fs/promises';
+import { isErrno } from '../errno.js';
+
+/** How often an operation is repeated, and the pause before each repetition, in ms. */
+const RETRIES = 40;
+const RETRY_MILLIS = 50;
+
+/**
+ * Repeats an operation that Windows refuses because another program has the file open. Virus
+ * scanners and the search index open every new file for a moment.
+ */
+export async function retryWhileInUse<Result>(operation: () => Promise<Result>): Promise<Result> {
+  for (let retries = RETRIES; ; retries--) {
+    try {
+      return await operation();
+    } catch (error) {
+      if (retries === 0 || !isErrno(error, 'EBUSY', 'EPERM', 'EACCES')) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MILLIS));
+  }
+}
+
+/**
+ * Windows syncs a directory only for those who may add files to it, and not on every file system.
+ * Otherwise the entries become durable with the file system's journal.
+ */
+export async function syncWindowsDirectory(path: string): Promise<void> {
+  try {
+    const directory = await open(path, 'r+');
+    await directory.sync().finally(() => directory.close());
+  } catch (error) {
+    if (!isErrno(error, 'EPERM', 'EACCES', 'EISDIR', 'EINVAL', 'ENOTSUP')) throw error;
+  }
+}
