@@ -1,13 +1,13 @@
 /**
  * Packs the program, its packages and the Node.js that runs this script, for Linux machines without
- * Node.js. It needs `npm ci` first, and downloads nothing. See docs/getting-started.md.
+ * Node.js. It needs `npm ci` first. For an archive it compiles lmdb, with a compiler that
+ * `micromamba` installs. See docs/getting-started.md.
  *
  *   node scripts/archive.js [--to FILE]        a tar archive, compressed as its name says
  *   node scripts/archive.js --image DIRECTORY  the files that the Containerfile adds to its base
  *
  * With --no-build, dist/ is used as it is.
  */
-import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   copyFileSync,
@@ -25,6 +25,8 @@ import {
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { obstacleToCompiling, portableLmdb, tooNewSymbols } from './portable-lmdb.js';
+import { run } from './prerequisites.js';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const PACKAGE = readJson('package.json');
@@ -84,7 +86,27 @@ function writeArchive(file, work, packages) {
   for (const name of install(home, packages, SHELL_START)) {
     symlinkSync(`bin/${name}.js`, join(home, name));
   }
+  fitOldSystems(home);
   run('tar', ['-caf', file, '--owner=0', '--group=0', '--numeric-owner', '-C', work, NAME]);
+}
+
+/** Replaces lmdb's native module by one for glibc 2.28, or says what the archive needs instead. */
+function fitOldSystems(home) {
+  const obstacle = obstacleToCompiling();
+  // lmdb prefers this file to the modules in its packages.
+  const compiled = join(home, 'node_modules/lmdb/build/Release/lmdb.node');
+  if (obstacle === undefined) copy(portableLmdb(), compiled);
+  if (existsSync(compiled))
+    rmSync(join(home, 'node_modules/@lmdb'), { recursive: true, force: true });
+  const modules = readdirSync(home, { recursive: true }).filter(
+    (path) => path.endsWith('.node') && !path.includes('musl'),
+  );
+  const needed = ['node/node', ...modules].flatMap((path) => tooNewSymbols(join(home, path)));
+  if (needed.length === 0) return;
+  const reason = obstacle === undefined ? '' : `; lmdb was not compiled, because ${obstacle}`;
+  console.error(
+    `archive: warning: it needs ${[...new Set(needed)].join(', ')}, so it cannot serve on RHEL 8${reason}`,
+  );
 }
 
 /** An image has no shell, so its programs name the path of Node.js. */
@@ -165,8 +187,4 @@ function nodeLicense() {
 
 function readJson(path) {
   return JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
-}
-
-function run(program, argv) {
-  execFileSync(program, argv, { stdio: ['ignore', process.stderr, 'inherit'] });
 }

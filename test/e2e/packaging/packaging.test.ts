@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -17,6 +18,7 @@ import { kubeadmPod } from './kubeadm.js';
 /** Hundreds of megabytes are copied several times. */
 const PATIENT = { timeout: 10 * 60 * 1000 };
 const hasContainers = canRunContainers();
+const hasMicromamba = spawnSync('micromamba', ['--version']).error === undefined;
 
 const inRepository = (path: string): string => join(binaryPath('etcdkit'), '../..', path);
 const archive = (...argv: string[]) =>
@@ -45,13 +47,23 @@ it.skipIf(!hasContainers)(
     const store = new ImageStore(directory);
     const unpacked = join(directory, 'opt');
     mkdirSync(unpacked);
-    await archive(`--to=${directory}/etcdkit.tar`);
+    const { stderr } = await archive(`--to=${directory}/etcdkit.tar`);
     await execa('tar', ['-xf', `${directory}/etcdkit.tar`, '-C', unpacked]);
     const name = `etcdkit-${PACKAGE_VERSION}-linux-${process.arch}`;
     expect(readdirSync(unpacked)).toEqual([name]);
     const home = `/opt/a b/${name}`;
     expect(readdirSync(join(unpacked, name))).toEqual(expect.arrayContaining([...DROP_IN_NAMES]));
     expect(existsSync(join(unpacked, name, 'node_modules/vitest'))).toBe(false);
+    if (hasMicromamba) {
+      expect(stderr).not.toContain('warning');
+      const modules = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((path) =>
+        path.endsWith('.node'),
+      );
+      const { stdout } = await execa('readelf', ['-VW', ...modules], { cwd: unpacked });
+      const needed = [...stdout.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
+      expect(needed).not.toEqual([]);
+      expect(Math.max(...needed)).toBeLessThanOrEqual(28);
+    }
 
     await store.makeBase('machine', ['/bin/sh', '/usr/bin/readlink']);
     const container = await store.from('machine');
