@@ -14,7 +14,7 @@ import { MemberPeers } from './member-peers.js';
 import { MemberRemovedError } from './member-removed-error.js';
 import { MemberSnapshots } from './member-snapshots.js';
 import { MemberState } from './member-state.js';
-import { MemberStateMachine } from './member-state-machine.js';
+import { type ApplyListener, MemberStateMachine } from './member-state-machine.js';
 import type { Member } from './membership/member.js';
 import { MembershipChanges } from './membership-changes.js';
 import type { PeerTransport } from './ports/peer-transport.js';
@@ -50,6 +50,7 @@ export class LocalMember extends MemberState {
   #recording: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #stopError: EtcdError | undefined;
+  #applyListener: ApplyListener | undefined;
 
   constructor(parts: MemberParts) {
     super(parts);
@@ -248,6 +249,11 @@ export class LocalMember extends MemberState {
     return this.#leadership.onConfirmed(listener);
   }
 
+  /** Sets or removes the only listener. */
+  listenToApplies(listener: ApplyListener | undefined): void {
+    this.#applyListener = listener;
+  }
+
   /** Stops Raft and closes all files. Acknowledged writes are on disk by then. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
@@ -303,6 +309,7 @@ export class LocalMember extends MemberState {
   #newLoop(settings: MemberSettings): RaftLoop {
     const { node, storage, wal, clock, logger, snapshotIndex, metrics } = this.#parts;
     const stateMachine = new MemberStateMachine({
+      listener: () => this.#applyListener,
       parts: this.#parts,
       pending: this.#proposals.pending,
       changes: this.#changes,

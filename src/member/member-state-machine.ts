@@ -10,7 +10,15 @@ import type { MembershipChanges } from './membership-changes.js';
 import type { PendingRequests } from './proposals/pending-requests.js';
 import type { StateMachine } from './raft-loop/state-machine.js';
 
+/** Watches the state machine, and changes nothing in it. */
+export interface ApplyListener {
+  beforeEntry(entry: Entry): void;
+  /** Called after each batch of applied entries and after a snapshot. */
+  afterBatch(): void;
+}
+
 export interface MemberStateMachineOptions {
+  readonly listener: () => ApplyListener | undefined;
   readonly parts: MemberParts;
   readonly pending: PendingRequests;
   readonly changes: MembershipChanges;
@@ -45,6 +53,7 @@ export class MemberStateMachine implements StateMachine {
   }
 
   apply(entry: Entry): Steps<void> | undefined {
+    this.#options.listener()?.beforeEntry(entry);
     return this.#applier.apply(entry);
   }
 
@@ -69,6 +78,7 @@ export class MemberStateMachine implements StateMachine {
   }
 
   onApplied(index: number): void {
+    this.#options.listener()?.afterBatch();
     this.#options.snapshots.onApplied(index);
     this.#options.changes.onApplied();
     this.#options.onApplied();

@@ -3,6 +3,7 @@ import { BatchClock } from '../base/platform/time/batch-clock.js';
 import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { TokenProvider } from '../member/auth/token-provider.js';
 import type { OpenedMember } from '../member/bootstrap/open-member.js';
+import type { TimeKeeper } from '../member/times/time-keeper.js';
 import { Clients, clientMemory } from '../protocol/grpc/clients/clients.js';
 import type { CreateTransport } from '../protocol/grpc/create-transport.js';
 import type { Http2Listener } from '../protocol/grpc/transport-options.js';
@@ -41,6 +42,7 @@ import { refuseWrites } from './services/read-only-guard.js';
 import { ReadObserver } from './services/reads/read-observer.js';
 import { withRequestStats } from './services/request-stats.js';
 import { clientServices, MESSAGE_OVERHEAD_BYTES, newCallers } from './services/services.js';
+import { timesMethod } from './services/times-service.js';
 import type { Tracing } from './tracing/tracing.js';
 
 export interface ClientHandlersOptions {
@@ -53,6 +55,7 @@ export interface ClientHandlersOptions {
   readonly descriptorLimit: number | undefined;
   readonly opened: OpenedMember;
   readonly membership: MembershipAdmin;
+  readonly times: TimeKeeper;
   readonly tokens: TokenProvider;
   /** Undefined if no audit log is configured. */
   readonly audit: AuditLog | undefined;
@@ -117,7 +120,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   const { readOnlyReason } = options;
   const allowed = readOnlyReason === undefined ? services : refuseWrites(services, readOnlyReason);
   const tracked = options.leaderStreams.track(guardLearner(allowed, member));
-  const list = [clientListMethod(parts, limits)];
+  const list = [clientListMethod(parts, limits), timesMethod(options.times, callers, clock)];
   const methods = [
     ...(limits?.wrap(tracked) ?? tracked),
     ...(options.following?.guard(list) ?? list),

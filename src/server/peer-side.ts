@@ -5,6 +5,7 @@ import type { MembershipAdmin } from '../member/admin/membership-admin.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { PeerCalls } from '../member/ports/peer-calls.js';
 import type { CreatePeerTransport } from '../member/ports/peer-transport.js';
+import type { TimeKeeper } from '../member/times/time-keeper.js';
 import { reply, replyError, replyNotFound } from '../protocol/net/responses.js';
 import type { VersionSource } from '../protocol/net/version-endpoint.js';
 import { etcdError } from '../protocol/proto/errors.js';
@@ -41,6 +42,7 @@ export interface ServedMember {
   readonly member: LocalMember;
   readonly membership: MembershipAdmin;
   readonly versions: VersionSource;
+  readonly times: TimeKeeper;
   /** Authenticates the user of a request that a peer forwards. */
   readonly callers: Callers;
 }
@@ -150,6 +152,7 @@ function endpointSource({
   member,
   membership,
   versions,
+  times,
   callers,
 }: ServedMember): PeerEndpointSource {
   return {
@@ -173,5 +176,6 @@ function endpointSource({
     linearizableRead: () => member.linearizableRead(),
     isDowngrading: () => member.cluster.downgradeTarget !== undefined,
     hashKeyValues: (revision) => member.store.hashKeyValues(revision),
+    revisionTimes: (afterRevision) => times.page(afterRevision).spans,
   };
 }

@@ -20,6 +20,7 @@ import type { LocalMember } from '../member/local-member.js';
 import { formatId } from '../member/membership/member.js';
 import type { PeerCalls } from '../member/ports/peer-calls.js';
 import { publish } from '../member/publish.js';
+import { TimeKeeper } from '../member/times/time-keeper.js';
 import { VersionMonitor } from '../member/version-monitor.js';
 import type { WatchHub } from '../member/watch/watch-hub.js';
 import {
@@ -201,6 +202,15 @@ async function start(setup: Setup): Promise<EtcdServer> {
     isStrict: config.strictReconfigCheck,
     metrics: promotionMetrics(metrics),
   });
+  const times = await TimeKeeper.open({
+    ...opened,
+    fs: platform.fs,
+    logger,
+    memberDirectory: directories.member,
+  });
+  shutdown.throwFailure();
+  times.start();
+  cleanups.add(() => times.stop());
   // Serve peers before clients, because the member needs its peers to elect a leader and to commit
   // entries.
   const callersOf = (trustsCertificates: boolean) =>
@@ -209,6 +219,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     member,
     membership,
     versions: versionSource(member, versions),
+    times,
     callers: callersOf(false),
   });
   member.start();
@@ -255,6 +266,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
       descriptorLimit,
       opened,
       membership,
+      times,
       tokens,
       audit,
       following,

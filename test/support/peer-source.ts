@@ -34,6 +34,7 @@ export function peerSource(answers: Partial<PeerEndpointSource> = {}): PeerEndpo
     linearizableRead: async () => {},
     isDowngrading: () => false,
     hashKeyValues: async () => ({ revision: 1, currentRevision: 1, compactRevision: 0, hash: 0 }),
+    revisionTimes: () => Buffer.alloc(0),
     ...answers,
   };
 }

@@ -85,5 +85,14 @@ export interface PeerCalls {
     authorization: string | undefined,
     timeoutMillis: number,
   ): Promise<readonly Member[]>;
+  /**
+   * Returns a page of the peer's record of times, or undefined if it keeps none, like etcd.
+   * @throws Error if no URL answers
+   */
+  revisionTimes?(
+    peerUrls: readonly string[],
+    afterRevision: number,
+    timeoutMillis: number,
+  ): Promise<Buffer | undefined>;
   close(): Promise<void>;
 }

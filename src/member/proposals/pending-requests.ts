@@ -287,3 +287,19 @@ export class RequestIdGenerator {
     return this.next() & (ID_MASK >> 1n);
   }
 }
+
+/** Maximum amount by which a member's clock is assumed to have been ahead. */
+const MAX_CLOCK_ERROR_MILLIS = 24 * 60 * 60 * 1000;
+
+/**
+ * Returns the time in the id of a request, or undefined if the request has no id. The id contains
+ * only the lowest bits of the time, which repeat after 35 years. The result is the latest time with
+ * these bits that is at most a day after `nowMillis`.
+ */
+export function requestTimeOf(id: bigint, nowMillis: number): number | undefined {
+  if (id === 0n) return undefined;
+  const low = Number((id >> TIME_SHIFT) & TIME_MASK);
+  const span = Number(TIME_MASK) + 1;
+  const times = Math.floor((nowMillis + MAX_CLOCK_ERROR_MILLIS - low) / span);
+  return times < 0 ? undefined : low + times * span;
+}

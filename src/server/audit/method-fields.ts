@@ -1,6 +1,7 @@
 import { CLIENTS_METHODS } from '../../protocol/proto/clients-methods.js';
 import { FOLLOW_METHODS } from '../../protocol/proto/follow-methods.js';
 import { METHODS_BY_PATH, SERVICES } from '../../protocol/proto/services.js';
+import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import {
   type AuditField,
   auditFields,
@@ -233,6 +234,7 @@ const READS: ReadonlySet<string> = new Set([
   health.list.path,
   health.watch.path,
   CLIENTS_METHODS.list.path,
+  TIMES_METHODS.list.path,
 ]);
 
 /**
@@ -247,6 +249,7 @@ export function isReadMethod(path: string): boolean {
 export const METHOD_PATHS: readonly string[] = [
   ...METHODS_BY_PATH.keys(),
   ...Object.values({ ...CLIENTS_METHODS, ...FOLLOW_METHODS }).map(({ path }) => path),
+  TIMES_METHODS.list.path,
 ];
 
 /** Returns the number that represents a method in records. */

@@ -202,6 +202,22 @@ export class HttpPeerCalls implements PeerCalls {
     });
   }
 
+  revisionTimes(
+    peerUrls: readonly string[],
+    afterRevision: number,
+    timeoutMillis: number,
+  ): Promise<Buffer | undefined> {
+    const path = `${PEER_PATHS.revisionTimes}?after=${afterRevision}`;
+    return this.#first(peerUrls, { method: 'GET', path, timeoutMillis }, (response) => {
+      if (response.status === 404) return undefined;
+      requireOk(response);
+      // Another cluster may have taken the address.
+      const clusterId = response.headers[CLUSTER_ID_HEADER.toLowerCase()];
+      if (clusterId !== formatId(this.#clusterId() ?? 0n)) throw etcdError('ClusterIDMismatch');
+      return response.body;
+    });
+  }
+
   async close(): Promise<void> {
     this.#client.close();
   }

@@ -42,6 +42,8 @@ export interface PeerEndpointSource extends LeaseSource {
     readonly compactRevision: number;
     readonly hash: number;
   }>;
+  /** Returns the first spans of the record of times after a revision, encoded. */
+  revisionTimes(afterRevision: number): Buffer;
 }
 
 /** Handles a request. Returns false if the path is not served here. */
@@ -72,11 +74,12 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
   ],
   [PEER_PATHS.downgradeEnabled, serveDowngrade],
   [PEER_PATHS.hashKeyValues, serveHash],
+  [PEER_PATHS.revisionTimes, serveTimes],
 ]);
 
 /**
  * Serves the peer requests that are not part of Raft: members, promotion, version, leases,
- * downgrade and hashes.
+ * downgrade, hashes and times.
  */
 export function createPeerEndpoints(options: PeerEndpointsOptions): PeerHandler {
   return (request, response) => {
@@ -181,6 +184,18 @@ async function serveHash(
     else if (isEtcdError(error, 'FutureRev')) replyError(response, 400, PEER_TEXTS.futureRevision);
     else replyError(response, 400, errorMessage(error));
   }
+}
+
+function serveTimes(
+  { source }: PeerEndpointsOptions,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  if (!allowOnlyGet(request.method, response)) return;
+  addClusterId(source, response);
+  const after = /\?after=(\d{1,15})$/.exec(request.url ?? '')?.[1];
+  if (after === undefined) replyError(response, 400, 'the query must be after=REVISION');
+  else response.end(source.revisionTimes(Number(after)));
 }
 
 type Hash = Awaited<ReturnType<PeerEndpointSource['hashKeyValues']>>;

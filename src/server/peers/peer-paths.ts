@@ -8,6 +8,8 @@ export const PEER_PATHS = {
   leasesInternal: '/leases/internal',
   downgradeEnabled: '/downgrade/enabled',
   hashKeyValues: '/members/hashkv',
+  /** Only etcdkit has it. The query is `after=REVISION`. */
+  revisionTimes: '/etcdkit/times',
 } as const;
 
 /** Header with the cluster id of a request or response, in hexadecimal without padding. */

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, overlap } from '../../base/range-bounds.js';
+import { requestTimeOf } from '../../member/proposals/pending-requests.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
 import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 import type { MemberLog } from '../outcomes/member-log.js';
@@ -63,22 +64,7 @@ class LatestEntries<Key, Value> {
   }
 }
 
-/** Request ids contain the lowest 40 bits of a time in ms, above a counter of 8 bits. */
-const COUNTER_BITS = 8n;
-const TIME_BITS = 40;
-
-/**
- * Returns the time in the id of a request, or undefined if the request has no id. The id contains
- * only the lowest bits of the time, which repeat after 35 years. The result is the latest time with
- * these bits that is at most a day in the future.
- */
+/** Returns the time in the id of a request, or undefined if the request has no id. */
 export function timeOf(id: bigint): number | undefined {
-  if (id === 0n) return undefined;
-  const low = Number(BigInt.asUintN(TIME_BITS, id >> COUNTER_BITS));
-  const span = 2 ** TIME_BITS;
-  const times = Math.floor((nodeClock.wallMillis() + MAX_CLOCK_ERROR_MILLIS - low) / span);
-  return times < 0 ? undefined : low + times * span;
+  return requestTimeOf(id, nodeClock.wallMillis());
 }
-
-/** Maximum amount by which a member's clock is assumed to have been ahead. */
-const MAX_CLOCK_ERROR_MILLIS = 24 * 60 * 60 * 1000;

@@ -601,6 +601,14 @@ export const MESSAGE_FIELDS = {
     [1, 'keys', 'int64'],
     [2, 'next', 'bytes'],
   ],
+  'etcdkitpb.ListTimesRequest': [
+    [1, 'after_revision', 'uint64'],
+  ],
+  'etcdkitpb.ListTimesResponse': [
+    [1, 'spans', 'bytes'],
+    [2, 'more', 'bool'],
+    [3, 'now_millis', 'uint64'],
+  ],
   'etcdserverpb.Request': [
     [1, 'ID', 'uint64'],
     [2, 'Method', 'string'],

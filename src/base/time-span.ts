@@ -1,0 +1,30 @@
+/** A time counts as known if its bounds are at most this far apart, in ms. */
+export const EXACT_MILLIS = 1000;
+
+/**
+ * Says when some consecutive revisions were made. Times are in ms since 1970. Revisions are made in
+ * order, so `notBefore` also holds for all later ones, and `notAfter` for all earlier ones.
+ */
+export interface TimeSpan {
+  readonly first: number;
+  readonly last: number;
+  /** 0 if it is unknown. */
+  readonly notBefore: number;
+  /** Infinite if it is unknown. */
+  readonly notAfter: number;
+}
+
+export function isVague({ notBefore, notAfter }: TimeSpan): boolean {
+  return notAfter - notBefore > EXACT_MILLIS;
+}
+
+/** What one witness tells about the times of revisions. */
+export interface TimeEvidence {
+  /** For messages: `the member's record`. */
+  readonly name: string;
+  readonly spans: readonly TimeSpan[];
+  /** The present time by the witness's clock, if the source is a running cluster. */
+  readonly nowMillis?: number | undefined;
+  /** What a user should know about the clocks. One sentence each. */
+  readonly notes?: readonly string[] | undefined;
+}
