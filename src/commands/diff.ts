@@ -4,10 +4,11 @@ import { type PlainObject, plainObject } from '../base/plain-value.js';
 import { type Colours, coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
 import { namedSource } from '../cli/backup/named-source.js';
 import {
+  type ChosenState,
   chosenState,
-  ISO_TIME,
   SOURCE_FLAGS,
   type StateFlags,
 } from '../cli/backup/source-flags.js';
@@ -16,6 +17,7 @@ import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
+import { stateAt, wantedState } from '../cli/history/chosen-time.js';
 import { contentDiff } from '../cli/keys/change-text.js';
 import {
   RECORD_FORMATS,
@@ -23,22 +25,28 @@ import {
   recordFields,
   recordText,
 } from '../cli/keys/key-records.js';
-import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import {
+  OBJECT_FLAGS,
+  requireDecided,
+  selectionOf,
+  selectionScope,
+} from '../cli/kubernetes/selection-flags.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
-import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import { needsUnpacking } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
 import type { ContentDifference } from '../tools/sources/source-diff.js';
-import { stateOf } from '../tools/sources/source-diff.js';
+import { isMoment } from '../tools/time/moment.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
   summary: boolFlag('show only one line for each key, without values'),
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
-  ...SELECTION_FLAGS,
+  since: timeFlag('compare a source as it was at this time with its later state'),
+  until: timeFlag('the time of the second state'),
+  ...OBJECT_FLAGS,
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
 };
@@ -50,7 +58,7 @@ const AT_REVISION = /^(?:(.*)@)?(\d+)$/s;
 interface Side {
   /** Undefined for the cluster of `--endpoints`. */
   readonly name: string | undefined;
-  readonly state: RecoveryTarget;
+  readonly state: ChosenState;
 }
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -59,9 +67,10 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Diff extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows how keys differ between revisions, snapshots and clusters';
   static override description =
-    'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION for an earlier state; a directory or bucket of backups also takes @TIME. --rev and --time apply to the first one. Without a second one, compares with the current state of the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+    'Compares two states. Each one is a revision of the cluster, or a snapshot, backup, database file, data directory or endpoint, with @REVISION or @TIME for an earlier state. --rev and --time apply to the first one. Without a second one, compares with the current state of the cluster. --since compares two states of one source, by default the cluster. Prints a unified diff of the values; the lines of "-w jsonl" can be applied with "import". Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
   static override usage = 'diff [options] <before> [after]';
   static override examples = [
+    '<%= config.bin %> diff --since 10m --prefix /app/',
     '# What changed since revision 1200\n<%= config.bin %> diff 1200 --prefix /app/',
     '# What a backup has that the cluster has not\n<%= config.bin %> diff backup.db --summary',
     '# Kubernetes objects\n<%= config.bin %> diff backup.db --namespace shop --kind deploy,svc',
@@ -70,14 +79,23 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  protected override async execute({ flags, positionals }: Input): Promise<void> {
-    const [before, after] = positionals;
-    if (before === undefined || positionals.length > 2) {
+  protected override async execute({ flags, positionals, given }: Input): Promise<void> {
+    requireAtMostOne(given, ['since', 'time'], ['since', 'rev']);
+    const { since } = periodOf(flags);
+    if (since !== undefined && positionals.length > 1) {
+      throw new CommandFailure(ExitCode.BadArguments, 'with --since, diff takes only one source');
+    }
+    const [before, after = since && before] = positionals;
+    const time = flags.since || flags.time;
+    if ((before === undefined && time === '') || positionals.length > 2) {
       throw new CommandFailure(ExitCode.BadArguments, 'diff needs one or two states to compare');
     }
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const sides = [await sideOf(before, flags), await sideOf(after, NO_STATE)] as const;
+    const sides = [
+      await sideOf(before, { ...flags, time }),
+      await sideOf(after, { rev: 0, time: flags.until }),
+    ] as const;
     const isDifferent = await this.#compare(sides, flags, recordFormat).catch((error: unknown) => {
       throw diffTrouble(error);
     });
@@ -95,23 +113,31 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const range = selection === undefined ? prefixRange(prefix) : selectionScope(selection);
     const decoding = await decodeOptions(flags);
     const options = { terminal: this.terminal, flags, format: this.format, readsRevisions: true };
-    const [older, newer] = [left, right].map(({ name, state }) => {
-      if (name !== undefined) return namedSource(name, { ...options, state });
-      requireNoBackups('the cluster', { timeMillis: state.timeMillis });
-      return undefined;
-    });
+    const [early, late] = [
+      await wantedState(left.name, left.state),
+      await wantedState(right.name, right.state),
+    ];
+    const [older, newer] = [
+      { ...left, ...early },
+      { ...right, ...late },
+    ].map(({ name, state }) =>
+      name === undefined ? undefined : namedSource(name, { ...options, state }),
+    );
     // Two states in a directory of backups may come from two backups.
     const isShared =
-      left.name === right.name &&
-      right.state.timeMillis === undefined &&
-      (left.name === undefined || !(await needsUnpacking(left.name)));
+      left.name === right.name && (left.name === undefined || !(await needsUnpacking(left.name)));
     const names = isShared ? [older] : [older, newer];
     const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
     const counts = { added: 0, removed: 0, changed: 0 };
     await this.withKeys(names, range, async ([first, second = first]) => {
       if (first === undefined || second === undefined) return;
-      const before = await stateOf(first, left.state.revision);
-      const after = await stateOf(second, right.state.revision);
+      const context = {
+        terminal: this.terminal,
+        decoding,
+        registryPrefix: selection?.registryPrefix,
+      };
+      const before = await stateAt(first, early, context);
+      const after = await stateAt(second, late, context);
       const compared = { prefix, selection, decoding, comparesRevisions: flags.revisions };
       for await (const batch of diffStates(before, after, compared)) {
         for (const difference of batch) counts[difference.kind]++;
@@ -131,11 +157,10 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       await this.write(`${added} added, ${removed} removed, ${changed} changed\n`);
     }
     requireDecrypted(decoding);
+    if (selection !== undefined) requireDecided(selection);
     return added + removed + changed > 0;
   }
 }
-
-const NO_STATE: StateFlags = { rev: 0, time: '' };
 
 /** @throws CommandFailure */
 async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
@@ -145,13 +170,13 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
   }
   const [, place, time = ''] = /^(.*)@([^@]*)$/s.exec(text ?? '') ?? [];
   // The name of a file may contain a time, too.
-  if (!ISO_TIME.test(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
+  if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { name: text, state: chosenState(flags) };
   }
   if (flags.time !== '') {
-    throw new CommandFailure(ExitCode.BadArguments, '@TIME and --time exclude each other');
+    throw new CommandFailure(ExitCode.BadArguments, '@TIME excludes --time, --since and --until');
   }
-  return { name: place, state: chosenState({ ...flags, time }) };
+  return { name: place || undefined, state: chosenState({ ...flags, time }) };
 }
 
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const;

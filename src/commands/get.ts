@@ -3,11 +3,12 @@ import { ClientCommand } from '../cli/bases/client-command.js';
 import type { Section } from '../cli/catalog/programs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { OWN_GET_FLAGS } from '../cli/history/get-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/kv/get.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
 
-const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS };
+const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 
 /** `get` (etcd: etcdctl/ctlv3/command/get_command.go). */
 export default class Get extends ClientCommand<typeof FLAGS> {
@@ -22,17 +23,24 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override etcdkitFlags = Object.keys(OWN_GET_FLAGS);
   static override hasShortcut = true;
   protected override readonly moreFormats = ['csv', 'jsonl', 'k8s', 'raw', 'yaml'] as const;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
-    const request = rangeRequest(positionals, flags);
-    await this.withClient('before-setup', async ({ client, printer, options }) => {
+    const { flags, positionals, given } = input;
+    const request = Get.etcdkitFlags.some((name) => given.has(name))
+      ? new (await import('../cli/history/extended-get.js')).ExtendedGet(input)
+      : rangeRequest(positionals, flags);
+    await this.withClient('before-setup', async (context) => {
+      const { client, printer, options } = context;
       checkValues(flags, printer.format);
-      const response = flags.stream
-        ? await client.kv.rangeStream(request, options)
-        : await client.kv.range(request, options);
+      const response =
+        'read' in request
+          ? await request.read(context, this.terminal)
+          : flags.stream
+            ? await client.kv.rangeStream(request, options)
+            : await client.kv.range(request, options);
       // etcdctl rejects these two combinations only after the server has answered.
       if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
         throw wrongFormat('--count-only is only for `--write-out=fields`');
@@ -47,6 +55,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
       };
       this.terminal.out(printer.get(response, parts));
       requireDecrypted(await decodeOptions(flags));
+      if ('read' in request) request.end();
     });
   }
 }

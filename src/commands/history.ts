@@ -3,23 +3,31 @@ import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
 import { sourceOptions } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { wantedState } from '../cli/history/chosen-time.js';
 import { type DeletionReport, deletionReports } from '../cli/history/deletion-report.js';
 import { changeRecord, changeText } from '../cli/keys/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
-import { SELECTION_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { clusterFlags } from '../cli/keys/undo-command.js';
+import {
+  OBJECT_FLAGS,
+  requireDecided,
+  selectionOf,
+  selectionScope,
+} from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
 import type { HistoryReader } from '../tools/keys/history.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { SourceOptions } from '../tools/open/open-source.js';
-import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import { needsUnpacking } from '../tools/open/source-kind.js';
 import type { HistorySources } from '../tools/open/stored-history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
 
@@ -30,9 +38,15 @@ const FLAGS = {
   'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)', {
     aliases: ['to'],
   }),
+  since: timeFlag('show the changes after this time'),
+  until: timeFlag('show no changes after this time'),
   limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
   summary: boolFlag('show only one line for each change, without values'),
-  ...SELECTION_FLAGS,
+  fields: boolFlag(
+    'show one line for each change, with its time, author and changed fields (default with --since or --until, except for one key)',
+  ),
+  all: boolFlag('with times: also show heartbeats and the bookkeeping of Kubernetes'),
+  ...OBJECT_FLAGS,
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
@@ -44,9 +58,10 @@ type Values = FlagValues<typeof FLAGS>;
 export default class History extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
-    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted. --namespace, --kind and --name select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
+    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
   static override usage = 'history [options] <key> [snapshot, backups, data dir or endpoint]';
   static override examples = [
+    '# What has just happened\n<%= config.bin %> history --since 10m',
     '<%= config.bin %> history /app/settings',
     '<%= config.bin %> history /app/ --prefix --summary backup.db',
     '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
@@ -59,12 +74,22 @@ export default class History extends SourceCommand<typeof FLAGS> {
     { flags, given }: ParsedArguments<Flags>,
   ): boolean =>
     index === 0 &&
-    (flags.prefix === true || !Object.keys(SELECTION_FLAGS).some((name) => given.has(name)));
+    (flags.prefix === true || !Object.keys(OBJECT_FLAGS).some((name) => given.has(name)));
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
+    const { flags, positionals, given } = input;
     const selection = selectionOf(flags);
-    const hasKey = selection === undefined || flags.prefix;
+    requireAtMostOne(
+      given,
+      ['since', 'start-rev'],
+      ['until', 'time'],
+      ['until', 'rev'],
+      ['until', 'end-rev'],
+    );
+    const period = periodOf(flags);
+    const showsTimes = (period.since ?? period.until) !== undefined || flags.fields;
+    const isAll = showsTimes && positionals.length === 0 && !flags.prefix;
+    const hasKey = (selection === undefined && !isAll) || flags.prefix;
     const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
     if (key === undefined || surplus !== undefined) {
       throw badArguments(
@@ -75,10 +100,13 @@ export default class History extends SourceCommand<typeof FLAGS> {
     }
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const isMany = flags.prefix || selection !== undefined;
+    const isMany = flags.prefix || !hasKey;
     const range = keyRange(key, undefined, { prefix: isMany, 'from-key': false });
     const { name, first } = sourceAndStart(flags, argument);
-    const state = chosenState(flags, Number(flags['end-rev']));
+    const chosen = chosenState(flags, Number(flags['end-rev']));
+    const { state, moment } = await wantedState(name, chosen);
+    const until = period.until ?? moment;
+    const isToEnd = isLatest(chosen) && until === undefined;
     const decoding = await decodeOptions(flags);
     const options = sourceOptions({
       terminal: this.terminal,
@@ -87,28 +115,51 @@ export default class History extends SourceCommand<typeof FLAGS> {
       state,
       readsRevisions: true,
     });
-    const { parts, compacted, problems } = await partsOf(name, first, options);
+    const { parts: all, compacted, problems } = await partsOf(name, first, options);
+    const parts = all.filter(
+      (part) =>
+        part === all.at(-1) || (part.untilMillis ?? Infinity) >= (period.since?.millis ?? 0),
+    );
+    const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
+    const view =
+      showsTimes || until
+        ? new (await import('../cli/history/timed-view.js')).TimedView({
+            terminal: this.terminal,
+            since: period.since,
+            until,
+            decoding,
+            registryPrefix: selection?.registryPrefix,
+            format: recordFormat,
+            layout: hasLines ? 'lines' : 'values',
+            showsKey: isMany,
+            folds: isMany && !flags.all,
+            connection: name === undefined ? clusterFlags(input) : undefined,
+          })
+        : undefined;
     const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
     const { HistoryReader } = await import('../tools/keys/history.js');
     const reader = new HistoryReader({ range, selection, decoding, compacted });
     const scope = selection === undefined ? range : selectionScope(selection);
     const limit = Number(flags.limit);
-    let latest: readonly OriginalChange[] = [];
+    let latest: readonly (() => string)[] = [];
     for (const part of parts) {
       await this.withKeys([part.source], scope, async ([source]) => {
         if (source === undefined) return;
-        for await (const changes of reader.changes(source, part)) {
-          if (limit === 0) await this.write(changes.map(lineOf).join(''));
-          else latest = [...latest, ...changes].slice(-limit);
+        const wanted = (await view?.narrow(source, part, part === all[0])) ?? part;
+        for await (const changes of reader.changes(source, wanted)) {
+          const entries = view?.entries(changes) ?? changes.map((change) => () => lineOf(change));
+          if (limit === 0) await this.write(entries.map((text) => text()).join(''));
+          else latest = [...latest, ...entries].slice(-limit);
         }
         if (part === parts.at(-1)) {
-          for (const change of latest) await this.write(lineOf(change));
+          for (const text of latest) await this.write(text());
           const deletions = reader.objects?.deletions ?? [];
-          const reports = await deletionReports(deletions, input, name, isLatest(state));
-          await this.write(endText(reader, recordFormat, reports));
-          const isWholeHistory = first === 0 && isLatest(state);
+          const reports = await deletionReports(deletions, input, name, isToEnd);
+          await this.write(endText(reader, recordFormat, reports) + (view?.endText() ?? ''));
+          const isWholeHistory = first === 0 && isToEnd;
           if (reader.count === 0 && !isMany && isWholeHistory && format === 'simple') {
-            this.terminal.error('--prefix shows all keys that begin with this one\n');
+            const source = showsTimes ? ', and --from names a source without a key' : '';
+            this.terminal.error(`--prefix shows all keys that begin with this one${source}\n`);
           }
         }
         await this.tellDamage(source);
@@ -118,6 +169,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
       const hint = 'What is shown may be incomplete.';
       throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
     }
+    if (selection !== undefined) requireDecided(selection);
     reader.objects?.requireMatch(name ?? 'the cluster', reader.compacted);
     requireDecrypted(decoding);
   }
@@ -150,11 +202,8 @@ async function partsOf(
   from: number,
   options: SourceOptions,
 ): Promise<HistorySources> {
-  const { revision: to, timeMillis } = options.state ?? {};
-  if (name === undefined) {
-    requireNoBackups('the cluster', { timeMillis });
-    return { parts: [{ source: undefined, from, to }], problems: [] };
-  }
+  const to = options.state?.revision;
+  if (name === undefined) return { parts: [{ source: undefined, from, to }], problems: [] };
   if (await needsUnpacking(name)) {
     const { storedHistory } = await import('../tools/open/stored-history.js');
     const stored = await storedHistory(name, from, options);

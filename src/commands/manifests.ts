@@ -6,22 +6,22 @@ import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { stateAt, wantedState } from '../cli/history/chosen-time.js';
 import {
   ALL_OBJECTS,
   nothingSelected,
+  OBJECT_FLAGS,
+  requireDecided,
   requireKnownKinds,
-  SELECTION_FLAGS,
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
-import { requireNoBackups } from '../tools/open/source-kind.js';
 import { keyAt } from '../tools/sources/source.js';
-import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'directory for the files, which must be new or empty'),
   from: valueFlag('string', '', 'snapshot, backups, data directory or endpoint to read'),
-  ...SELECTION_FLAGS,
+  ...OBJECT_FLAGS,
   'show-secrets': boolFlag('also write Secrets, with their contents'),
   ...PROVIDER_CONFIG_FLAG,
   ...SOURCE_FLAGS,
@@ -53,8 +53,8 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
       throw badArguments('manifests needs --to: the directory for the files');
     }
     const format = this.requireFormat('simple', 'json');
-    const state = chosenState(flags);
-    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const wanted = await wantedState(name, chosenState(flags));
+    const { state } = wanted;
     const selection = selectionOf(flags) ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
     const { withManifestDirectory } = await import(
@@ -68,7 +68,11 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const named = name === undefined ? undefined : namedSource(name, options);
     await this.withKeys([named], selectionScope(selection), async ([source]) => {
       if (source === undefined) return;
-      const past = await stateOf(source, state.revision);
+      const past = await stateAt(source, wanted, {
+        ...selection,
+        terminal: this.terminal,
+        decoding,
+      });
       const { revision } = past;
       const summary = await withManifestDirectory(directory, async (write) => {
         const keys = await selectKeys([past], selection, decoding);
@@ -98,6 +102,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
       await this.tellDamage(source);
       if (summary.problems > 0)
         throw new CommandFailure(ExitCode.Error, 'the manifests are incomplete');
+      requireDecided(selection);
       if (summary.written.size === 0) {
         throw new CommandFailure(ExitCode.Error, 'all selected objects were left out', {
           hint: 'an object that --kind and --name select is written; a Secret needs --show-secrets',

@@ -1,13 +1,22 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { EMPTY_HINT } from '../cli/args/empty-values.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
 import { sourceOptions } from '../cli/backup/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
 import { decodeOptions } from '../cli/decoding/decode-flags.js';
-import { badArguments } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import {
+  stateAt,
+  type TimeContext,
+  type WantedState,
+  wantedState,
+} from '../cli/history/chosen-time.js';
+import { runsBetween } from '../cli/history/revert-span.js';
+import { clusterFlags } from '../cli/keys/undo-command.js';
 import {
   countsJson,
   countsText,
@@ -17,16 +26,13 @@ import {
 } from '../cli/keys/write-keys.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
-import { selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import type { RecoveryTarget } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
 import type { Selection } from '../tools/kubernetes/object-selector.js';
 import type { SourceOptions } from '../tools/open/open-source.js';
-import { requireNoBackups } from '../tools/open/source-kind.js';
-import type { KeySource } from '../tools/sources/source.js';
-import { stateOf } from '../tools/sources/source-diff.js';
+import { ALL_KEYS, type KeySource, keyAt, type SourceRange } from '../tools/sources/source.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -36,9 +42,12 @@ const FLAGS = {
   ),
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
+  since: timeFlag('bring back what was deleted after this time, with its last value'),
+  until: timeFlag('with --since: bring back nothing that was deleted after this time'),
   ...WRITE_FLAGS,
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
   ...OBJECT_RESTORE_FLAGS,
+  ...OBJECT_FLAGS,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
   rev: {
@@ -48,6 +57,7 @@ const FLAGS = {
   },
 };
 
+const TIME_HINT = '--time takes a time before it, and --since a period such as 10m';
 const KEY_FLAGS = ['exact', 'from-key', 'with-leases', 'without-leases'];
 
 type Input = ParsedArguments<typeof FLAGS>;
@@ -56,10 +66,12 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at the revision of --rev and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --namespace, --kind and --name select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override usage = 'undelete [options] <prefix> [range_end] --rev <revision>';
   static override examples = [
     '<%= config.bin %> undelete /app/ --rev 1200',
+    '<%= config.bin %> undelete /app/ --since 10m',
+    '# After "helm uninstall"\n<%= config.bin %> undelete --release web --namespace shop',
     '# Older than the last compaction\n<%= config.bin %> undelete /app/ --from backup.db',
     '# A Kubernetes namespace, as it was before its deletion began\n<%= config.bin %> undelete --namespace shop',
     '<%= config.bin %> undelete --namespace shop --kind deployment --name web --dry-run',
@@ -78,6 +90,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   }
 
   protected override async execute({ flags, positionals, given }: Input): Promise<void> {
+    requireAtMostOne(given, ['since', 'rev'], ['since', 'time']);
+    if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
     const selection = restoredSelection(flags, given, KEY_FLAGS);
     if (selection === undefined) return this.#restoreKeys(flags, positionals);
     if (positionals.length > 0) {
@@ -87,11 +101,16 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   }
 
   async #restoreObjects(flags: Input['flags'], selection: Selection): Promise<void> {
-    const options = this.#sourceOptions(flags);
-    const { revision } = options.state;
-    const isNamed = selection.namespaces.length + selection.names.length > 0;
-    if (!isNamed && revision === undefined && flags.from === '') {
-      throw badArguments('--kind needs --name, or --rev: the revision before the deletion');
+    if (flags.since !== '') return this.#restoreSince(flags, ALL_KEYS, selection);
+    const { options, wanted, isChosen } = await this.#sourceOptions(flags);
+    const { namespaces, names: named, content } = selection;
+    const isRelease = (content?.releases.length ?? 0) > 0;
+    const isNamed = isRelease || (content === undefined ? namespaces.length : 0) + named.length > 0;
+    if (!isNamed && !isChosen && flags.from === '') {
+      const flag = content === undefined ? '--kind' : '--selector';
+      throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
+        hint: TIME_HINT,
+      });
     }
     const decoding = await decodeOptions(flags);
     const { restoreSelection } = await import('../cli/kubernetes/restore-objects.js');
@@ -101,11 +120,54 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const scope = selectionScope(selection);
     await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
       if (cluster === undefined || source === undefined) return;
-      await stateOf(source, revision);
+      const past = await stateAt(source, wanted, this.#timeContext(flags, decoding));
+      let revision = wanted.moment ? past.revision : wanted.state.revision;
+      let chosen = selection;
+      if (isRelease && !isChosen) {
+        const { lastUninstall } = await import('../tools/kubernetes/restore/last-uninstall.js');
+        const uninstall = await lastUninstall(source, selection, decoding);
+        if (uninstall !== undefined)
+          [revision, chosen] = [uninstall.first - 1, uninstall.selection];
+        else if (source === cluster) {
+          throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
+            hint: '--rev and --time take a state that had its objects, and --from a backup',
+          });
+        }
+      }
       const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
       const requireSound = (read: KeySource) => this.tellDamage(read);
-      const request = { selection, source, revision, olderSources, requireSound };
+      const request = { selection: chosen, source, revision, olderSources, requireSound };
       await restoreSelection(request, await this.#target(cluster, session, flags, decoding));
+      // Only an encrypted object that is gone can be missing from the restore.
+      for (const key of content?.undecided ?? []) {
+        if (await keyAt(cluster, Buffer.from(key))) content?.undecided.delete(key);
+      }
+      requireDecided(selection);
+    });
+  }
+
+  /** Takes back the last deletion of each key in a period. */
+  async #restoreSince(
+    flags: Input['flags'],
+    range: SourceRange,
+    selection?: Selection,
+  ): Promise<void> {
+    const period = periodOf(flags);
+    const { options } = await this.#sourceOptions(flags);
+    const decoding = await decodeOptions(flags);
+    const { runRevert } = await import('../cli/history/run-revert.js');
+    const names =
+      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
+    const scope = selection === undefined ? range : selectionScope(selection);
+    await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
+      if (cluster === undefined || source === undefined) return;
+      const runs = await runsBetween(source, period, this.#timeContext(flags, decoding));
+      const lostLeases = flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip';
+      const target = await this.#target(cluster, session, flags, decoding);
+      await runRevert(
+        { source, runs, range, selection, lostLeases, onlyDeletions: true },
+        { ...target, asks: false, connection: clusterFlags(this.parsedArguments) },
+      );
     });
   }
 
@@ -116,11 +178,12 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         hint: '--namespace, --kind and --name select Kubernetes objects instead',
       });
     }
-    const options = this.#sourceOptions(flags);
-    const { state } = options;
+    const { options, wanted, isChosen } = await this.#sourceOptions(flags);
     const format = this.requireFormat('simple', 'json');
-    if (state.revision === undefined && flags.from === '') {
-      throw badArguments('undelete needs --rev: the revision before the deletion');
+    if (!isChosen && flags.since === '' && flags.from === '') {
+      throw badArguments('undelete needs --rev: the revision before the deletion', {
+        hint: TIME_HINT,
+      });
     }
     if (flags['with-leases'] && (flags.from === '' || flags['without-leases'])) {
       throw badArguments('--with-leases needs --from, and excludes --without-leases');
@@ -129,6 +192,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       prefix: end === undefined && !flags.exact && !flags['from-key'],
       'from-key': flags['from-key'],
     });
+    if (flags.since !== '') return this.#restoreSince(flags, range);
     const { planKeyRestore } = await import('../tools/keys/restore-plan.js');
     const kubernetes = await import('../cli/kubernetes/restore-objects.js');
     const decoding = await decodeOptions(flags);
@@ -136,7 +200,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     await this.withKeys(names, range, async ([cluster, other = cluster], session) => {
       if (cluster === undefined || other === undefined) return;
-      const from = await stateOf(other, state.revision);
+      const from = await stateAt(other, wanted, this.#timeContext(flags, decoding));
       if (flags.from !== '' && (await other.count(range, from.revision)) === 0) {
         this.terminal.error(
           `${other.name} has none of these keys at revision ${from.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
@@ -168,12 +232,19 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     });
   }
 
-  #sourceOptions(flags: Input['flags']): SourceOptions & { readonly state: RecoveryTarget } {
-    const state = chosenState(flags);
-    if (flags.from === '') requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+  #timeContext(flags: Input['flags'], decoding: DecodeOptions): TimeContext {
+    const registryPrefix = flags['registry-prefix'] || undefined;
+    return { terminal: this.terminal, decoding, registryPrefix, writes: true };
+  }
+
+  async #sourceOptions(
+    flags: Input['flags'],
+  ): Promise<{ options: SourceOptions; wanted: WantedState; isChosen: boolean }> {
+    const wanted = await wantedState(flags.from || undefined, chosenState(flags));
     const format = this.requireFormat('simple', 'json');
     const input = { terminal: this.terminal, flags, format, readsRevisions: true };
-    return { ...sourceOptions(input), state };
+    const options = { ...sourceOptions(input), state: wanted.state };
+    return { options, wanted, isChosen: flags.rev !== 0 || flags.time !== '' };
   }
 
   async #target(

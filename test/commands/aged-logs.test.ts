@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
@@ -190,6 +190,27 @@ describe.each(CASES)('the log of %s (%s)', (server, shape) => {
     const allowed = [...textsOf(inLog), ...(shape === 'cluster' ? textsOf(anonymous) : [])];
     expect(allowed).toEqual(expect.arrayContaining(logged.texts));
     expect(logged.exitCode).toBe(shape === 'cluster' ? 7 : 0);
+  });
+
+  it('has the times of its changes only if etcdkit has written it', async () => {
+    const { mtimeMs: made } = await stat(join(aged.directory, 'aged.json'));
+    const since = `--since=${new Date(made - AGING_MILLIS).toISOString()}`;
+    const history = await runCommand(History, [since, '-w=jsonl', '--from', ...memberOf(aged)]);
+    const entries = await runCommand(WalGrep, [since, ...memberOf(aged)]);
+    if (server !== 'etcdkit') {
+      const refusal = { stdout: '', stderr: expect.stringContaining('has no times') };
+      expect([history, entries]).toMatchObject([refusal, refusal]);
+      return;
+    }
+    const changes = objects(history.stdout).filter(({ type }) => type !== undefined);
+    const left = aged.record.changes.filter(({ revision }) => revision > aged.record.compacted);
+    const revisions = new Set(changes.map(({ mod_revision }) => mod_revision));
+    expect(left.filter(({ revision }) => !revisions.has(revision))).toEqual([]);
+    const ends = changes.map(({ time_not_after }) => Date.parse(time_not_after));
+    expect(ends).toEqual(ends.toSorted((a, b) => a - b));
+    // A bound that comes from the log is a second after the request.
+    expect(ends.filter((end) => !(end > made - AGING_MILLIS && end < made + 2000))).toEqual([]);
+    expect(entries.stdout).toContain(committed.findLast(({ value }) => value)?.value);
   });
 
   it('brings back keys that were deleted and compacted', async () => {

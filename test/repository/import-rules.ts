@@ -115,6 +115,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   'tools/offline': ['base/platform', 'protocol/proto', 'storage', 'tools/kubernetes'],
   'tools/open': [
     'base/platform',
+    'storage',
     'client',
     'tools/backup',
     'tools/backup/restore',
@@ -146,6 +147,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/offline',
     'tools/outcomes',
   ],
+  'tools/time': ['base/platform', 'protocol/proto', 'tools/kubernetes', 'tools/sources'],
   server: [
     'base/metrics',
     'base/platform',
@@ -218,6 +220,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/open',
     'tools/salvage',
     'tools/sources',
+    'tools/time',
     'server',
     'server/proxy',
   ],
@@ -259,6 +262,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/open',
     'tools/salvage',
     'tools/sources',
+    'tools/time',
     'server',
     'server/proxy',
     'cli',

@@ -13,6 +13,8 @@ type CommandClass = new (
 ) => Pick<BaseCommand<never>, 'run'>;
 
 export interface CommandOptions {
+  /** Default: `etcdctl`. */
+  readonly program?: ProgramName;
   readonly stdin?: string;
   /** Whether stderr is a terminal. Default: no. */
   readonly errorIsTerminal?: boolean;
@@ -27,11 +29,12 @@ export interface CommandResult {
   readonly exitCode: number;
 }
 
-/** Runs a command in this process, under the program name `etcdctl`. */
+/** Runs a command in this process. */
 export async function runCommand(
   command: CommandClass,
   argv: readonly string[],
   {
+    program = 'etcdctl',
     stdin = '',
     errorIsTerminal = false,
     outIsTerminal = false,
@@ -51,7 +54,7 @@ export async function runCommand(
       output.stderr += Buffer.from(content).toString();
     },
   };
-  const invocation: Invocation = { program: 'etcdctl', terminal, commands: {} };
+  const invocation: Invocation = { program, terminal, commands: {} };
   let exitCode = 0;
   try {
     await new command(argv, invocation).run();

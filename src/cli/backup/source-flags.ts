@@ -1,6 +1,7 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
+import { momentOf, TIME_FORMS } from '../args/time-flags.js';
 import { badArguments } from '../exit.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 
@@ -22,12 +23,10 @@ const STATE_FLAGS = {
     'take the keys from backups as they were at this revision (default: the latest state)',
     { aliases: ['to-revision', 'at', 'at-rev'] },
   ),
-  time: valueFlag(
-    'string',
-    '',
-    'take the keys from backups as they were at this time: 2026-01-31T12:00:00Z, or without the Z in local time',
-    { aliases: ['to-time'], mayBeEmpty: false },
-  ),
+  time: valueFlag('string', '', `take the keys as they were at this time: ${TIME_FORMS}`, {
+    aliases: ['to-time'],
+    mayBeEmpty: false,
+  }),
 };
 
 /** Flags of the commands that read snapshots and backups. */
@@ -36,15 +35,15 @@ export const SOURCE_FLAGS = { ...STATE_FLAGS, ...UNPACK_FLAGS };
 export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;
 export type StateFlags = FlagValues<typeof STATE_FLAGS>;
 
-/** The start of an ISO time. `Date.parse` alone would also accept many ambiguous formats. */
-export const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
+/** `ageMillis` is set if the time was given as an age. */
+export type ChosenState = RecoveryTarget & { readonly ageMillis?: number };
 
 /**
  * Returns the state that the flags choose.
  * @param revision a revision that the command line names in another way, such as `SOURCE@N`
  * @throws CommandFailure
  */
-export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
+export function chosenState(flags: StateFlags, revision = 0): ChosenState {
   const { rev, time } = flags;
   if (revision !== 0 && rev !== 0 && revision !== rev) {
     throw badArguments(`two revisions are given: ${revision} and ${rev}`);
@@ -56,10 +55,6 @@ export function chosenState(flags: StateFlags, revision = 0): RecoveryTarget {
   }
   if (wanted < 0) throw badArguments('--rev must be above 0');
   if (time === '') return wanted === 0 ? {} : { revision: wanted };
-  const timeMillis = Date.parse(time);
-  const [, day] = ISO_TIME.exec(time) ?? [];
-  // Date.parse takes the 30th of February for a day in March.
-  const isReal = day !== undefined && new Date(day).toJSON()?.startsWith(day);
-  if (isReal && !Number.isNaN(timeMillis)) return { timeMillis };
-  throw badArguments(`invalid --time "${time}": it must be a time such as 2026-01-31T12:00:00Z`);
+  const { millis, ageMillis } = momentOf(time, '--time') ?? {};
+  return { timeMillis: millis, ...(ageMillis !== undefined && { ageMillis }) };
 }

@@ -7,7 +7,7 @@ import { refuseEmptyValues } from '../args/empty-values.js';
 import { type ParsedArguments, parseArguments } from '../args/flag-set.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
-import { PROGRAMS, type ProgramName, type Section } from '../catalog/programs.js';
+import { flagsIn, PROGRAMS, type ProgramName, type Section } from '../catalog/programs.js';
 import type { SharedClients } from '../connection/shared-clients.js';
 import { HelpRequested } from '../exit.js';
 import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from '../printers/output-format.js';
@@ -60,6 +60,8 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    * that scripts call hundreds of times. Such a command cannot use the members of oclif's `Command`.
    */
   static hasShortcut = false;
+  /** The flags that only `etcdkit` accepts, if other programs have the command too. */
+  static etcdkitFlags: readonly string[] | undefined;
   /** Set by a command that etcd lacks but `etcdctl` offers, so that it refuses empty values. */
   static isOwn: boolean | undefined;
 
@@ -180,7 +182,7 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
 
   /** Returns the flags that the command itself declares. */
   protected ownFlags(): Flags {
-    return (this.constructor as typeof BaseCommand).flags;
+    return flagsIn(this.invocation.program, this.constructor as typeof BaseCommand);
   }
 
   /** Runs the command with its parsed arguments. */

@@ -8,6 +8,7 @@ import {
   type ManifestCommands,
 } from './manifest.js';
 import {
+  flagsIn,
   GROUPS,
   type GroupCommand,
   PROGRAMS,
@@ -133,7 +134,9 @@ function describe(
   const command = node.id === undefined ? undefined : commands[node.id];
   const globals = shownGlobals(program, found);
   if (command !== undefined) {
-    const own = Object.entries(command.flags).map(([name, flag]) => helpFlag(name, flag));
+    const own = Object.entries(flagsIn(program, command)).map(([name, flag]) =>
+      helpFlag(name, flag),
+    );
     return {
       summary: named(command.summary ?? '', program),
       description: command.description,

@@ -23,6 +23,7 @@ export interface ManifestCommand {
   readonly hasShortcut?: boolean;
   readonly section: Section;
   readonly programs: readonly ProgramName[];
+  readonly etcdkitFlags?: readonly string[];
   readonly flags: Readonly<Record<string, ManifestFlag>>;
 }
 

@@ -102,6 +102,19 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   },
 };
 
+/** Returns the flags that a command has in a program. */
+export function flagsIn<Flag>(
+  program: ProgramName,
+  command: {
+    readonly flags: Readonly<Record<string, Flag>>;
+    readonly etcdkitFlags?: readonly string[] | undefined;
+  },
+): Readonly<Record<string, Flag>> {
+  const { flags, etcdkitFlags } = command;
+  if (program === 'etcdkit' || etcdkitFlags === undefined) return flags;
+  return Object.fromEntries(Object.entries(flags).filter(([name]) => !etcdkitFlags.includes(name)));
+}
+
 /** Flags of `endpoint` that its subcommands inherit. */
 export const ENDPOINT_FLAGS = {
   cluster: boolFlag('ask every member of the cluster, not only --endpoints', { inherited: true }),

@@ -5,7 +5,7 @@ import { parseGoArguments } from '../args/go-flag-set.js';
 import { commandSummary } from '../catalog/help.js';
 import { declaredFlags, type ManifestCommands } from '../catalog/manifest.js';
 import { programTree } from '../catalog/program-tree.js';
-import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
+import { flagsIn, PROGRAMS, type ProgramName } from '../catalog/programs.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { Candidate, Completions } from './candidate.js';
 import { serverFlags } from './server-flags.js';
@@ -107,7 +107,8 @@ async function flagsOf(
 ): Promise<Flags> {
   const { id, name } = found.node;
   if (id === SERVER) return serverFlags();
-  const own = id === undefined ? {} : declaredFlags(commands[id]?.flags ?? {});
+  const command = id === undefined ? undefined : commands[id];
+  const own = command === undefined ? {} : declaredFlags(flagsIn(program, command));
   const inherited: Flags[] = found.path.map((node) => node.inheritedFlags);
   const help = boolFlag(`help for ${name}`, { short: 'h' });
   return Object.assign({ help }, PROGRAMS[program].globalFlags, ...inherited, own);

@@ -16,6 +16,8 @@ export interface ChangeTextOptions extends DecodeOptions {
   readonly showsKey: boolean;
   /** Whether the values are shown. */
   readonly showsValues: boolean;
+  /** The time of the change in words, in place of what its request tells. */
+  readonly when?: string | undefined;
 }
 
 /** Describes a change of a key in one line, followed by lines that show its value. */
@@ -34,7 +36,10 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
     facts.push(`${value.length} ${value.length === 1 ? 'byte' : 'bytes'}${growth}`);
     if (lease !== 0n) facts.push(`lease ${leaseId(lease)}`);
   }
-  if (origin !== undefined) facts.push(...originFacts(origin));
+  const { when } = options;
+  if (origin !== undefined)
+    facts.push(...originFacts(when === undefined ? origin : { ...origin, notBefore: undefined }));
+  if (when !== undefined) facts.push(when);
   const heading = `revision ${modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
   const after = isDelete ? undefined : keyValue;
@@ -63,6 +68,7 @@ export function changeRecord(
   change: OriginalChange,
   format: RecordFormat,
   decoding: DecodeOptions,
+  more: Members = [],
 ): string {
   const { isDelete, keyValue, previous, origin } = change;
   const before =
@@ -72,6 +78,7 @@ export function changeRecord(
     ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
+    ...more,
   ]);
   return recordText(record, format);
 }

@@ -68,3 +68,10 @@ export function connectionFlags({
     return `--${name}=${value}`;
   });
 }
+
+/** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */
+export function clusterFlags(input: Parameters<typeof connectionFlags>[0]): string[] {
+  const name = 'encryption-provider-config';
+  const decryption = input.given.has(name) ? [`--${name}=${input.flags[name]}`] : [];
+  return [...connectionFlags(input), ...decryption];
+}

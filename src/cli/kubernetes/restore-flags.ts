@@ -39,8 +39,8 @@ export function restoredSelection(
   if (flags.settle < 0) throw badArguments('--settle must not be negative');
   const selection = selectionOf(flags);
   if (selection === undefined) return undefined;
-  const { namespaces, kinds, names } = selection;
-  if (namespaces.length + kinds.length + names.length === 0) {
+  const { namespaces, kinds, names, content } = selection;
+  if (namespaces.length + kinds.length + names.length === 0 && content === undefined) {
     throw badArguments('--registry-prefix needs --namespace, --kind or --name');
   }
   const other = keyFlags.find((name) => given.has(name));

@@ -1,9 +1,12 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { shownText } from '../../base/shown-key.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import { parseLabelSelector } from '../../tools/kubernetes/label-selector.js';
 import type { Selection } from '../../tools/kubernetes/object-selector.js';
 import type { Resource } from '../../tools/kubernetes/resources.js';
 import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
+import { CommandFailure, ExitCode } from '../exit.js';
 
 export {
   nothingSelected,
@@ -33,7 +36,26 @@ export const SELECTION_FLAGS = {
   ),
 };
 
-export type SelectionValues = FlagValues<typeof SELECTION_FLAGS>;
+const CONTENT_FLAGS = {
+  selector: valueFlag(
+    'string',
+    '',
+    'only Kubernetes objects with these labels, spelled as for kubectl: app=web,tier!=cache',
+    { ...NOT_EMPTY, short: 'l' },
+  ),
+  release: valueFlag(
+    'strings',
+    '',
+    'only the objects and records of these Helm releases; --namespace then names where they are installed',
+    NOT_EMPTY,
+  ),
+};
+
+/** For the commands that read the values of objects, and so can select by them too. */
+export const OBJECT_FLAGS = { ...SELECTION_FLAGS, ...CONTENT_FLAGS };
+
+export type SelectionValues = FlagValues<typeof SELECTION_FLAGS> &
+  Partial<FlagValues<typeof CONTENT_FLAGS>>;
 
 /** The selection of all objects. */
 export const ALL_OBJECTS: Selection = {
@@ -43,12 +65,37 @@ export const ALL_OBJECTS: Selection = {
   registryPrefix: undefined,
 };
 
-/** Returns the selection, or undefined if none of the flags is set. */
+/**
+ * Returns the selection, or undefined if none of the flags is set.
+ * @throws ToolError
+ */
 export function selectionOf(flags: SelectionValues): Selection | undefined {
   const { namespace: namespaces, kind: kinds, name: names } = flags;
   const registryPrefix = flags['registry-prefix'] || undefined;
+  const { selector: labelText = '', release: releases = [] } = flags;
+  if (labelText !== '' || releases.length > 0) {
+    const labels = labelText === '' ? [] : parseLabelSelector(labelText);
+    const [own, releaseNamespaces] = releases.length > 0 ? [[], namespaces] : [namespaces, []];
+    const undecided = new Set<string>();
+    const content = { labels, labelText, releases, releaseNamespaces, undecided };
+    return { namespaces: own, kinds, names, registryPrefix, content };
+  }
   const isSet = namespaces.length + kinds.length + names.length > 0 || registryPrefix !== undefined;
   return isSet ? { namespaces, kinds, names, registryPrefix } : undefined;
+}
+
+/** @throws CommandFailure if the selection has met objects whose labels it could not read */
+export function requireDecided(
+  { content }: Selection,
+  exitCode: number = ExitCode.Incomplete,
+): void {
+  const [first] = content?.undecided ?? [];
+  if (first === undefined) return;
+  const more = (content?.undecided.size ?? 0) - 1;
+  const which = `${shownText(first)}${more > 0 ? ` and ${more} more` : ''}`;
+  throw new CommandFailure(exitCode, `encrypted objects may belong to the selection: ${which}`, {
+    hint: '--encryption-provider-config decrypts them; --kind and --name select objects without reading them',
+  });
 }
 
 /** Returns the keys that must be readable to find the objects of a selection. */

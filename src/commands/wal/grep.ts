@@ -1,5 +1,6 @@
-import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { periodOf, timeFlag } from '../../cli/args/time-flags.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
@@ -49,6 +50,8 @@ const FLAGS = {
   'only-matching': boolFlag('of a transaction, print only the operations that match'),
   ...DECODE_FLAGS,
   ...REVISION_FLAGS,
+  since: timeFlag('entries whose requests were sent after this time'),
+  until: timeFlag('entries whose requests were sent before this time'),
   'start-index': valueFlag('uint', '0', 'index of the first entry to read'),
   'end-index': valueFlag('uint', String(2n ** 64n - 1n), 'index before which to stop'),
   ...LOG_FLAGS,
@@ -59,8 +62,10 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
-/** What to find, apart from the range of indexes. */
+/** What to find. */
 interface Wanted {
+  /** Indexes; both ends are included. */
+  readonly range: { readonly from: number; readonly to: number };
   readonly search: EntrySearch;
   readonly span: MatchSpan;
   readonly revisions: RevisionRange | undefined;
@@ -73,12 +78,13 @@ interface Wanted {
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the entries of a write-ahead log that changed a key';
   static override description =
-    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), or made some revisions. Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
+    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
   static override usage = 'wal grep <data dir, WAL dir or files> [options]';
   static override examples = [
     '<%= config.bin %> wal grep default.etcd --key /app/config',
     '<%= config.bin %> wal grep default.etcd --prefix /app/ --kind delete_range,txn --user alice',
     '<%= config.bin %> wal grep default.etcd --value db.example.com --only-matching',
+    '<%= config.bin %> wal grep default.etcd --since 14:00 --until 14:05',
     '<%= config.bin %> wal grep default.etcd --outcome refused',
     '<%= config.bin %> wal grep default.etcd --rev 1200..1300',
     '# Kubernetes objects\n<%= config.bin %> wal grep /var/lib/etcd --namespace shop --kind deploy --name web',
@@ -99,6 +105,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const kind = flags.kind.filter((word) => !isOfEntries(word));
     const selection = selectionOf({ ...flags, kind });
     const revisions = chosenRevisions(flags);
+    const period = periodOf(flags);
     const kinds = flags.outcome.map(outcomeKindOf);
     const write = (content: string | Uint8Array) => this.write(content);
     try {
@@ -111,8 +118,14 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
         const text = await entryTextOf(format, decoding, revisions !== undefined);
         const whole = { ...search, objects };
         const entryText = flags['only-matching'] ? onlyMatching(text, whole) : text;
-        const wanted = { search: whole, span, revisions, kinds, entryText };
-        const count = await this.#print(log, display, wanted, flags);
+        const indexes = { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 };
+        const timing =
+          (period.since ?? period.until) && (await import('../../cli/logs/log-period.js'));
+        const range =
+          (await timing?.entriesOfPeriod(log, display, { ...period, ...indexes, decoding })) ??
+          indexes;
+        const wanted = { search: whole, span, revisions, kinds, entryText, range };
+        const count = await this.#print(log, display, wanted);
         requireDecrypted(decoding);
         if (count > 0) return;
         const where = 'in the entries that were searched';
@@ -135,8 +148,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   async #print(
     log: MemberLog,
     display: LogDisplay,
-    { search, span, revisions, kinds, entryText }: Wanted,
-    flags: FlagValues<typeof FLAGS>,
+    { search, span, revisions, kinds, entryText, range }: Wanted,
   ): Promise<number> {
     const passes = searchFilter(search);
     const dump = new EntryDump({
@@ -159,7 +171,6 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
       return isMade === true ? dump.take({ ...entry, outcome }) : undefined;
     };
     const withReplaced = kinds.includes('not-committed');
-    const range = { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 };
     try {
       await log.reader.entries(
         (entry) => {

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Equality } from '../../base/key-join.js';
 import type { OperationOptions } from '../../base/operation.js';
+import { matchesContent } from '../kubernetes/content-match.js';
 import type { DecodeOptions } from '../kubernetes/decode-value.js';
 import type { Selection } from '../kubernetes/object-selector.js';
 import {
@@ -48,8 +49,11 @@ export async function* diffStates(
     if (unmatched)
       throw nothingSelected({ selection: unmatched, prefix: registry }, 'in either state');
   }
-  const isWanted = ({ key }: ContentDifference): boolean =>
-    keys?.selector.matches(key) !== false && key.subarray(0, prefix.length).equals(prefix);
+  const isWanted = ({ key, ...sides }: ContentDifference): boolean =>
+    keys?.selector.matches(key) !== false &&
+    key.subarray(0, prefix.length).equals(prefix) &&
+    (!selection ||
+      [sides.before, sides.after].some((side) => matchesContent(selection, side, decoding)));
   const progress = { step: 'comparing', done: 0, total: 0, isLast: false };
   try {
     for (const range of keys?.ranges ?? [prefixRange(prefix)]) {

@@ -1,3 +1,4 @@
+import { matchesContent } from '../kubernetes/content-match.js';
 import type { DecodeOptions } from '../kubernetes/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../kubernetes/definitions.js';
 import { type NamespaceDeletion, NamespaceLife } from '../kubernetes/namespace-life.js';
@@ -76,14 +77,28 @@ export class ObjectHistory {
       }
       const object = selector.select(key);
       if (object === undefined) return false;
-      this.#matches.see(object);
+      if (this.#selection.content === undefined) this.#matches.see(object);
       if (hasDefinitions) this.#directories.add(object.directory);
       return key.subarray(0, this.#keyPrefix.length).equals(this.#keyPrefix);
     };
     const [only, other] = selector.directories ?? [];
     const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
     const range = prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
-    yield* keyHistory(source, { range, from, to: last }, revisions, isWanted);
+    const hasContent = ({ keyValue, previous }: KeyChange): boolean => {
+      const matches = (side: typeof previous) =>
+        matchesContent(this.#selection, side, this.#decoding);
+      const object = (matches(previous) || matches(keyValue)) && selector.select(keyValue.key);
+      if (object) this.#matches.see(object);
+      return !!object;
+    };
+    for await (const changes of keyHistory(
+      source,
+      { range, from, to: last },
+      revisions,
+      isWanted,
+    )) {
+      yield this.#selection.content === undefined ? changes : changes.filter(hasContent);
+    }
     for (const life of this.#lives.values()) life.unchangedUpTo(last);
     await findMatches(start, keys, this.#matches);
   }

@@ -1,5 +1,6 @@
 import { prefixEnd } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
+import type { LabelRequirement } from './label-selector.js';
 import { directoryOf, type ObjectKey, parseObjectKey } from './object-key.js';
 import { KindName, type Resource } from './resources.js';
 
@@ -14,6 +15,19 @@ export interface Selection {
   readonly names: readonly string[];
   /** The API server's `--etcd-prefix`. Undefined if it is to be found among the keys. */
   readonly registryPrefix: string | undefined;
+  /** What only the values tell. {@link ObjectSelector} ignores it; see `matchesContent`. */
+  readonly content?: ContentSelection | undefined;
+}
+
+interface ContentSelection {
+  readonly labels: readonly LabelRequirement[];
+  /** The label selector as typed. */
+  readonly labelText: string;
+  /** Helm releases, and their namespaces. A release may have objects outside its namespace. */
+  readonly releases: readonly string[];
+  readonly releaseNamespaces: readonly string[];
+  /** Collects the keys of the objects that could not be tested, because they are encrypted. */
+  readonly undecided: Set<string>;
 }
 
 /** The keys of several API servers are in one store, and the selection names none of them. */

@@ -47,11 +47,14 @@ export function requireKnownKinds({
 }
 
 /** Returns the flags that make a selection, as words of a command line. */
-function selectionWords({ namespaces, kinds, names, registryPrefix }: Selection): string[] {
+function selectionWords(selection: Selection): string[] {
+  const { namespaces, kinds, names, registryPrefix, content } = selection;
   const values = {
-    namespace: namespaces.join(),
+    namespace: [...namespaces, ...(content?.releaseNamespaces ?? [])].join(),
     kind: kinds.join(),
     name: names.join(),
+    selector: content?.labelText ?? '',
+    release: content?.releases.join() ?? '',
     'registry-prefix': registryPrefix ?? '',
   };
   return Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, value] : []));

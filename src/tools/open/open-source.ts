@@ -29,6 +29,9 @@ export interface ConnectedCluster {
 /** One state of one backup, see `storedHistory`. */
 interface StoredState {
   readonly name: string;
+  /** The directory or bucket, and the name of the backup in it. */
+  readonly store: string;
+  readonly backup: string;
   /** Writes a snapshot into an empty directory, and returns its path. */
   unpack(directory: string): Promise<string>;
 }
@@ -196,10 +199,23 @@ class OpenedSource implements Source {
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
     await this.#tellLag(path);
-    const request = { ...options, fs: nodeFs, path, name, temporary, checksHash };
+    const storedTimes = this.#storedTimes();
+    const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
     const revision = state?.revision;
     return this.#keep(await openFiles({ ...request, original, walDirectory, revision }));
+  }
+
+  #storedTimes(): DatabaseSourceOptions['storedTimes'] {
+    const { location } = this.#request;
+    const isStored = typeof location !== 'string' && 'unpack' in location;
+    const store = isStored ? location.store : this.name;
+    const backup = isStored ? location.backup : this.backup?.manifest?.name;
+    if (backup === undefined) return undefined;
+    return async (revisions) => {
+      const { storedTimes } = await import('./stored-times.js');
+      return unpacking(this.#request, ({ keys }) => storedTimes(store, backup, revisions, keys));
+    };
   }
 
   #keep(keys: KeySource): KeySource {

@@ -1,6 +1,7 @@
 import { backupTargets } from '../backup/backup-location.js';
 import { isLatest } from '../backup/recovery-target.js';
 import { storedChains, unpackPlan } from '../backup/restore/recovered-snapshot.js';
+import { completeMillis } from '../backup/segments/chain.js';
 import { historyParts, lineageOf } from '../backup/segments/history-plan.js';
 import { planRecovery, planWith } from '../backup/segments/recovery-plan.js';
 import type { KeySource } from '../sources/source.js';
@@ -17,6 +18,8 @@ interface SourcePart {
   readonly from: number;
   /** Undefined for the current revision. */
   readonly to: number | undefined;
+  /** For a backup: a time by which all these revisions were made. */
+  readonly untilMillis?: number | undefined;
 }
 
 /** What `history` reads. */
@@ -70,8 +73,10 @@ export function storedHistory(
       const unpack = (directory: string) =>
         unpacking(options, () => unpackPlan(store, partPlan, { ...settings, directory }));
       const name = store.locate(chain.manifest.file.name);
-      const source = { location: { name, unpack } };
-      return { source, from: Math.max(from, range.from), to: range.to };
+      const stored = { name, store: location, backup: chain.manifest.name, unpack };
+      const source = { location: stored, decryptionKeys: options.decryptionKeys };
+      const untilMillis = Math.max(chain.untilMillis, completeMillis(chain.manifest));
+      return { source, from: Math.max(from, range.from), to: range.to, untilMillis };
     });
     const oldest = Math.min(...lineage.map(({ manifest }) => manifest.compactRevision));
     return { parts, compacted: Math.max(0, oldest), problems };
@@ -100,4 +105,13 @@ export async function* olderBackups(
       await backup.close();
     }
   }
+}
+
+/**
+ * Whether a location has backups with manifests, so that a time chooses which of them is read.
+ * @throws ToolError
+ */
+export async function hasManifests(location: string): Promise<boolean> {
+  if (!(await needsUnpacking(location))) return false;
+  return unpacking({}, async () => (await backupTargets(location))[0]?.manifest !== undefined);
 }

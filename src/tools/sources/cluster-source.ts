@@ -1,6 +1,7 @@
 import { keyBytes } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { TimeEvidence } from '../../base/time-span.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import {
@@ -28,6 +29,7 @@ import {
   type SourceDamage,
   type SourceRange,
   type SourceRevisions,
+  type TimesRequest,
 } from './source.js';
 
 /** Number of keys that are read at the same time. */
@@ -137,6 +139,12 @@ export class ClusterSource implements KeySource {
   async leaseSeconds(ID: bigint): Promise<number | undefined> {
     const { TTL, grantedTTL } = await this.#client.lease.timeToLive({ ID }, this.#callOptions());
     return TTL < 0 ? undefined : grantedTTL;
+  }
+
+  async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
+    const { clusterTimes } = await import('./cluster-times.js');
+    const access = { client: this.#client, callOptions: this.#callOptions };
+    yield* clusterTimes(this, access, revisions, request);
   }
 
   #watchOptions(): PastEventsOptions {

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
+import type { TimeEvidence } from '../../base/time-span.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import { Lease } from '../../protocol/proto/gen/leasepb/lease.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -30,6 +31,7 @@ import {
   type SourceDamage,
   type SourceRange,
   type SourceRevisions,
+  type TimesRequest,
 } from './source.js';
 
 export interface DatabaseSourceOptions {
@@ -47,6 +49,8 @@ export interface DatabaseSourceOptions {
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
   /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
+  /** Returns the times that the backups have from which the file was unpacked. */
+  readonly storedTimes?: ((revisions: SourceRevisions) => Promise<TimeEvidence>) | undefined;
 }
 
 /** The index of one generation of the database. */
@@ -167,6 +171,23 @@ export class DatabaseSource implements KeySource {
       const row = await (await findBucket(database, 'lease'))?.get(key);
       return row && Lease.decode(row).TTL;
     });
+  }
+
+  async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
+    const { storedTimes, onProgress } = this.#options;
+    if (storedTimes !== undefined) yield await storedTimes(revisions);
+    const { LeaseClocks } = await import('../kubernetes/lease-clocks.js');
+    const clocks = new LeaseClocks(request.decoding);
+    const renewals = this.#database.rows(
+      (key, row) => (key.includes('leases/') ? changeOf(copyOf(row)) : undefined),
+      onProgress,
+    );
+    for await (const changes of renewals) {
+      for (const { isDelete, keyValue } of changes) {
+        clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);
+      }
+    }
+    yield clocks.evidence();
   }
 
   liftScope(): void {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import { boundsOf, overlap } from '../../base/range-bounds.js';
+import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -20,6 +21,7 @@ import {
   type SourceDamage,
   type SourceRange,
   type SourceRevisions,
+  type TimesRequest,
 } from './source.js';
 
 export interface LogSourceOptions extends DatabaseSourceOptions {
@@ -160,6 +162,25 @@ export class LogSource implements KeySource {
     for (const line of faults) this.#missing.add(line);
     if (faults.length > 0) this.#missing.add('so some changes may lack their user and time');
     return loggedOrigins(log, range);
+  }
+
+  async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
+    const { loggedTimes, recordedTimes } = await import('./logged-times.js');
+    const { fs, dataDirectory } = this.#options;
+    if (dataDirectory !== undefined) yield await recordedTimes(fs, dataDirectory);
+    const log = await this.#openLog().catch((error: unknown) => {
+      if (!isSystemError(error)) throw error;
+      this.#missing.add(`no times and users, because the log cannot be read: ${error.message}`);
+    });
+    if (log !== undefined) {
+      const outcomes = await log.outcomes();
+      const { decoding } = request;
+      yield* await loggedTimes(log.reader, {
+        positionOf: (entry) => outcomes.of(entry).revision,
+        decoding,
+      });
+    }
+    yield* this.#stored?.times(revisions, request) ?? [];
   }
 
   async leaseSeconds(id: bigint): Promise<number | undefined> {

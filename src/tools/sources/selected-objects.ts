@@ -1,5 +1,6 @@
 import { prefixEnd } from '../../base/key-range.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { matchesContent } from '../kubernetes/content-match.js';
 import type { DecodeOptions } from '../kubernetes/decode-value.js';
 import { DEFINITIONS_DIRECTORY, definedResource } from '../kubernetes/definitions.js';
 import { DEFAULT_REGISTRY_PREFIX, directoryOf, type ObjectKey } from '../kubernetes/object-key.js';
@@ -34,6 +35,8 @@ export interface SelectedKeys {
   readonly ranges: readonly SourceRange[];
   /** The kinds, as typed, that are not built in, and of which no state has a definition or a key. */
   readonly unknownKinds: readonly string[];
+  /** How values are read, if the selection asks for their labels. */
+  readonly decoding: DecodeOptions;
 }
 
 /**
@@ -63,19 +66,21 @@ export async function selectKeys(
     for await (const path of found) directories.add(path.slice(prefix.length, -1));
   }
   const starts = [...directories].flatMap((directory) => selector.prefixesIn(directory));
-  return { selector, ranges: rangesOf(starts), unknownKinds: selector.unknownKinds(directories) };
+  const unknownKinds = selector.unknownKinds(directories);
+  return { selector, ranges: rangesOf(starts), unknownKinds, decoding: options };
 }
 
 /** Yields the selected objects of a state in the order of their keys. */
 export async function* selectedObjects(
   { source, revision }: ReadState & { readonly revision: number },
-  { selector, ranges }: SelectedKeys,
+  { selector, ranges, decoding }: SelectedKeys,
 ): AsyncGenerator<ObjectKey & { readonly keyValue: KeyValue }> {
   for (const range of ranges) {
     for await (const { keyValues } of keyPages(source, { range, revision })) {
       for (const keyValue of keyValues) {
         const object = selector.select(keyValue.key);
-        if (object !== undefined) yield { ...object, keyValue };
+        if (object && matchesContent(selector.selection, keyValue, decoding))
+          yield { ...object, keyValue };
       }
     }
   }
@@ -84,14 +89,16 @@ export async function* selectedObjects(
 /** Shows the selected objects of a state to `matches`, until no part is unmatched. */
 export async function findMatches(
   { source, revision }: ReadState,
-  { selector, ranges }: SelectedKeys,
+  { selector, ranges, decoding }: SelectedKeys,
   matches: SelectionMatches,
 ): Promise<void> {
   if (matches.unmatched() === undefined) return;
+  const keysOnly = selector.selection.content === undefined;
   for (const range of ranges) {
-    for await (const { keyValues } of keyPages(source, { range, revision, keysOnly: true })) {
-      for (const object of keyValues.flatMap(({ key }) => selector.select(key) ?? [])) {
-        matches.see(object);
+    for await (const { keyValues } of keyPages(source, { range, revision, keysOnly })) {
+      for (const keyValue of keyValues) {
+        const object = selector.select(keyValue.key);
+        if (object && matchesContent(selector.selection, keyValue, decoding)) matches.see(object);
       }
       if (matches.unmatched() === undefined) return;
     }

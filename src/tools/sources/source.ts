@@ -1,7 +1,9 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
+import type { TimeEvidence } from '../../base/time-span.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../kubernetes/decode-value.js';
 import type { LiveEntry } from '../offline/keys/live-entries.js';
 
 /**
@@ -113,6 +115,12 @@ export interface RequestOrigin {
   readonly notBefore: number | undefined;
 }
 
+/** How to read Kubernetes' Leases, which date revisions. */
+export interface TimesRequest {
+  readonly decoding?: DecodeOptions | undefined;
+  readonly registryPrefix?: string | undefined;
+}
+
 /** A part of a source that could not be read. */
 export interface SourceDamage {
   readonly file: string;
@@ -155,6 +163,10 @@ export interface KeySource {
   leaseSeconds(id: bigint): Promise<number | undefined>;
   /** Returns the request that made each revision of a range, as far as a log shows it. */
   origins?(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
+  /** Yields what is known about the times of the revisions, the best evidence first. */
+  times?(revisions: SourceRevisions, request: TimesRequest): AsyncIterable<TimeEvidence>;
+  /** Makes the compacted revisions readable that a log still has. */
+  extend?(): Promise<void>;
   /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */
   readonly missing?: readonly string[];
   /** Makes all keys readable, if the source was opened for some only. */

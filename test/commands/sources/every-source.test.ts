@@ -124,6 +124,11 @@ const HISTORY = /\+wanted\n2 changes up to revision 3\n$/;
 const COMMANDS: [string, (source: string[]) => Promise<string>, RegExp][] = [
   ['history', (source) => output(History, [KEY, ...source]), HISTORY],
   ['history --from', (source) => output(History, [KEY, '--from', ...source]), HISTORY],
+  [
+    'history --fields',
+    (source) => output(History, ['--fields', '--from', ...source]),
+    /revision 3 {2}changed \/app\/key {2}first -> wanted\n2 changes up to revision 3\n/,
+  ],
   ['diff', (source) => output(Diff, [...source, cluster.endpoints], 1), /^-wanted$/m],
   ['undelete --from', undeleted, /^wanted$/m],
   ['top', (source) => output(Top, [...source, '--prefix=/app/', '-w=jsonl']), /"mod_revision":3,/],

@@ -3,6 +3,7 @@ import { shownText } from '../../../base/shown-key.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import { prefixRange, type SourceRange } from '../../sources/source.js';
+import { matchesContent } from '../content-match.js';
 import type { Selection } from '../object-selector.js';
 import type { Registry } from './registry.js';
 import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
@@ -43,7 +44,8 @@ export async function deletedObjects(
   const here = { ...selection, registryPrefix: prefix };
   const { selector } = await selectKeys([{ source, revision: current }], here, options);
   const range = prefixRange(past.keyOf(''));
-  const objects = await lastVersions(past, range, (key) => selector.matches(key));
+  const deleted = await lastVersions(past, range, (key) => selector.matches(key));
+  const objects = deleted.filter(({ keyValue }) => matchesContent(selection, keyValue, options));
   for await (const object of past.select(selection, current)) {
     if (object.isTerminating) objects.push(object);
   }
@@ -52,10 +54,12 @@ export async function deletedObjects(
 }
 
 /** Returns `selected object named web of the kind deploy in the namespace shop`. */
-export function selectionText({ namespaces, kinds, names }: Selection): string {
+export function selectionText({ namespaces, kinds, names, content }: Selection): string {
   const part = (words: string, list: readonly string[]): string =>
     list.length === 0 ? '' : ` ${words} ${shownText(list.join())}`;
-  return `selected object${part('named', names)}${part('of the kind', kinds)}${part('in the namespace', namespaces)}`;
+  const labels = content?.labelText ? [content.labelText] : [];
+  const values = `${part('with the labels', labels)}${part('of the release', content?.releases ?? [])}`;
+  return `selected object${values}${part('named', names)}${part('of the kind', kinds)}${part('in the namespace', namespaces)}`;
 }
 
 /** @throws StateNotFoundError */

@@ -60,8 +60,8 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
   const latest =
     isBackup && !search.skipsLatest ? (await past.source.revisions()).current : undefined;
   const revision = search.revision ?? latest;
-  const { namespaces, kinds, names } = selection;
-  if (names.length === 0 && namespaces.length > 0) {
+  const { namespaces, kinds, names, content } = selection;
+  if (names.length === 0 && namespaces.length > 0 && content === undefined) {
     for (const name of namespaces) {
       const path = `${NAMESPACES}/${name}`;
       const found = revision === undefined ? undefined : await past.get(path, revision);
@@ -86,19 +86,21 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
       }
     }
   }
-  return finder.finish(kinds.length + names.length > 0);
+  return finder.finish(kinds.length + names.length > 0 || content !== undefined);
 }
 
 /**
  * Takes the deleted objects of a range of keys back to before their deletion began.
+ * @param addsDependents whether to add what was deleted with them
  * @throws RestoreTooLargeError
  */
 export function pastObjectsOfRange(
   { past, now }: Pick<ObjectSearch, 'past' | 'now'>,
   objects: ObjectSet,
   isInRange: (key: Buffer) => boolean,
+  addsDependents = false,
 ): Promise<PastObjects> {
-  return new Finder(past, now, EVERYTHING, isInRange, objects).finish(false);
+  return new Finder(past, now, EVERYTHING, isInRange, objects).finish(addsDependents);
 }
 
 function nothingAt({ source }: Registry, revision: number, part: Selection): Error {

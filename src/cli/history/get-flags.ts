@@ -1,0 +1,10 @@
+import { timeFlag } from '../args/time-flags.js';
+import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
+
+/** The flags of `get` that `etcdctl` does not have. */
+export const OWN_GET_FLAGS = {
+  time: timeFlag('read the keys as they were at this time'),
+  since: timeFlag('only keys last changed after this time'),
+  until: timeFlag('only keys last changed before this time'),
+  ...OBJECT_FLAGS,
+};

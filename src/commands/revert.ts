@@ -1,0 +1,114 @@
+import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { decodeOptions } from '../cli/decoding/decode-flags.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { runsBetween, runsOf } from '../cli/history/revert-span.js';
+import { clusterFlags } from '../cli/keys/undo-command.js';
+import { WRITE_FLAGS } from '../cli/keys/write-keys.js';
+import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
+import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { keyRange } from '../cli/kv/key-range.js';
+
+const FLAGS = {
+  rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
+  since: timeFlag('take back the changes after this time'),
+  until: timeFlag('take back no changes after this time'),
+  'start-rev': valueFlag('uint', '0', 'take back the changes from this revision on'),
+  'end-rev': valueFlag('uint', '0', 'take back no changes after this revision'),
+  exact: boolFlag('take back only this key, not all keys with this prefix'),
+  'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),
+  yes: boolFlag('do not ask'),
+  ...WRITE_FLAGS,
+  'dry-run': boolFlag('write nothing; show the whole plan'),
+  ...OBJECT_RESTORE_FLAGS,
+  ...OBJECT_FLAGS,
+};
+
+/** `revert`, which only etcdkit has: takes changes back. */
+export default class Revert extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Takes back a revision, or all changes of some keys since a time';
+  static override description =
+    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes, and so is the deletion of an object that needs cleaning up. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
+  static override usage = 'revert [options] [prefix] --rev <revision> | --since <time>';
+  static override examples = [
+    '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
+    '<%= config.bin %> revert /app/ --since 10m',
+    '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
+    '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, positionals, given } = input;
+    const [prefix, surplus] = positionals;
+    let selection = selectionOf(flags);
+    requireAtMostOne(given, ['rev', 'since', 'start-rev'], ['rev', 'until', 'end-rev']);
+    const period = periodOf(flags);
+    const [first, last] = [flags['start-rev'], flags['end-rev']].map(
+      (at) => Number(at) || undefined,
+    );
+    const listed = runsOf(flags.rev);
+    const hasStart = listed.length > 0 || period.since !== undefined || first !== undefined;
+    if (surplus !== undefined) throw badArguments('revert takes one prefix');
+    if (flags.settle < 0) throw badArguments('--settle must not be negative');
+    if (flags.exact && prefix === undefined) throw badArguments('--exact needs a key');
+    if ((last ?? Infinity) < (first ?? 0))
+      throw badArguments('--end-rev must not be below --start-rev');
+    if (!hasStart && flags.release.length === 0)
+      throw badArguments('revert needs --rev, --since or --start-rev', {
+        hint: '"etcdkit history --since 10m" shows what has changed',
+      });
+    const isLimited = prefix !== undefined || selection !== undefined;
+    if (flags['all-keys'] && isLimited)
+      throw badArguments('--all-keys excludes a prefix and a selection');
+    if (!isLimited && !flags['all-keys'] && listed.length === 0)
+      throw badArguments('revert needs a prefix, Kubernetes objects or --all-keys');
+    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const range = keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false });
+    const decoding = await decodeOptions(flags);
+    const { terminal } = this;
+    const { runRevert } = await import('../cli/history/run-revert.js');
+    const scope = selection ? selectionScope(selection) : range;
+    await this.withKeys([undefined], scope, async ([source], session) => {
+      if (source === undefined) return;
+      let [start, end] = [first, last];
+      if (!hasStart && selection) {
+        const { lastUninstall } = await import('../tools/kubernetes/restore/last-uninstall.js');
+        const uninstall = await lastUninstall(source, selection, decoding);
+        if (uninstall === undefined) {
+          throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
+            hint: '--since takes back its other changes; "etcdkit undelete --release" with --from reads a backup',
+          });
+        }
+        ({ first: start, selection } = uninstall);
+        end ??= uninstall.last;
+      }
+      const context = { terminal, decoding, registryPrefix: selection?.registryPrefix };
+      const runs =
+        listed.length > 0
+          ? listed
+          : await runsBetween(source, { ...period, first: start, last: end }, context);
+      const lostLeases = flags['without-leases'] ? 'drop' : 'skip';
+      await runRevert(
+        { source, runs, range, selection, lostLeases },
+        {
+          cluster: source,
+          client: await session.client(),
+          session,
+          flags,
+          decoding,
+          terminal,
+          isJson,
+          write: (text) => this.write(text),
+          asks: !flags.yes,
+          connection: clusterFlags(input),
+        },
+      );
+    });
+  }
+}

@@ -1,0 +1,52 @@
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from './decode-value.js';
+import { textAt } from './object-fields.js';
+import type { Selection } from './object-selector.js';
+
+/** The key of the Secret or ConfigMap in which Helm keeps one version of a release. */
+const RELEASE_RECORD = /\/(?:secrets|configmaps)\/([^/]+)\/sh\.helm\.release\.v1\.([^/]+)\.v\d+$/;
+/** Maximum number of keys in `ContentSelection.undecided`. */
+const MAX_UNDECIDED = 100_000;
+
+/** Returns the Helm release whose record a key holds. */
+export function recordedRelease(key: Buffer): { namespace: string; name: string } | undefined {
+  const [, namespace, name] = RELEASE_RECORD.exec(key.toString()) ?? [];
+  return namespace === undefined || name === undefined ? undefined : { namespace, name };
+}
+
+/**
+ * Whether an object has the labels of a selection and belongs to its Helm releases. An object that
+ * is not decrypted does not match, and is noted in the selection.
+ */
+export function matchesContent(
+  { content }: Selection,
+  keyValue: Pick<KeyValue, 'key' | 'value'> | undefined,
+  decoding: DecodeOptions,
+): boolean {
+  if (content === undefined) return true;
+  if (keyValue === undefined) return false;
+  const { labels, releases, releaseNamespaces, undecided } = content;
+  const isWanted = (name = '', namespace = ''): boolean =>
+    releases.length === 0 ||
+    (releases.includes(name) &&
+      (releaseNamespaces.length === 0 || releaseNamespaces.includes(namespace)));
+  const record = recordedRelease(keyValue.key);
+  if (record !== undefined && !isWanted(record.name, record.namespace)) return false;
+  if (record !== undefined && labels.length === 0) return true;
+  const decoded = decodeValue(keyValue.key, keyValue.value, { ...decoding, showSecrets: true });
+  if (decoded === undefined) return false;
+  if (decoded.storage === 'encrypted') {
+    const key = keyValue.key.toString();
+    const isNear =
+      releaseNamespaces.length === 0 || releaseNamespaces.includes(key.split('/').at(-2) ?? '');
+    if (isNear && undecided.size < MAX_UNDECIDED) undecided.add(key);
+    return false;
+  }
+  const at = (...path: string[]) => textAt(decoded.object, 'metadata', ...path);
+  const note = (field: string) => at('annotations', `meta.helm.sh/release-${field}`);
+  if (record === undefined && !isWanted(note('name'), note('namespace'))) return false;
+  return labels.every(({ label, values, isNegated }) => {
+    const value = at('labels', label);
+    return (value !== undefined && (values?.includes(value) ?? true)) !== isNegated;
+  });
+}

@@ -1,0 +1,142 @@
+import { shownText } from '../../base/shown-key.js';
+import type { TimeEvidence, TimeSpan } from '../../base/time-span.js';
+import { type DecodeOptions, decodeValue } from './decode-value.js';
+import { textAt } from './object-fields.js';
+
+const LEASE_KEY = /(?:^|\/)leases\/([^/]+)\/[^/]+$/;
+/** Number of Leases that are followed in `kube-system`, and again in all other namespaces. */
+const MAX_LEASES = 12;
+/** Maximum number of holders and of renewals that are kept. The latest ones are kept. */
+const MAX_HOLDERS = 64;
+const MAX_RENEWALS = 20_000;
+/** Clocks may differ by this much without being wrong, in ms. */
+const MARGIN_MILLIS = 500;
+/** A running cluster whose last renewal is older than this gets a note, in ms. */
+const STALE_MILLIS = 120_000;
+
+/** The spans of one holder, in order, by its own clock. */
+interface Witness {
+  readonly holder: string;
+  spans: TimeSpan[];
+}
+
+/**
+ * Dates revisions by the renewals of Kubernetes' Leases. A holder reads its clock, writes that time
+ * into its Lease, and waits for the answer before it reads the clock again. So the revision of a
+ * renewal lies between its own time and that of the next one.
+ */
+export class LeaseClocks {
+  readonly #decoding: DecodeOptions;
+  /** The holder of the last renewal of each Lease that is followed. */
+  readonly #control = new Map<string, string>();
+  readonly #others = new Map<string, string>();
+  readonly #witnesses = new Map<string, Witness>();
+
+  constructor(decoding: DecodeOptions = {}) {
+    this.#decoding = decoding;
+  }
+
+  /**
+   * Takes any change, in order.
+   * @param value undefined for a deletion
+   */
+  see(key: Buffer, value: Buffer | undefined, revision: number): void {
+    const name = key.toString('latin1');
+    const namespace = LEASE_KEY.exec(name)?.[1];
+    if (namespace === undefined) return;
+    const followed = namespace === 'kube-system' ? this.#control : this.#others;
+    if (value === undefined) return void followed.delete(name);
+    if (!followed.has(name) && followed.size >= MAX_LEASES) return;
+    const { kind, object } = decodeValue(key, value, this.#decoding) ?? {};
+    const holder = textAt(object, 'spec', 'holderIdentity');
+    const millis = Date.parse(textAt(object, 'spec', 'renewTime') ?? '');
+    if (kind !== 'Lease' || !holder || !(millis > 0)) return;
+    const id = `${name} ${holder}`;
+    const witness = this.#witnesses.get(id) ?? { holder, spans: [] };
+    const last = witness.spans.at(-1);
+    const notBefore = millis - MARGIN_MILLIS;
+    if (last?.notBefore === notBefore) return;
+    if (last !== undefined && followed.get(name) === holder) {
+      witness.spans[witness.spans.length - 1] = { ...last, notAfter: millis + 1 + MARGIN_MILLIS };
+    }
+    followed.set(name, holder);
+    if (witness.spans.length >= MAX_RENEWALS) witness.spans = thinned(witness.spans);
+    witness.spans.push({ first: revision, last: revision, notBefore, notAfter: Infinity });
+    this.#witnesses.delete(id);
+    this.#witnesses.set(id, witness);
+    const [oldest = ''] = this.#witnesses.keys();
+    if (this.#witnesses.size > MAX_HOLDERS) this.#witnesses.delete(oldest);
+  }
+
+  /**
+   * Returns what the holders tell, without those whose clocks contradict the others.
+   * @param nowMillis this machine's time, if the cluster is running
+   */
+  evidence(nowMillis?: number): TimeEvidence {
+    const all = [...this.#witnesses.values()];
+    const trusted = agreeing(all, nowMillis);
+    const wrong = new Set(all.filter((one) => !trusted.includes(one)).map(({ holder }) => holder));
+    const notes = [...wrong].map(
+      (holder) => `the clock of ${shownText(holder)} contradicts others, so its Lease is not used`,
+    );
+    const spans = trusted.flatMap((witness) => witness.spans);
+    const latest = Math.max(0, ...trusted.map(latestOf));
+    if (nowMillis !== undefined && latest > 0 && nowMillis - latest > STALE_MILLIS) {
+      const minutes = Math.round((nowMillis - latest) / 60_000);
+      notes.push(
+        `the last Lease was renewed ${minutes} minutes ago: Kubernetes has stopped, or its clocks are behind this machine's`,
+      );
+    }
+    // If this machine's clock is behind, the cluster's is a renewal or so after the last one.
+    const isBehind = nowMillis !== undefined && latest > nowMillis;
+    const intervals = trusted
+      .flatMap((witness) => witness.spans.slice(-2, -1))
+      .map(({ notBefore, notAfter }) => notAfter - notBefore);
+    const now = isBehind ? latest + Math.min(STALE_MILLIS, ...intervals) : nowMillis;
+    return { name: "Kubernetes' Leases", spans, notes, nowMillis: now };
+  }
+}
+
+function latestOf({ spans }: Witness): number {
+  return spans.at(-1)?.notBefore ?? 0;
+}
+
+/** Leaves out every second span of the older half. The bounds of the others stay true. */
+function thinned(spans: readonly TimeSpan[]): TimeSpan[] {
+  return spans.filter((_, index) => index % 2 === 0 || index > spans.length / 2);
+}
+
+/**
+ * Removes the witnesses that contradict most others, until the rest agree. Between equals this
+ * machine's clock decides, if there is one to ask; otherwise none of them is believed.
+ */
+function agreeing(all: readonly Witness[], nowMillis: number | undefined): Witness[] {
+  const opponents = new Map(
+    all.map((one) => [
+      one,
+      all.filter((other) => other !== one && (isAhead(one, other) || isAhead(other, one))),
+    ]),
+  );
+  for (let left = [...all]; ; ) {
+    const counts = left.map(
+      (one) => opponents.get(one)?.filter((other) => left.includes(other)).length ?? 0,
+    );
+    const most = Math.max(0, ...counts);
+    if (most === 0) return left;
+    const worst = left.filter((_, index) => counts[index] === most);
+    const distance = (one: Witness) => Math.abs(latestOf(one) - (nowMillis ?? 0));
+    worst.sort((a, b) => distance(b) - distance(a));
+    const removed = nowMillis === undefined ? worst : worst.slice(0, 1);
+    left = left.filter((one) => !removed.includes(one));
+  }
+}
+
+/** Whether one witness dates a revision later than the other dates the same or a later one. */
+function isAhead(one: Witness, other: Witness): boolean {
+  let at = 0;
+  for (const { first, notBefore } of one.spans) {
+    while ((other.spans[at]?.last ?? Infinity) < first) at++;
+    if (notBefore > (other.spans[at]?.notAfter ?? Infinity)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,56 @@
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { TimeEvidence, TimeSpan } from '../../base/time-span.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import { errorFromReason, errorText } from '../../client/errors.js';
+import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
+import { decodeSpans } from '../../storage/revision-times.js';
+import { LeaseClocks } from '../kubernetes/lease-clocks.js';
+import { SeveralRegistriesError } from '../kubernetes/object-selector.js';
+import { findRegistryPrefix } from './selected-objects.js';
+import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
+
+/** Yields the record of the member if it runs etcdkit, and then what Kubernetes' Leases tell. */
+export async function* clusterTimes(
+  source: KeySource,
+  { client, callOptions }: { readonly client: Client; readonly callOptions: () => CallOptions },
+  { current, compacted }: SourceRevisions,
+  { decoding, registryPrefix }: TimesRequest,
+): AsyncGenerator<TimeEvidence> {
+  try {
+    const spans: TimeSpan[] = [];
+    for (let afterRevision = Math.max(0, compacted - 1); ; ) {
+      const options = { ...callOptions(), expected: 'any' } as const;
+      const page = await client.call(TIMES_METHODS.list, { afterRevision }, options);
+      for (const span of decodeSpans(page.spans)) spans.push(span);
+      const last = spans.at(-1)?.last ?? 0;
+      if (!page.more || last <= afterRevision || last >= current) {
+        yield { name: "the member's record", spans, nowMillis: page.nowMillis };
+        break;
+      }
+      afterRevision = last;
+    }
+  } catch (error) {
+    // The server is etcd, a proxy, or an older etcdkit.
+    if (!(error instanceof RpcError && error.code === GrpcCode.Unimplemented)) throw error;
+  }
+  const clocks = new LeaseClocks(decoding);
+  const notes: string[] = [];
+  try {
+    const prefix = await findRegistryPrefix([{ source }], registryPrefix);
+    const range = prefixRange(Buffer.from(`${prefix}leases/`));
+    const changes = (await source.count(range)) === 0 ? [] : source.changes({ range, to: current });
+    for await (const batch of changes) {
+      for (const { isDelete, keyValue } of batch) {
+        clocks.see(keyValue.key, isDelete ? undefined : keyValue.value, keyValue.modRevision);
+      }
+    }
+  } catch (error) {
+    if (error instanceof SeveralRegistriesError) notes.push(error.message);
+    // A user who may not read the Leases has no evidence from them.
+    else if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
+  }
+  const evidence = clocks.evidence(nodeClock.wallMillis());
+  yield { ...evidence, notes: [...notes, ...(evidence.notes ?? [])] };
+}

@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'vitest';
+import Diff from '../../../src/commands/diff.js';
+import Get from '../../../src/commands/get.js';
+import History from '../../../src/commands/history.js';
+import Revert from '../../../src/commands/revert.js';
+import Undelete from '../../../src/commands/undelete.js';
+import WalGrep from '../../../src/commands/wal/grep.js';
+import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
+
+const COMMANDS = {
+  diff: Diff,
+  get: Get,
+  history: History,
+  revert: Revert,
+  undelete: Undelete,
+  'wal-grep': WalGrep,
+};
+
+/** Returns a function that runs a line of words without quotes against a server. */
+export function commandsFor(endpoint: string) {
+  return (line: string, options: CommandOptions = {}): Promise<CommandResult> => {
+    const [name, ...argv] = line.replace(/^etcdkit /, '').split(' ');
+    const connection = [`--endpoints=${endpoint}`, '--command-timeout=60s'];
+    const command = COMMANDS[name as keyof typeof COMMANDS];
+    const own = line.includes('--endpoints') ? [] : connection;
+    return runCommand(command, [...own, ...argv], { program: 'etcdkit', ...options });
+  };
+}
+
+export async function output(running: Promise<CommandResult>, exitCode = 0): Promise<string> {
+  const result = await running;
+  expect(result.exitCode, result.stdout + result.stderr).toBe(exitCode);
+  return result.stdout;
+}
+
+/** Returns a time that a member tells apart from the writes before and after it. */
+export async function mark(): Promise<string> {
+  await sleep(120);
+  const time = new Date().toISOString();
+  await sleep(5);
+  return time;
+}
+
+/** When a client sent a write, and when it had the answer. */
+export interface Truth {
+  readonly sent: number;
+  readonly answered: number;
+}
+
+export async function timed<T>(write: () => Promise<T>): Promise<Truth & { result: T }> {
+  const sent = Date.now();
+  const result = await write();
+  return { sent, answered: Date.now(), result };
+}
+
+export interface ChangeRecord {
+  readonly key: string;
+  readonly type: string;
+  readonly mod_revision: number;
+  readonly time_not_before?: string;
+  readonly time_not_after?: string;
+}
+
+export function recordsOf(jsonl: string): ChangeRecord[] {
+  return jsonl
+    .trim()
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
+}
+
+/** Checks that the bounds of a change allow for its true time. Returns how far apart they are. */
+export function widthOf(record: ChangeRecord | undefined, { sent, answered }: Truth): number {
+  expect(record).toBeDefined();
+  const notBefore = Date.parse(record?.time_not_before ?? '') || 0;
+  const notAfter = Date.parse(record?.time_not_after ?? '') || Infinity;
+  expect(notBefore, JSON.stringify(record)).toBeLessThanOrEqual(answered);
+  expect(notAfter, JSON.stringify(record)).toBeGreaterThanOrEqual(sent);
+  return notAfter - notBefore;
+}
+
+/** Returns the command that the output of a revert names for undoing it. */
+export function undoOf(stdout: string): string {
+  return /^to undo this: (.*)$/m.exec(stdout)?.[1] ?? 'no undo';
+}
