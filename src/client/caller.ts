@@ -60,6 +60,16 @@ export interface CallerOptions {
   readonly callTimeoutMillis?: number | undefined;
   /** Name of the client in log lines. */
   readonly target: string;
+  readonly guard?: CallGuard | undefined;
+}
+
+/** Sees each call before it is opened. */
+export interface CallGuard {
+  /**
+   * Throws to refuse the call.
+   * @param request undefined for a stream
+   */
+  check(path: string, request: Uint8Array | undefined): void;
 }
 
 /** Makes calls over a transport: adds metadata and tokens, encodes messages and retries. */
@@ -267,7 +277,7 @@ export class RpcCaller {
     }
   }
 
-  /** Makes one attempt. Never rejects. */
+  /** Makes one attempt. Rejects only if the guard refuses it. */
   #attempt(
     path: string,
     bytes: Uint8Array,
@@ -293,7 +303,7 @@ export class RpcCaller {
           }
         },
       };
-      this.openCall(path, options, context, listener).then(
+      this.openCall(path, options, context, listener, bytes).then(
         (call) => {
           peer = call.peer;
           call.send(bytes);
@@ -304,13 +314,19 @@ export class RpcCaller {
     });
   }
 
-  /** Opens a call with encoded messages. Does not log in or retry. */
+  /**
+   * Opens a call with encoded messages. Does not log in or retry. Every call passes here.
+   * @param request the message that will be sent, for the guard
+   * @throws the guard's refusal, at once
+   */
   openCall(
     path: string,
     options: CallOptions,
     context: CallContext,
     listener: CallListener,
+    request?: Uint8Array,
   ): Promise<TransportCall> {
+    this.#options.guard?.check(path, request);
     const start: CallStart = { path, metadata: this.#metadata(path, options), context };
     return this.transport.open(start, listener);
   }

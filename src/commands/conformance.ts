@@ -97,6 +97,8 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
       const text = 'conformance checks one server: give it with --endpoints';
       throw new CommandFailure(ExitCode.BadArguments, text);
     }
+    // Some checks write over HTTP, past the client.
+    session.requireWritable();
     const { httpRequest } = await import('../client/http-request.js');
     const { grpcJsConnector } = await import('../client/transport/grpc-js-connection.js');
     const server = { endpoint, tls: session.tls, environment: this.terminal.environment };

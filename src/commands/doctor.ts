@@ -6,6 +6,7 @@ import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { ClientCommand } from '../cli/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
+import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { WAL_DIR_FLAG } from '../cli/files/member-findings.js';
 import { writeTextFile } from '../cli/files/text-file.js';
@@ -45,7 +46,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     const endpoints: string[] = [];
     const paths: string[] = [];
     for (const name of positionals) {
-      if (await isEndpoint(nodeFs, name)) endpoints.push(name);
+      if (await isEndpoint(nodeFs, name)) endpoints.push(plainEndpoint(name));
       else paths.push(name);
     }
     if (flags['wal-dir'] !== '' && paths.length !== 1) {
@@ -55,7 +56,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       const directories = await this.#examineDirectories(paths, flags['wal-dir']);
       const asksCluster =
         positionals.length === 0 ||
-        ['endpoints', 'kubeadm', 'static-pod'].some((name) => given.has(name));
+        ['context', 'endpoints', 'kubeadm', 'static-pod'].some((name) => given.has(name));
       if (asksCluster) endpoints.push(...session.endpoints);
       const facts = await this.#examine(session, endpoints, directories);
       if (flags.bundle !== '') {

@@ -9,6 +9,7 @@ import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
+import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { undoneBySignals } from '../cli/terminal/interruption.js';
 import type { Terminal } from '../cli/terminal/terminal.js';
@@ -127,7 +128,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
 
   async #showCluster(name: string | undefined, flags: Values, startsWithKeys: boolean) {
     await this.withSession(async (session) => {
-      const endpoints = name === undefined ? session.endpoints : [name];
+      const endpoints = name === undefined ? session.endpoints : [plainEndpoint(name)];
       const client = await session.client(endpoints);
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());

@@ -11,7 +11,7 @@ export interface NamedFlag {
 }
 
 /** Returns the default values of flags. */
-function defaultValues<Declared extends Flags>(flags: Declared): FlagValues<Declared> {
+export function defaultValues<Declared extends Flags>(flags: Declared): FlagValues<Declared> {
   const entries = Object.entries(flags).map(([name, flag]) => [
     name,
     flag.valueType === undefined || flag.defaultText === ''

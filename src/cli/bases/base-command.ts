@@ -6,6 +6,7 @@ import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import { refuseEmptyValues } from '../args/empty-values.js';
 import { type ParsedArguments, parseArguments } from '../args/flag-set.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
+import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { flagsIn, PROGRAMS, type ProgramName, type Section } from '../catalog/programs.js';
 import type { SharedClients } from '../connection/shared-clients.js';
@@ -189,6 +190,8 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
   protected abstract execute(input: ParsedArguments<Declared>): Promise<void>;
 }
 
+const OF_CLUSTER: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
+
 /** Adds the global flags of `batch` to the command line of one of its commands. */
 function withGlobalFlags(
   input: ParsedArguments<Flags>,
@@ -201,6 +204,8 @@ function withGlobalFlags(
       name in global &&
       batch.given.has(name) &&
       !input.given.has(name) &&
+      // A command with its own context is meant for another cluster.
+      !(input.given.has('context') && OF_CLUSTER.includes(name)) &&
       // A command with its own `--user` does not inherit the password or token of the batch.
       !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),
   );

@@ -83,6 +83,35 @@ export const GLOBAL_FLAGS = {
   ),
 };
 
+/** The global flags that only etcdkit has. No variable sets them, so no script inherits them. */
+export const CONTEXT_FLAGS = {
+  context: valueFlag('string', '', 'take endpoints, certificates and user from this context'),
+  'contexts-file': valueFlag(
+    'string',
+    '',
+    'file with the contexts (default: etcdkit/contexts.yaml in ~/.config)',
+  ),
+};
+
+/**
+ * Global flags that say which cluster a command talks to. Passwords are left out, so that the flags
+ * can be printed.
+ */
+export const CONNECTION_FLAGS = [
+  'endpoints',
+  'cacert',
+  'cert',
+  'key',
+  'insecure-transport',
+  'insecure-skip-tls-verify',
+  'discovery-srv',
+  'discovery-srv-name',
+  'insecure-discovery',
+  'kubeadm',
+  'static-pod',
+  'user',
+] as const;
+
 /** Flags that every command of etcdutl accepts. */
 export const UTILITY_GLOBAL_FLAGS = {
   'write-out': formatFlag(ETCD_FORMATS),

@@ -1,5 +1,6 @@
 import { boolFlag, type Flags } from '../../base/flags/declaration.js';
 import {
+  CONTEXT_FLAGS,
   DUMP_DB_GLOBAL_FLAGS,
   DUMP_LOGS_GLOBAL_FLAGS,
   GLOBAL_FLAGS,
@@ -59,7 +60,7 @@ export interface ProgramDescription {
 export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   etcdkit: {
     summary: 'etcd, etcdctl and etcdutl in one program.',
-    globalFlags: GLOBAL_FLAGS,
+    globalFlags: { ...GLOBAL_FLAGS, ...CONTEXT_FLAGS },
   },
   // This entry is used only for etcd's subcommands. The server parses its own command line.
   etcd: {
@@ -158,6 +159,11 @@ export const GROUPS: Readonly<Record<string, GroupCommand>> = {
     summary: 'Sets up a cluster',
     usage: 'cluster <subcommand>',
     section: 'Server commands',
+  },
+  context: {
+    summary: 'Names clusters, with their endpoints, certificates and user',
+    usage: 'context <subcommand>',
+    section: 'Utility commands',
   },
   data: {
     summary: 'Shows what takes up space',

@@ -2,6 +2,7 @@ import type { Flags } from '../../base/flags/declaration.js';
 import { assignFlag } from '../../base/flags/flag-set.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
+import { CONTEXT_FLAGS } from '../catalog/global-flags.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const PREFIX = 'ETCDCTL_';
@@ -25,6 +26,7 @@ export function variableOf(flag: string): string {
 
 function flagOf(variable: string, flags: Flags): string | undefined {
   const name = variable.slice(PREFIX.length).toLowerCase().replaceAll('_', '-');
+  if (Object.hasOwn(CONTEXT_FLAGS, name)) return undefined;
   return Object.hasOwn(flags, name) && variableOf(name) === variable ? name : undefined;
 }
 
@@ -74,6 +76,7 @@ function shadowed(variable: string, logger: Logger): CommandFailure {
  */
 export function debugLines(values: Readonly<Record<string, unknown>>, flags: Flags): string {
   return Object.entries(flags)
+    .filter(([name]) => !Object.hasOwn(CONTEXT_FLAGS, name))
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([name, flag]) => `${variableOf(name)}=${shown(values[name], flag.kind)}\n`)
     .join('');

@@ -6,14 +6,16 @@ import { Client, type ClientOptions, type InternalClientOptions } from '../../cl
 import { type ConnectionDiagnosis, diagnosisText } from '../../client/diagnosis.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../../client/errors.js';
 import type { Connector } from '../../client/transport/connection-options.js';
+import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 import { goLogTime } from '../catalog/go-log.js';
-import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { UnsupportedFormatError } from '../printers/printer.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
 import { authOptions, clientTls } from './client-config.js';
-import { applyEnvironment, debugLines } from './environment.js';
+import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
+import type { ReadOnlyGuard } from './read-only-guard.js';
 import type { SharedClients } from './shared-clients.js';
 
 export interface SessionOptions {
@@ -32,7 +34,10 @@ export interface SessionOptions {
   readonly sharedClients?: SharedClients | undefined;
 }
 
-type SharedOptions = Omit<ClientOptions, 'endpoints'>;
+interface SharedOptions extends Omit<ClientOptions, 'endpoints'> {
+  /** Set for a read-only context. */
+  readonly guard?: ReadOnlyGuard | undefined;
+}
 
 /**
  * Creates the clients of a command from its global flags and the environment. Evaluates the
@@ -45,33 +50,45 @@ export class Session {
   readonly flags: GlobalValues;
   readonly endpoints: readonly string[];
   readonly #shared: SharedOptions;
+  readonly #options: SessionOptions;
   readonly #sharedClients: SharedClients | undefined;
   readonly #clients = new Map<Client, readonly string[]>();
+  /** The sessions for places that are named `context:NAME`. */
+  readonly #ofContexts = new Map<string, Session>();
 
   private constructor(
     values: Readonly<Record<string, unknown>>,
     endpoints: readonly string[],
     shared: SharedOptions,
-    sharedClients: SharedClients | undefined,
+    options: SessionOptions,
   ) {
     this.values = values;
     // The flags are declared in GLOBAL_FLAGS, so the values have these types.
     this.flags = values as unknown as GlobalValues;
     this.endpoints = endpoints;
     this.#shared = shared;
-    this.#sharedClients = sharedClients;
+    this.#options = options;
+    this.#sharedClients = options.sharedClients;
   }
 
   /** @throws CommandFailure */
   static async open(options: SessionOptions): Promise<Session> {
     const { terminal } = options;
-    const logger = new ToolLogger(terminal);
     const values = { ...options.values };
-    const given = new Set(options.given);
-    const target = { flags: options.inheritedFlags, values, given };
-    applyEnvironment(terminal.environment, target, logger, options.ownVariables);
+    const target = { flags: options.inheritedFlags, values, given: new Set(options.given) };
+    applyEnvironment(terminal.environment, target, new ToolLogger(terminal), options.ownVariables);
+    return Session.#configured(options, target);
+  }
+
+  static async #configured(options: SessionOptions, target: EnvironmentTarget): Promise<Session> {
+    const { terminal } = options;
+    const { values, given } = target;
     // The flags are declared in GLOBAL_FLAGS, so the values have these types.
     const flags = values as unknown as GlobalValues;
+    const isNamed = given.has('context') || contextIn(flags.endpoints) !== undefined;
+    const context = isNamed
+      ? await (await import('./apply-context.js')).applyContext(target, options)
+      : undefined;
     if (flags.kubeadm || given.has('static-pod')) {
       const { applyStaticPod } = await import('./static-pod.js');
       await applyStaticPod(target, given.has('static-pod') ? flags['static-pod'] : undefined);
@@ -89,14 +106,16 @@ export class Session {
       ...(flags.debug ? { onConnectionChange: connectionLog(terminal) } : {}),
       logger: clientLogger(terminal, options.loggerName),
       tls,
-      ...(await authOptions(flags, terminal)),
+      guard: context?.guard,
+      ...(await authOptions(flags, terminal, context?.name)),
     };
-    return new Session(values, discovery.endpoints, shared, options.sharedClients);
+    return new Session(values, discovery.endpoints, shared, options);
   }
 
   /**
    * Creates a client, and logs in if the flags contain credentials.
-   * @param endpoints default: all endpoints from the command line or from discovery
+   * @param endpoints default: all endpoints from the command line or from discovery. `context:NAME`
+   *   stands for the endpoints, certificates and user of that context.
    * @param exitCode exit code if the login fails
    * @throws CommandFailure
    */
@@ -104,6 +123,8 @@ export class Session {
     endpoints: readonly string[] = this.endpoints,
     exitCode: number = ExitCode.BadConnection,
   ): Promise<Client> {
+    const name = contextIn(endpoints);
+    if (name !== undefined) return (await this.#ofContext(name)).client(undefined, exitCode);
     try {
       return await this.#open({ ...this.#shared, endpoints });
     } catch (error) {
@@ -111,9 +132,28 @@ export class Session {
     }
   }
 
+  /** Of this session's settings, only the limits and the file of contexts apply to the result. */
+  async #ofContext(name: string): Promise<Session> {
+    const known = this.#ofContexts.get(name);
+    if (known !== undefined) return known;
+    const { contextTarget } = await import('./apply-context.js');
+    const target = contextTarget(name, this.values, this.#options);
+    const session = await Session.#configured(this.#options, target);
+    this.#ofContexts.set(name, session);
+    return session;
+  }
+
+  /**
+   * Ends a command before it does what would be in vain. The clients refuse writes by themselves.
+   * @throws ToolError if the context is read-only
+   */
+  requireWritable(): void {
+    if (this.#shared.guard !== undefined) throw this.#shared.guard.refusal();
+  }
+
   /** Returns a second session with the same settings. Both must be closed. */
   another(): Session {
-    return new Session(this.values, this.endpoints, this.#shared, this.#sharedClients);
+    return new Session(this.values, this.endpoints, this.#shared, this.#options);
   }
 
   /**
@@ -142,9 +182,14 @@ export class Session {
     endpoint: string,
     access: Pick<ClientOptions, 'tls' | 'user' | 'password'>,
   ): Promise<Client> {
+    if (contextNameIn(endpoint) !== undefined) {
+      if (access.tls === undefined && access.user === undefined) return this.client([endpoint]);
+      throw badArguments(`${endpoint} has its own certificates and user, and excludes --dest-*`);
+    }
     const { tls: _tls, user: _user, password: _password, token: _token, ...limits } = this.#shared;
+    const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
     try {
-      return await this.#open({ ...limits, ...access, endpoints: [endpoint] });
+      return await this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
     } catch (error) {
       throw callFailure(error, ExitCode.BadConnection);
     }
@@ -201,7 +246,12 @@ export class Session {
       for (const client of this.#clients.keys()) client.close();
     }
     this.#clients.clear();
+    for (const session of this.#ofContexts.values()) session.close();
   }
+}
+
+function contextIn(endpoints: readonly string[]): string | undefined {
+  return endpoints.length === 1 ? contextNameIn(endpoints[0] ?? '') : undefined;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { Client, type ClientOptions } from '../../client/client.js';
+import { Client, type InternalClientOptions } from '../../client/client.js';
 
 /** The clients of a batch: commands with the same settings use one connection and one login. */
 export class SharedClients {
@@ -6,7 +6,7 @@ export class SharedClients {
   readonly #logins = new Map<Client, Promise<void>>();
 
   /** Returns the client with these settings. */
-  get(options: ClientOptions): Client {
+  get(options: InternalClientOptions): Client {
     // Leave the environment and the logger out of the cache key: all commands of a batch have the
     // same environment, and every logger writes to whichever command is currently running.
     const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });

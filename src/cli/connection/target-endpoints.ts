@@ -1,4 +1,5 @@
-import { ExitCode } from '../exit.js';
+import { contextNameIn } from '../../tools/sources/endpoint-text.js';
+import { badArguments, ExitCode } from '../exit.js';
 import { callFailure, type Session } from './session.js';
 
 /**
@@ -22,4 +23,15 @@ export async function targetEndpoints(
       (text) => `failed to fetch endpoints from etcd cluster member list: ${text}`,
     );
   }
+}
+
+/**
+ * Checks the argument of a command that visits all members, and so needs the settings for more than
+ * the named place.
+ * @throws CommandFailure for `context:NAME`
+ */
+export function plainEndpoint(text: string): string {
+  const name = contextNameIn(text);
+  if (name !== undefined) throw badArguments(`write --context ${name} instead of ${text}`);
+  return text;
 }

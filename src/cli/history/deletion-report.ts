@@ -40,7 +40,7 @@ export async function deletionReports(
   isLatest: boolean,
 ): Promise<DeletionReport[]> {
   const { flags, given } = input;
-  const hasCluster = ['endpoints', 'discovery-srv'].some((name) => given.has(name));
+  const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
   const isTarget = source !== undefined && !hasCluster && (await isEndpoint(nodeFs, source));
   const sourceWords = [
     ...(source === undefined ? [] : [`--${isTarget ? 'endpoints' : 'from'}=${source}`]),

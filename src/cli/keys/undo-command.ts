@@ -1,24 +1,6 @@
 import { shellWord } from '../../base/shell-word.js';
+import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../catalog/global-flags.js';
 import type { DelFlags } from '../kv/del.js';
-
-/**
- * Global flags that say which cluster a command talks to. Passwords are left out, so the user is
- * prompted again.
- */
-const CONNECTION_FLAGS = [
-  'endpoints',
-  'cacert',
-  'cert',
-  'key',
-  'insecure-transport',
-  'insecure-skip-tls-verify',
-  'discovery-srv',
-  'discovery-srv-name',
-  'insecure-discovery',
-  'kubeadm',
-  'static-pod',
-  'user',
-];
 
 /** The command line of a deletion. */
 export interface DeletionCommand {
@@ -63,7 +45,8 @@ export function connectionFlags({
 }: Pick<DeletionCommand, 'given'> & {
   readonly flags: Readonly<Record<string, unknown>>;
 }): string[] {
-  return CONNECTION_FLAGS.filter((name) => given.has(name)).map((name) => {
+  const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
+  return names.filter((name) => given.has(name)).map((name) => {
     const value = name === 'user' ? String(flags.user).replace(/:.*/s, '') : String(flags[name]);
     return `--${name}=${value}`;
   });

@@ -3,7 +3,16 @@ import type { Fs } from '../../base/platform/files/fs.js';
 /** Matches `host:port` or a URL. */
 const ENDPOINT = /^(https?:\/\/.+|unixs?:\/\/.+|\[[0-9a-fA-F:]+\]:\d+|[^/]+:\d+)$/;
 
-/** Returns whether `text` names a server: it looks like an endpoint, and no file has that name. */
+/** Returns the name in `context:NAME`. It begins with a letter, so that it is no port. */
+export function contextNameIn(text: string): string | undefined {
+  return /^context:([A-Za-z][\w.-]*)$/.exec(text)?.[1];
+}
+
+/**
+ * Returns whether `text` names a server: it looks like an endpoint or names a context, and no file
+ * has that name.
+ */
 export async function isEndpoint(fs: Fs, text: string): Promise<boolean> {
-  return ENDPOINT.test(text) && (await fs.stat(text)) === undefined;
+  const isServer = ENDPOINT.test(text) || contextNameIn(text) !== undefined;
+  return isServer && (await fs.stat(text)) === undefined;
 }

@@ -188,5 +188,7 @@ export async function writeInputs(directory: string, stores: readonly string[]):
   await cluster.stop();
   const puts = keysBelow('/new/').map((key) => `put ${key} ${valueFor(key)}\n`);
   await writeFile(join(directory, 'puts.txt'), puts.join(''));
+  const contexts = 'contexts: {a: {endpoints: a.invalid}}';
+  await writeFile(join(directory, 'contexts.yaml'), contexts, { mode: 0o600 });
   await writeFile(join(directory, 'server.crt'), TEST_CERTIFICATE);
 }

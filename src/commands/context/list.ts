@@ -1,0 +1,46 @@
+import type { Flags } from '../../base/flags/declaration.js';
+import { plainJson, plainObject } from '../../base/plain-value.js';
+import { shownText } from '../../base/shown-key.js';
+import { noArguments } from '../../cli/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import {
+  type Context,
+  ContextsFile,
+  PLACE_SETTINGS,
+  READ_ONLY,
+} from '../../cli/connection/contexts-file.js';
+import { columns } from '../../cli/printers/columns.js';
+
+/** `context list`, which only etcdkit has. */
+export default class ContextList extends BaseCommand<Flags> {
+  static override summary = 'Lists the contexts, without their passwords';
+  static override usage = 'context list';
+  static override examples = ['<%= config.bin %> context list'];
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+
+  protected override async execute(input: ParsedArguments<Flags>): Promise<void> {
+    const { flags: values, given, positionals } = input;
+    noArguments(positionals, 'context list takes no arguments');
+    const format = this.requireFormat('simple', 'json', 'jsonl');
+    const file = new ContextsFile({ values, given }, this.terminal.environment);
+    const contexts = [...(await file.all())];
+    if (format !== 'simple') await this.write(contexts.map(recordOf).join(''));
+    else if (contexts.length === 0) this.terminal.error(`there are no contexts in ${file.path}\n`);
+    else await this.write(columns([['NAME', 'ACCESS', 'USER', 'CLUSTER'], ...contexts.map(cellsOf)]));
+  }
+}
+
+function cellsOf([name, context]: readonly [string, Context]): string[] {
+  const place = PLACE_SETTINGS.find((setting) => context[setting]) ?? 'endpoints';
+  const cluster = place === 'endpoints' ? `${context[place]}` : `--${place}=${context[place]}`;
+  const access = context[READ_ONLY] ? 'read-only' : 'read-write';
+  return [name, access, shownText(String(context.user ?? '-')), shownText(cluster)];
+}
+
+function recordOf([name, { password, ...settings }]: readonly [string, Context]): string {
+  const all = { name, [READ_ONLY]: false, ...settings, 'has-password': password !== undefined };
+  const members = Object.entries(all).map(([key, value]) => [key.replaceAll('-', '_'), value] as const);
+  return `${plainJson(plainObject(members))}\n`;
+}

@@ -1,0 +1,57 @@
+import { resolve } from 'node:path';
+import { boolFlag } from '../../base/flags/declaration.js';
+import { singleArgument } from '../../cli/args/argument-count.js';
+import { EMPTY_HINT } from '../../cli/args/empty-values.js';
+import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { BaseCommand } from '../../cli/bases/base-command.js';
+import type { ProgramName } from '../../cli/catalog/programs.js';
+import {
+  CONTEXT_SETTINGS,
+  type Context,
+  ContextsFile,
+  PATH_SETTINGS,
+  PLACE_SETTINGS,
+  READ_ONLY,
+} from '../../cli/connection/contexts-file.js';
+import { badArguments } from '../../cli/exit.js';
+
+const FLAGS = {
+  [READ_ONLY]: boolFlag('refuse every request that would change something'),
+};
+
+/** `context set`, which only etcdkit has: stores the flags of a connection under a name. */
+export default class ContextSet extends BaseCommand<typeof FLAGS> {
+  static override summary = 'Adds a context, or changes its settings';
+  static override description =
+    'Stores the given flags for endpoints, certificates and user in a file that only you can read. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables win over "--context". There is no current context, so no script uses one by accident.';
+  static override usage = 'context set [options] <name>';
+  static override examples = [
+    '<%= config.bin %> context set prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --user root --read-only',
+  ];
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const name = singleArgument(input.positionals, 'context set needs the name of the context');
+    const { flags: values, given, givenEmpty } = this.parsedArguments;
+    const file = new ContextsFile({ values, given }, this.terminal.environment);
+    const other = [...given].find((flag) => flag === 'auth-jwt-token' || flag.includes('timeout'));
+    if (other !== undefined) this.terminal.error(`Warning: a context does not store --${other}\n`);
+    if (givenEmpty.has('endpoints')) {
+      throw badArguments('--endpoints must not be empty', { hint: EMPTY_HINT });
+    }
+    const changes: Record<string, Context[string] | undefined> = {};
+    // What belonged to the former user or place must not stay behind.
+    if (given.has('user')) changes.password = undefined;
+    if (PLACE_SETTINGS.some((setting) => given.has(setting))) {
+      for (const setting of PLACE_SETTINGS) changes[setting] = undefined;
+    }
+    for (const setting of [...CONTEXT_SETTINGS, READ_ONLY].filter((each) => given.has(each))) {
+      const value = values[setting] as Context[string];
+      if (value === '') changes[setting] = undefined;
+      else changes[setting] = PATH_SETTINGS.includes(setting) ? resolve(String(value)) : value;
+    }
+    await file.change(name, changes);
+    await this.write(`Context ${name} saved in ${file.path}\n`);
+  }
+}
