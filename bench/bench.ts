@@ -8,6 +8,7 @@ import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-
 import { CommandBench } from './command-bench.js';
 import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
+import { findFigures } from './find-bench.js';
 import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
 import { goClientFigures } from './go-client-bench.js';
@@ -131,6 +132,7 @@ export class Bench {
     if (only.includes('backup')) figures.push(...(await this.#backups.run()));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
+    if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
     if (only.includes('large')) figures.push(...(await largeFigures(this.#parts)));
     if (only.includes('stalled-snapshot'))

@@ -44,6 +44,7 @@ export const WORKLOAD_NAMES = [
   'follow',
   'offline',
   'command',
+  'find',
   'large',
   'stalled-snapshot',
   'steady',

@@ -52,10 +52,15 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   batch: { other: 'the code of the first command that failed' },
   'check perf': { 1: 'the cluster is too slow for the load, or an error' },
   conformance: { 0: 'nothing is missing', 1: 'a feature is missing, or a check got no answer' },
+  cp: { 7: 'another client changed a copy meanwhile' },
   'db verify': SOUND,
   diff: LIKE_DIFF,
   doctor: { 0: 'no problem was found', 1: 'there is a verdict, or an answer did not arrive' },
   'dump-logs': { 7: PARTIAL_LOG },
+  edit: {
+    1: 'the editor failed, the key was changed meanwhile, or an error',
+    3: 'the edited text is invalid',
+  },
   'endpoint health': { 0: 'all endpoints are healthy', 1: 'an endpoint is not healthy' },
   'endpoint status': { 1: 'an endpoint did not answer' },
   exec: {
@@ -77,6 +82,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     other: 'the code of the program that ran under the lock',
   },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
+  mv: { 7: 'another client changed a key meanwhile, which is not deleted' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': { 1: 'none of the members can start with its data' },
   salvage: {

@@ -17,7 +17,12 @@ import { isEndpoint } from '../tools/sources/endpoint-text.js';
 
 const FLAGS = {
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
-  'key-names': boolFlag('include key prefixes in the bundle'),
+  'key-names': boolFlag('include key prefixes and terminating namespaces in the bundle'),
+  'metrics-urls': valueFlag(
+    'strings',
+    '',
+    'the --listen-client-http-urls or --listen-metrics-urls of members on other machines',
+  ),
   ...WAL_DIR_FLAG,
 };
 
@@ -115,6 +120,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         // earlier on a server that they can use.
         connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
         tls: session.tls,
+        metricsUrls: this.parsedArguments.flags['metrics-urls'] as string[],
         environment: this.terminal.environment,
       },
     });

@@ -91,7 +91,7 @@ describe('an empty value', () => {
     for (const [words, command] of commands) {
       if (isOwn(command) && (await check(words, '')).exitCode === 0) accepted.push(words);
     }
-    expect(accepted.sort()).toEqual(['history', 'ls', 'undelete']);
+    expect(accepted.sort()).toEqual(['history', 'holders', 'ls', 'undelete']);
   });
 
   it.each([

@@ -18,6 +18,7 @@ type ArgumentValues = readonly string[] | ServerSource | 'files' | 'commands';
 const VALUES: Readonly<Record<string, ArgumentValues>> = {
   key: 'keys',
   'key or prefix': 'keys',
+  prefix: 'keys',
   endkey: 'keys',
   range_end: 'keys',
   memberID: 'members',

@@ -43,7 +43,9 @@ export async function applyContext(
   const chosen = new Set(given);
   const variable = PLACE_SETTINGS.find((setting) => chosen.has(setting) && !typed.has(setting));
   if (variable !== undefined) {
-    terminal.error(`Warning: ${variableOf(variable)} replaces the endpoints of the context ${name}\n`);
+    terminal.error(
+      `Warning: ${variableOf(variable)} replaces the endpoints of the context ${name}\n`,
+    );
   }
   const isChosen = (setting: string): boolean =>
     (GROUPS.find((group) => group.includes(setting)) ?? [setting]).some((each) => chosen.has(each));
@@ -62,9 +64,10 @@ export function contextTarget(
   own: Readonly<Record<string, unknown>>,
   { given }: CommandLine,
 ): EnvironmentTarget {
-  const defaults = defaultValues(GLOBAL_FLAGS);
+  const defaults: Record<string, unknown> = defaultValues(GLOBAL_FLAGS);
   const values: Record<string, unknown> = { ...own, context: name };
-  for (const setting of [...CONTEXT_SETTINGS, 'auth-jwt-token']) values[setting] = defaults[setting];
+  for (const setting of [...CONTEXT_SETTINGS, 'auth-jwt-token'])
+    values[setting] = defaults[setting];
   const kept = given.has('contexts-file') ? ['contexts-file'] : [];
   return { flags: GLOBAL_FLAGS, values, given: new Set(['context', ...kept]) };
 }

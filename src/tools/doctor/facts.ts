@@ -190,6 +190,28 @@ export interface DirectoryFacts {
   readonly freeBytes: number | undefined;
 }
 
+/** A Kubernetes object with finalizers. */
+export interface HeldObject {
+  readonly resource: string;
+  readonly name: string;
+  readonly finalizers: readonly string[];
+}
+
+/** A Kubernetes namespace that is being deleted. */
+export interface TerminatingNamespace {
+  readonly name: string;
+  /** Its `deletionTimestamp`. */
+  readonly since: string;
+  /** Those of its `spec`. */
+  readonly finalizers: readonly string[];
+  /** The messages of its conditions that are true. */
+  readonly conditions: readonly string[];
+  /** Number of objects in it, without events. */
+  readonly objects: number;
+  /** May include the namespace itself. */
+  readonly held: readonly HeldObject[];
+}
+
 /** The complete input of the rules. It can be serialized as JSON. */
 export interface Facts {
   /** When the facts were collected, in milliseconds since the Unix epoch. */
@@ -211,6 +233,7 @@ export interface Facts {
   readonly ranges: readonly RangeFacts[] | undefined;
   /** Undefined unless the search for ranges has seen all prefixes. */
   readonly currentKeys?: CurrentKeys | undefined;
+  readonly terminating?: readonly TerminatingNamespace[] | undefined;
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
   readonly omissions: readonly string[];

@@ -116,6 +116,6 @@ export function bundleJson(
   diagnose: (facts: Facts) => readonly Verdict[],
 ): string {
   const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
-  const shown = withKeyNames ? facts : { ...facts, ranges };
+  const shown = withKeyNames ? facts : { ...facts, ranges, terminating: undefined };
   return `${JSON.stringify({ doctor: 1, verdicts: diagnose(shown), facts: shown }, undefined, 1)}\n`;
 }

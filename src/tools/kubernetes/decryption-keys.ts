@@ -1,4 +1,4 @@
-import { createDecipheriv } from 'node:crypto';
+import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js';
 import { asBuffer } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
@@ -14,6 +14,7 @@ interface Provider {
   readonly keyBytes: readonly number[];
   /** @throws Error if the secret is wrong or the data is damaged */
   open(secret: Buffer, data: Buffer, storedKey: Uint8Array): Buffer;
+  seal(secret: Buffer, plain: Buffer, storedKey: Uint8Array): Buffer;
 }
 
 /** The providers whose keys are in the configuration. */
@@ -24,6 +25,11 @@ export const PROVIDERS = {
       const iv = data.subarray(0, CBC_IV_BYTES);
       const cipher = createDecipheriv(`aes-${8 * secret.length}-cbc`, secret, iv);
       return Buffer.concat([cipher.update(data.subarray(CBC_IV_BYTES)), cipher.final()]);
+    },
+    seal(secret, plain) {
+      const iv = randomBytes(CBC_IV_BYTES);
+      const cipher = createCipheriv(`aes-${8 * secret.length}-cbc`, secret, iv);
+      return Buffer.concat([iv, cipher.update(plain), cipher.final()]);
     },
   },
   aesgcm: {
@@ -36,12 +42,22 @@ export const PROVIDERS = {
       const text = data.subarray(GCM_NONCE_BYTES, -GCM_TAG_BYTES);
       return Buffer.concat([cipher.update(text), cipher.final()]);
     },
+    seal(secret, plain, storedKey) {
+      const name = `aes-${8 * secret.length}-gcm` as 'aes-256-gcm';
+      const nonce = randomBytes(GCM_NONCE_BYTES);
+      const cipher = createCipheriv(name, secret, nonce).setAAD(storedKey);
+      return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+    },
   },
   secretbox: {
     keyBytes: [32],
     open(secret, data) {
       const box = xsalsa20poly1305(secret, data.subarray(0, SECRETBOX_NONCE_BYTES));
       return asBuffer(box.decrypt(data.subarray(SECRETBOX_NONCE_BYTES)));
+    },
+    seal(secret, plain) {
+      const nonce = randomBytes(SECRETBOX_NONCE_BYTES);
+      return Buffer.concat([nonce, xsalsa20poly1305(secret, nonce).encrypt(plain)]);
     },
   },
 } satisfies Record<string, Provider>;
@@ -70,7 +86,7 @@ export class ProviderKeys implements DecryptionKeys {
   decrypt<T extends object>(
     key: Uint8Array,
     value: Buffer,
-    read: (plain: Buffer) => T | undefined,
+    read: (plain: Buffer, encrypt: (plain: Buffer) => Buffer) => T | undefined,
   ): T | string {
     const encryption = encryptionOf(value);
     if (encryption === undefined) return 'it is not encrypted';
@@ -78,7 +94,9 @@ export class ProviderKeys implements DecryptionKeys {
     const keys = this.#keys.filter(({ prefix }) => value.subarray(0, prefix.length).equals(prefix));
     for (const { provider, secret, prefix } of keys) {
       const plain = opened(PROVIDERS[provider], secret, value.subarray(prefix.length), key);
-      const result = plain === undefined ? undefined : read(plain);
+      const encrypt = (other: Buffer) =>
+        Buffer.concat([prefix, PROVIDERS[provider].seal(secret, other, key)]);
+      const result = plain === undefined ? undefined : read(plain, encrypt);
       if (result !== undefined) return result;
     }
     const reason =

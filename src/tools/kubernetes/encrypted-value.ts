@@ -26,12 +26,12 @@ export interface DecryptionKeys {
    * value cannot be decrypted.
    * @param key the value's key, which `aesgcm` authenticates
    * @param read returns undefined for a text that is no object. Only this reveals a wrong key of
-   * `aescbc`.
+   * `aescbc`. `encrypt` makes a value for the same key with the same provider and secret.
    */
   decrypt<T extends object>(
     key: Uint8Array,
     value: Buffer,
-    read: (plain: Buffer) => T | undefined,
+    read: (plain: Buffer, encrypt: (plain: Buffer) => Buffer) => T | undefined,
   ): T | string;
   /** Describes the first value for which the keys were missing or wrong, if there was one. */
   readonly firstFailure: string | undefined;

@@ -1,8 +1,8 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
+import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeyPage, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 import { directoryOf, subdirectoryOf } from './key-listing.js';
-import { narrowPages } from './narrow-pages.js';
 
 const DEFAULT_ENTRIES = 1_000;
 /** A cluster tells sizes only by sending the values. Up to these amounts, all are fetched. */

@@ -3,9 +3,9 @@ import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../ba
 import { plainText, shownKey } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../kubernetes/decode-value.js';
+import { narrowPages } from '../sources/narrow-pages.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
 import { compilePattern, matchAll, type PatternOptions } from './bounded-pattern.js';
-import { narrowPages } from './narrow-pages.js';
 
 const MAX_LINES = 20;
 /** A longer line is cut to this many characters around the match. */

@@ -185,6 +185,11 @@ function judge(expect: ExpectStatic, row: Row, name: string, bad: Outcome, good?
     (key) => !asked.some((prefix) => prefix && key.startsWith(prefix)),
   );
   expect.soft(unasked, about).toEqual([]);
+  if (row.keepsValues) {
+    expect
+      .soft(new Set(Object.values(bad.contents)), about)
+      .toEqual(new Set(Object.values(seeded)));
+  }
   const unsaved = row.saved ? changed.filter((key) => !bad.saved.includes(`"${key}"`)) : [];
   expect.soft(unsaved, about).toEqual([]);
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { readManifest } from '../../../src/cli/catalog/manifest.js';
 import { runCommandLine } from '../../../src/cli/program/main.js';
@@ -35,7 +35,7 @@ export async function run(words: string, argv: readonly string[]): Promise<Ran> 
   const chunks: Buffer[] = [];
   let stderr = '';
   const terminal: Terminal = {
-    environment: {},
+    environment: { EDITOR: 'printf edited >' },
     stdin: Readable.from([]),
     errorIsTerminal: false,
     out: (content) => void chunks.push(Buffer.from(content)),
@@ -48,6 +48,8 @@ export async function run(words: string, argv: readonly string[]): Promise<Ran> 
     [...words.split(' '), ...argv],
     terminal,
   );
+  const draft = /^Your text is kept in (.*)$/m.exec(stderr)?.[1];
+  if (draft !== undefined) await rm(dirname(draft), { recursive: true });
   const bytes = Buffer.concat(chunks);
   return { stdout: bytes.toString(), stderr, exitCode, bytes };
 }

@@ -26,6 +26,8 @@ export interface Row {
    * @param place fills in the placeholders, with the link left out
    */
   readonly result?: (ran: Ran, place: (text: string) => string) => unknown;
+  /** Whether every value must still exist under some key, however the command ends. */
+  readonly keepsValues?: boolean;
   /** Returns the keys that the command has saved before it deleted them. */
   readonly saved?: (place: (text: string) => string) => Promise<string>;
 }
@@ -124,6 +126,10 @@ export const TABLE: readonly Row[] = [
   }),
   cluster('top', 'LINK --prefix=/app/'),
   cluster('ls', '/app/ LINK'),
+  cluster('holders', '/app/ LINK'),
+  cluster('cp', '/app/ /new/ --prefix', { changes: '/new/' }),
+  cluster('mv', '/app/1 /app/new1 --prefix', { changes: '/app/', keepsValues: true }),
+  cluster('edit', '/app/10', { changes: '/app/10', result: nothing }),
   cluster('grep', 'A LINK --history'),
   cluster('cert inspect', 'https://LINK', { peer: 'tls' }),
 

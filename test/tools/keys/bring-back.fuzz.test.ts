@@ -3,8 +3,10 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
+import Cp from '../../../src/commands/cp.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
+import Mv from '../../../src/commands/mv.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { type Client, operation } from '../../../src/index.js';
@@ -251,6 +253,71 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
         throw error;
       });
     }
+  },
+  240_000,
+);
+
+async function checkCopy(random: Random, cluster: Cluster, command: typeof Cp | typeof Mv) {
+  const { client } = cluster;
+  await cluster.live(20);
+  await cluster.change('in/0=a', 'in/1=a', 'in/10=a');
+  const isPrefix = random.integer(3) > 0;
+  const [from, to] = isPrefix
+    ? pick(random, [
+        ['in/', 'to/'],
+        ['in/1', 'in/2'],
+        ['in/0', 'in/1'],
+      ] as const)
+    : ['in/0', pick(random, ['in/1', 'to/0', 'new'])];
+  const overwrites = random.integer(2) === 0;
+  const flags = [from, to, `--prefix=${isPrefix}`, `--overwrite=${overwrites}`];
+  const run = (...more: string[]) =>
+    runCommand(command, [cluster.flag, '--command-timeout=60s', ...flags, ...more]);
+  const before = await stateOf(client);
+  const dry = await run('--dry-run');
+  expect(await stateOf(client)).toEqual(before);
+
+  const originals = [...before.keys()].filter((key) =>
+    isPrefix ? key.startsWith(from) : key === from,
+  );
+  const copyOf = (key: string): string => to + key.slice(from.length);
+  const content = (state: State, key: string) =>
+    state.has(key) && `${state.get(key)?.value}@${state.get(key)?.lease}`;
+  const isTaken = (key: string) =>
+    before.has(copyOf(key)) && content(before, copyOf(key)) !== content(before, key);
+  const isRefused = !overwrites && originals.some(isTaken);
+  const contested = !isRefused && random.integer(3) === 0 ? [pick(random, originals)] : [];
+  const { result, written } = await withWriter(client, contested, run());
+  const after = await stateOf(client);
+  const story = `${command.name} ${flags.join(' ')}: ${JSON.stringify(result)}`;
+  if (isRefused) {
+    expect([result.exitCode, dry.exitCode, after], story).toEqual([1, 1, before]);
+    return;
+  }
+  // What the other client wrote last is there under one of the two names.
+  for (const [key, value] of written) {
+    expect([after.get(key)?.value, after.get(copyOf(key))?.value], story).toContain(value);
+  }
+  if (contested.length === 0) expect([result.exitCode, dry.exitCode], story).toEqual([0, 0]);
+  const wanted = new Map([...before.keys()].map((key) => [key, content(before, key)]));
+  for (const key of originals) {
+    wanted.set(copyOf(key), content(before, key));
+    if (command === Mv) wanted.set(key, false);
+  }
+  for (const key of new Set([...wanted.keys(), ...after.keys()])) {
+    if (contested.some((each) => key === each || key === copyOf(each))) continue;
+    // A refusal because of the other client changes nothing.
+    const expected = result.exitCode === 1 ? content(before, key) : wanted.get(key);
+    expect(content(after, key), `${key} ${story}`).toBe(expected);
+  }
+}
+
+it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+  'cp and mv give each value its new name, or refuse and change nothing (seed %i)',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const cluster = await clusterOf(random);
+    for (const command of [Cp, Mv, Cp, Mv, Mv, Mv]) await checkCopy(random, cluster, command);
   },
   240_000,
 );

@@ -1,4 +1,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { Client } from '../../../client/client.js';
+import { EtcdError } from '../../../protocol/proto/errors.js';
+import { ClusterSource } from '../../sources/cluster-source.js';
 import { nameOf } from '../advice.js';
 import type { DirectoryFacts, Facts } from '../facts.js';
 import { isDown } from '../member-state.js';
@@ -8,6 +11,7 @@ import { examineCluster } from './examine-cluster.js';
 import type { ClusterAccess } from './examined-server.js';
 import { largestRanges } from './largest-ranges.js';
 import { Omissions } from './omissions.js';
+import { terminatingNamespaces } from './terminating-namespaces.js';
 
 export interface ExamineOptions {
   /** Empty if only directories are examined. */
@@ -31,7 +35,10 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   const former = directories.find(({ members }) => members.length > 1)?.members ?? [];
   const omissions = new Omissions();
   const { examined, ...cluster } = await examineCluster(endpoints, access, former, omissions);
+  const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
+  const terminating = client && (await readNamespaces(client, access, omissions));
   const facts: Facts = {
+    ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
     connectionFlags,
     ranges: undefined,
@@ -41,7 +48,6 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     failures: omissions.failures,
   };
   omitUnreachable(facts, omissions);
-  const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
   const isWanted = mayHideHistory(facts) || diagnose(facts).some(({ id }) => ABOUT_RANGES.has(id));
   if (client === undefined || status === undefined || !isWanted) return facts;
   try {
@@ -58,6 +64,21 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   } catch (error) {
     omissions.addError('largest ranges', error);
     return facts;
+  }
+}
+
+async function readNamespaces(
+  client: Client,
+  { callOptions }: ClusterAccess,
+  omissions: Omissions,
+): Promise<Facts['terminating']> {
+  try {
+    const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
+    return await terminatingNamespaces(source);
+  } catch (error) {
+    // Most members that refuse to show these keys, to this user or to all, have no Kubernetes.
+    if (!(error instanceof EtcdError)) omissions.addError('Kubernetes namespaces', error);
+    return undefined;
   }
 }
 

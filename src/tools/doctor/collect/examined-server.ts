@@ -1,4 +1,5 @@
 import { errorMessage } from '../../../base/errors.js';
+import { listenersBeside } from '../../../base/platform/network/local-listeners.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
@@ -23,6 +24,7 @@ import { certificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
 import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
 import { clientGroups } from './client-groups.js';
+import { localPort } from './client-traffic.js';
 import { leaderlessStatus } from './status-from-metrics.js';
 
 /** How to reach the servers of a cluster. */
@@ -35,12 +37,18 @@ export interface ClusterAccess {
   readonly connectMillis: number;
   readonly tls: ClientTlsOptions | undefined;
   readonly environment: Environment;
+  /** Further URLs at which members may serve their metrics, in any order. */
+  readonly metricsUrls?: readonly string[] | undefined;
 }
 
 /** Interval at which to check whether a connection attempt has failed. */
 const LOOK_MILLIS = 250;
 /** Resolution of the HTTP Date header: one second. */
 const DATE_MILLIS = 1000;
+
+/** Only a process that runs a member is asked at its other ports. */
+const SERVER_COMMAND = /etcd|k3s|rke2/;
+const MAX_OTHER_PORTS = 16;
 
 interface TimedSamples {
   readonly atMillis: number;
@@ -62,6 +70,8 @@ export class ExaminedServer {
   #certificate: ServerFacts['certificate'];
   #clock: ClockOffset | undefined;
   readonly #samples: TimedSamples[] = [];
+  /** Where the metrics are read; undefined until the endpoint or another URL has been chosen. */
+  #metricsAt: string | undefined;
   /** Why the metrics could not be read; undefined if every read succeeded. */
   metricsProblem: string | undefined;
   /** Whether the metrics did not arrive. False if the server just has none at this address. */
@@ -200,11 +210,48 @@ export class ExaminedServer {
   }
 
   async #readMetrics(): Promise<void> {
+    const isFirst = this.#metricsAt === undefined;
+    this.#metricsAt ??= this.endpoint;
+    await this.#readMetricsAt(this.#metricsAt);
+    if (!isFirst || this.#samples.length > 0 || this.status === undefined) return;
+    const other = await this.#otherMetricsUrl(this.status.memberId);
+    if (other === undefined) {
+      this.metricsProblem += '; if they have a port of their own, name it with --metrics-urls';
+      return;
+    }
+    [this.#metricsAt, this.metricsProblem, this.hasLostMetrics] = [other, undefined, false];
+    await this.#readMetricsAt(other);
+  }
+
+  /**
+   * With `--listen-client-http-urls` the endpoint serves only gRPC, and the member advertises no
+   * other URL. Tries those that the user has named, and the other ports of the member's process.
+   */
+  async #otherMetricsUrl(memberId: string): Promise<string | undefined> {
+    const { tls, metricsUrls = [] } = this.#access;
+    const port = localPort(this.endpoint);
+    const beside = port === undefined ? [] : await listenersBeside(Number(port), SERVER_COMMAND);
+    const schemes = tls === undefined ? ['http'] : ['https', 'http'];
+    const own = schemes.flatMap((scheme) =>
+      beside.slice(0, MAX_OTHER_PORTS).map((address) => `${scheme}://${address}`),
+    );
+    for (const url of [...metricsUrls, ...own]) {
+      // Most of these URLs belong to other members, or serve something else.
+      const page = await this.#metricsPage(url).catch(() => undefined);
+      if (page !== undefined && memberIdOf(parseMetrics(page.body)) === memberId) return url;
+    }
+    return undefined;
+  }
+
+  #metricsPage(endpoint: string): ReturnType<typeof readMetricsPage> {
     const { tls, environment, connectMillis } = this.#access;
-    const source = { endpoint: this.endpoint, path: '/metrics', tls, environment };
+    return readMetricsPage({ endpoint, path: '/metrics', tls, environment }, connectMillis);
+  }
+
+  async #readMetricsAt(endpoint: string): Promise<void> {
     const askedMillis = nodeClock.wallMillis();
     try {
-      const { body, date } = await readMetricsPage(source, connectMillis);
+      const { body, date } = await this.#metricsPage(endpoint);
       const samples = parseMetrics(body);
       const { memberId } = this.status ?? {};
       if (memberId !== undefined && memberId !== (memberIdOf(samples) ?? memberId)) {

@@ -8,6 +8,7 @@ import { damagedDirectories, fullDirectories, removedMembers } from './directori
 import { slowDisk } from './disk.js';
 import { laggingCopy, lateWrites, savedCopies } from './following.js';
 import { differentKeys } from './keys.js';
+import { stuckNamespaces } from './namespaces.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { repairs } from './repairs.js';
@@ -45,6 +46,7 @@ const RULES: readonly Rule[] = [
   nearlyFull,
   invalidLimits,
   expiringCertificates,
+  stuckNamespaces,
 ];
 
 /** Returns the causes of trouble, the most important one first. */

@@ -7,7 +7,7 @@ import {
   keyPages,
   type PageRequest,
   type SourceRange,
-} from '../sources/source.js';
+} from './source.js';
 
 /*
  * etcd visits every key of a range to count them, whatever the limit of the request. Paging through

@@ -1,0 +1,146 @@
+import { argumentBytes } from '../base/argument-bytes.js';
+import { plainJson, plainObject } from '../base/plain-value.js';
+import { shownKey, shownText } from '../base/shown-key.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { namedSource } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { badArguments } from '../cli/exit.js';
+import { recordFields } from '../cli/keys/key-records.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { columns } from '../cli/printers/columns.js';
+import { leaseId } from '../cli/printers/go-text.js';
+import { keyProgress } from '../cli/reading.js';
+import { type Contender, type Contest, findContests } from '../tools/monitor/holders.js';
+import { requireNoBackups } from '../tools/open/source-kind.js';
+import { prefixRange } from '../tools/sources/source.js';
+import { stateOf } from '../tools/sources/source-diff.js';
+
+const FLAGS = {
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+  rev: { ...SOURCE_FLAGS.rev, description: 'show the holders and waiters of this revision' },
+};
+
+/** Number of leases that are asked for at the same time. */
+const CONCURRENT_LEASES = 16;
+
+/** The seconds of a lease. Only a running cluster knows how many are left. */
+interface LeaseTimes {
+  readonly granted: number | undefined;
+  readonly left?: number;
+}
+
+interface Row extends Contender, LeaseTimes {
+  readonly contest: Contest;
+  readonly role: 'holder' | 'waiter';
+}
+
+/** `holders`, which only etcdkit has: shows who holds and who waits for locks and elections. */
+export default class Holders extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Shows who holds a lock or leads an election, and who waits';
+  static override description =
+    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. The Lease objects of Kubernetes are listed too, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
+  static override usage = 'holders [options] [prefix] [snapshot, backups, data dir or endpoint]';
+  static override examples = ['<%= config.bin %> holders', '<%= config.bin %> holders deployment'];
+  static override section: Section = 'Concurrency commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+  static override argumentMayBeEmpty = (index: number): boolean => index === 0;
+
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, positionals } = input;
+    const [typed = '', name, surplus] = positionals;
+    if (surplus !== undefined) throw badArguments('holders takes a prefix and an optional source');
+    const { terminal } = this;
+    const format = this.requireFormat('simple', 'json', 'jsonl');
+    const state = chosenState(flags);
+    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const options = { terminal, flags, format, state, readsRevisions: true };
+    const request = name === undefined ? undefined : namedSource(name, options);
+    const prefix = argumentBytes(typed);
+    await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
+      if (source === undefined) return;
+      // The prefix may reach into the keys of a name, all of which are needed.
+      source.liftScope?.();
+      const revision = state.revision && (await stateOf(source, state.revision)).revision;
+      const onProgress = keyProgress(terminal, format);
+      const contests = await findContests(source, { prefix, revision, onProgress });
+      const isLive = source.kind === 'cluster' && revision === undefined;
+      const client = isLive ? await session.client(name ? [name] : undefined) : undefined;
+      const rows = await rowsOf(contests, async (ID) => {
+        if (client === undefined) return { granted: await source.leaseSeconds(ID) };
+        const { TTL, grantedTTL } = await client.lease.timeToLive({ ID }, session.deadline());
+        return TTL < 0 ? { granted: undefined } : { granted: grantedTTL, left: TTL };
+      });
+      if (format === 'json' || format === 'jsonl') {
+        await this.write(rows.map((row) => recordOf(row, format)).join(''));
+      } else if (rows.length === 0) terminal.error('no lock is held, and no election is led\n');
+      else
+        await this.write(
+          columns([['NAME', 'ROLE', 'LEASE', 'TTL', 'SINCE', 'VALUE'], ...rows.map(cellsOf)]),
+        );
+      for (const { name: each, more } of contests) {
+        if (more > 0) terminal.error(`${shownKey(each)} has ${more} more waiters\n`);
+      }
+      await this.tellDamage(source);
+    });
+  }
+}
+
+async function rowsOf(
+  contests: readonly Contest[],
+  timesOf: (lease: bigint) => Promise<LeaseTimes>,
+): Promise<Row[]> {
+  const all = contests.flatMap((contest) =>
+    contest.contenders.map(
+      (each, at) => ({ ...each, contest, role: at === 0 ? 'holder' : 'waiter' }) as const,
+    ),
+  );
+  const rows: Row[] = [];
+  for (let at = 0; at < all.length; at += CONCURRENT_LEASES) {
+    const some = all.slice(at, at + CONCURRENT_LEASES).map(async (row) => {
+      const { lease, contest } = row;
+      const isAsked = lease !== 0n && contest.renewal === undefined;
+      return {
+        ...row,
+        ...(isAsked ? await timesOf(lease) : { granted: contest.renewal?.seconds }),
+      };
+    });
+    rows.push(...(await Promise.all(some)));
+  }
+  return rows;
+}
+
+function cellsOf(row: Row): string[] {
+  const { contest, role, key, value, lease, granted, left, createRevision, isForeign } = row;
+  const { name, renewal } = contest;
+  const seconds = `${left === undefined ? '' : `${left}s of `}${granted}s`;
+  const text = isForeign ? `(the key ${shownKey(key)})` : value.length > 0 ? shownKey(value) : '';
+  return [
+    shownKey(name),
+    role,
+    lease === 0n ? '-' : leaseId(lease),
+    granted === undefined ? '-' : seconds,
+    renewal ? `renewed ${shownText(renewal.time)}` : `revision ${createRevision}`,
+    text,
+  ];
+}
+
+function recordOf(row: Row, format: 'json' | 'jsonl'): string {
+  const { contest, role, granted, left, createRevision, isForeign } = row;
+  const keyValue = { ...row, modRevision: createRevision, version: 1 };
+  const record = plainObject([
+    ['name', contest.name.toString()],
+    ['role', role],
+    ...recordFields(keyValue, format).filter(
+      ([name]) => name !== 'mod_revision' && name !== 'version',
+    ),
+    ['granted_seconds', granted ?? null],
+    ['remaining_seconds', left ?? null],
+    ['foreign', isForeign],
+    ...(contest.renewal ? [['renew_time', contest.renewal.time] as const] : []),
+  ]);
+  return `${plainJson(record)}\n`;
+}
