@@ -124,6 +124,21 @@ function literal(text: string, indent: string): string {
   return `|${hint}${chomp}\n${content}`;
 }
 
+/** Reads an unquoted scalar as Kubernetes' tools do: 0644 is octal, and a time stays text. */
+export function plainScalar(text: string): null | boolean | number | bigint | string {
+  if (!isOtherType(text)) return text;
+  if (/^(y|yes|true|on)$/i.test(text)) return true;
+  if (/^(n|no|false|off)$/i.test(text)) return false;
+  if (/^(|~|null)$/i.test(text)) return null;
+  if (RESERVED.has(text)) return Number.NaN;
+  const digits = text.replaceAll('_', '').replace(/^([-+]?)0(?=[0-7]+$)/, (_, sign) => `${sign}0o`);
+  if (!WITH_BASE.test(digits) && !/^[-+]?\d+$/.test(digits)) {
+    return DECIMAL.test(digits) ? Number(digits) : text;
+  }
+  const integer = BigInt(digits.replace(/^[-+]/, '')) * (digits.startsWith('-') ? -1n : 1n);
+  return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
+}
+
 /** Whether YAML would read the unquoted text as a number, a time, a boolean or null. */
 function isOtherType(text: string): boolean {
   if (RESERVED.has(text)) return true;

@@ -36,7 +36,7 @@ interface Outcome {
 export default class Batch extends BaseCommand<typeof FLAGS> {
   static override summary = 'Runs many commands, one a line, over one connection';
   static override description =
-    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. So are unknown commands and flags, unless --keep-going is set. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code.';
+    'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. So are unknown commands and flags, unless --keep-going is set. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code. On a terminal, etcdkit shows a prompt instead, with line editing, completion of commands and keys, and a history in ~/.local/state/etcdkit. Lines that may have a password, or that begin with a space, stay out of the history.';
   static override usage = 'batch [options] [file]';
   static override examples = [
     '<%= config.bin %> batch commands.txt',
@@ -56,9 +56,10 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.BadArguments, `--jobs must be from 1 to ${MAX_JOBS}`);
     }
     const path = positionals[0] ?? '-';
+    const keepsOutput = flags.results || jobs > 1;
+    if (path === '-' && !keepsOutput && this.#isAtKeyboard()) return this.#prompt(input);
     const shared = path === '-' ? input : await withPassword(input, this.terminal);
     const clients = new SharedClients();
-    const keepsOutput = flags.results || jobs > 1;
     const run = this.#runner({ input: shared, clients }, keepsOutput);
     // With --keep-going a command that cannot run is one of the failures to go on after.
     const check = flags['keep-going'] ? commandWordsOf : lineCheck(this.invocation);
@@ -95,14 +96,34 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     throw new CommandFailure(first.exitCode, `the command in line ${first.line} failed${others}`);
   }
 
+  #isAtKeyboard(): boolean {
+    const { stdin, outIsTerminal } = this.terminal;
+    const isTyped = 'isTTY' in stdin && stdin.isTTY === true;
+    return this.invocation.program === 'etcdkit' && isTyped && outIsTerminal === true;
+  }
+
+  async #prompt(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { runPrompt } = await import('../cli/batch/run-prompt.js');
+    const input = await withPassword(typed, this.terminal);
+    const clients = new SharedClients();
+    const run = this.#runner({ input, clients }, false, true);
+    const exitCode = await runPrompt({
+      invocation: this.invocation,
+      input,
+      keepsGoing: typed.flags['keep-going'],
+      run: async (line) => (await run(line, 0))?.exitCode,
+    }).finally(() => clients.close());
+    if (exitCode !== ExitCode.Success) throw new CommandFailure(exitCode);
+  }
+
   /**
    * Returns a function that runs a line. That function returns undefined if the line has no
    * command.
    */
-  #runner(context: BatchContext, keepsOutput: boolean) {
+  #runner(context: BatchContext, keepsOutput: boolean, isPrompt = false) {
     const { program, commands, runLine } = this.invocation;
     if (runLine === undefined) throw new Error('batch can only be run from the command line');
-    const terminal = new BatchTerminal(this.terminal, keepsOutput);
+    const terminal = new BatchTerminal(this.terminal, keepsOutput, isPrompt);
     const tree = programTree(program, commands);
 
     const exitCodeOf = async (argv: readonly string[] | LineError): Promise<number> => {
@@ -154,7 +175,7 @@ async function withPassword(
   terminal: Terminal,
 ): Promise<ParsedArguments<Flags>> {
   const { flags, given } = input;
-  const user = String(flags.user ?? '');
+  const user = given.has('user') ? String(flags.user) : await userOfContext(input, terminal);
   const isMissing = !user.includes(':') && !given.has('password') && !given.has('auth-jwt-token');
   if (user === '' || !isMissing) return input;
   const password = await askSecret(terminal, 'Password: ');
@@ -168,4 +189,17 @@ function wordsOf(text: string): string[] | LineError {
     if (error instanceof LineError) return error;
     throw error;
   }
+}
+
+/** Returns the user of `--context`, if it counts and nothing supplies its password. */
+async function userOfContext(
+  { flags: values, given }: ParsedArguments<Flags>,
+  { environment }: Terminal,
+): Promise<string> {
+  if (!given.has('context')) return '';
+  const { ContextsFile } = await import('../cli/connection/contexts-file.js');
+  const file = new ContextsFile({ values, given }, environment);
+  const { user = '', password } = await file.get(String(values.context));
+  const { ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_AUTH_JWT_TOKEN } = environment;
+  return password || ETCDCTL_USER || ETCDCTL_PASSWORD || ETCDCTL_AUTH_JWT_TOKEN ? '' : String(user);
 }

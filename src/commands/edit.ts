@@ -9,7 +9,7 @@ import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import type { Session } from '../cli/connection/session.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { Draft } from '../cli/edit/draft.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { contentDiff } from '../cli/keys/change-text.js';
 import { agrees } from '../cli/terminal/prompt.js';
 import { bulkWrite } from '../client/bulk-write.js';
@@ -48,6 +48,9 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
     const { flags, positionals } = input;
     const key = argumentBytes(singleArgument(positionals, 'edit needs one key'));
     this.requireFormat('simple');
+    if (this.invocation.batch !== undefined && this.terminal.keyboard === undefined) {
+      throw badArguments('edit cannot be part of a batch, except at its prompt');
+    }
     const decoding = await decodeOptions(flags);
     await this.withSession(async (session) => {
       if (!flags['dry-run']) session.requireWritable();
@@ -92,6 +95,8 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
         if (!isInvalid || !terminal.errorIsTerminal) throw error;
         const question = `${error.message}\nThe text is in ${draft.path}. Edit it again?`;
         if (!(await agrees(terminal, question))) throw error;
+        // Otherwise this process would go on reading what is typed into the editor.
+        (terminal.keyboard ?? terminal.stdin).pause();
       }
     }
   }

@@ -17,8 +17,12 @@ async function user() {
       environment: { HOME, ...variables },
       stdin: Readable.from([]),
       errorIsTerminal: false,
-      out: (content: string | Uint8Array) => void (result.stdout += Buffer.from(content)),
-      error: (content: string | Uint8Array) => void (result.stderr += Buffer.from(content)),
+      out: (content: string | Uint8Array) => {
+        result.stdout += Buffer.from(content);
+      },
+      error: (content: string | Uint8Array) => {
+        result.stderr += Buffer.from(content);
+      },
     };
     const argv = [...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'];
     const exitCode = await runCommandLine(sourceDispatcher(program), argv, terminal);
@@ -49,7 +53,9 @@ describe('a context', () => {
     await output('context set a --read-only');
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     expect(await readFile(file, 'utf8')).toMatch(/^# mine\n.*root:007/s);
-    expect(await output('context list')).toMatch(/\na +read-only +root +a.invalid:1,b.invalid:1\n$/);
+    expect(await output('context list')).toMatch(
+      /\na +read-only +root +a.invalid:1,b.invalid:1\n$/,
+    );
     expect(JSON.parse(await output('context list -w=json'))).toEqual({
       name: 'a',
       endpoints: ['a.invalid:1', 'b.invalid:1'],
@@ -112,7 +118,11 @@ describe('a context', () => {
       ...['put a 1', 'del a/k', 'compaction 2', 'defrag', 'lock a', 'elect a b', 'user add u:p'],
       ...['lease grant 5', 'lease revoke 7', 'lease keep-alive 7', 'lease keep-alive 7 --once'],
       ...['undelete a/ --rev=3', 'conformance', 'check datascale', `batch ${join(HOME, 'lines')}`],
-      ...['member remove 1', 'role add r', `make-mirror ${one.endpoint} --once --dest-prefix=b --prefix=a`],
+      ...[
+        'member remove 1',
+        'role add r',
+        `make-mirror ${one.endpoint} --once --dest-prefix=b --prefix=a`,
+      ],
     ]) {
       const { stderr, exitCode } = await run(`${line} --context=one`);
       expect([exitCode > 0, stderr], line).toEqual([true, expect.stringContaining('is read-only')]);
@@ -120,7 +130,7 @@ describe('a context', () => {
     expect(await one.revision()).toBe(4);
     for (const line of [
       ...['history a/k', 'undelete a/ --rev=3 --dry-run', 'alarm list', 'endpoint health', 'ls'],
-      ...['lease timetolive 7', 'endpoint clients --interval=1ms', `snapshot save ${HOME}/db`],
+      ...['lease timetolive 7', 'endpoint clients --interval=100ms', `snapshot save ${HOME}/db`],
     ]) {
       await output(`${line} --context=one`);
     }

@@ -38,10 +38,12 @@ export class BatchTerminal implements Terminal {
   readonly environment: Terminal['environment'];
   readonly errorIsTerminal: boolean;
   readonly outIsTerminal: boolean;
+  readonly keyboard: Readable | undefined;
   readonly #terminal: Terminal;
   readonly #output = new AsyncLocalStorage<KeptOutput>();
 
-  constructor(terminal: Terminal, keepsOutput: boolean) {
+  constructor(terminal: Terminal, keepsOutput: boolean, isPrompt = false) {
+    this.keyboard = isPrompt ? terminal.stdin : undefined;
     this.#terminal = terminal;
     // Copy the variables, because reading `process.env` is slow.
     this.environment = { ...terminal.environment };

@@ -15,6 +15,8 @@ import type { ProgramName, Section } from './programs.js';
  */
 export interface ManifestCommand {
   readonly id: string;
+  /** `user` for the command of a plugin. */
+  readonly pluginType?: string | undefined;
   readonly summary?: string;
   readonly description?: string;
   readonly usage: string;

@@ -1,4 +1,5 @@
 import { boolFlag, type Flags } from '../../base/flags/declaration.js';
+import { FOUR_USES } from './four-uses.js';
 import {
   CONTEXT_FLAGS,
   DUMP_DB_GLOBAL_FLAGS,
@@ -59,7 +60,7 @@ export interface ProgramDescription {
 
 export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   etcdkit: {
-    summary: 'etcd, etcdctl and etcdutl in one program.',
+    summary: FOUR_USES,
     globalFlags: { ...GLOBAL_FLAGS, ...CONTEXT_FLAGS },
   },
   // This entry is used only for etcd's subcommands. The server parses its own command line.

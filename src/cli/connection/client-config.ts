@@ -34,7 +34,11 @@ export async function clientTls(
  * Returns the credentials from the flags, and prompts for the password if it is missing. `--user
  * u:` gives an empty password; the client then does not log in.
  */
-export async function authOptions(flags: GlobalValues, terminal: Terminal, context?: string): Promise<AuthOptions> {
+export async function authOptions(
+  flags: GlobalValues,
+  terminal: Terminal,
+  context?: string,
+): Promise<AuthOptions> {
   const token = flags['auth-jwt-token'];
   const prompt = context === undefined ? 'Password: ' : `Password for ${context}: `;
   return token === '' ? userOptions(flags, terminal, prompt) : { token };

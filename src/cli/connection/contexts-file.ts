@@ -80,7 +80,9 @@ export class ContextsFile {
     if (context !== undefined) return context;
     throw badArguments(`there is no context ${shownText(name)} in ${this.path}`, {
       hint:
-        all.size > 0 ? `there are: ${[...all.keys()].join(', ')}` : '"etcdkit context set" adds one',
+        all.size > 0
+          ? `there are: ${[...all.keys()].join(', ')}`
+          : '"etcdkit context set" adds one',
     });
   }
 
@@ -139,7 +141,8 @@ export class ContextsFile {
       }
       const kind = known === undefined ? 'bool' : GLOBAL_FLAGS[known].kind;
       const parsed = parsedValue(kind, value);
-      if (parsed === undefined) throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
+      if (parsed === undefined)
+        throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
       context[setting] = PATH_SETTINGS.includes(setting) ? this.#pathOf(String(parsed)) : parsed;
     }
     if (!PLACE_SETTINGS.some((setting) => context[setting])) {
@@ -151,7 +154,9 @@ export class ContextsFile {
   }
 
   #pathOf(text: string): string {
-    const inHome = /^~[/\\]/.test(text) ? join(homeDirectory(this.#environment), text.slice(2)) : text;
+    const inHome = /^~[/\\]/.test(text)
+      ? join(homeDirectory(this.#environment), text.slice(2))
+      : text;
     return resolve(dirname(this.path), inHome);
   }
 
@@ -162,7 +167,9 @@ export class ContextsFile {
   }
 
   #invalid(reason: string, hint?: string): CommandFailure {
-    return new CommandFailure(ExitCode.InvalidInput, shownText(`${this.path}: ${reason}`), { hint });
+    return new CommandFailure(ExitCode.InvalidInput, shownText(`${this.path}: ${reason}`), {
+      hint,
+    });
   }
 }
 

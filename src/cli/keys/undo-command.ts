@@ -46,10 +46,12 @@ export function connectionFlags({
   readonly flags: Readonly<Record<string, unknown>>;
 }): string[] {
   const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
-  return names.filter((name) => given.has(name)).map((name) => {
-    const value = name === 'user' ? String(flags.user).replace(/:.*/s, '') : String(flags[name]);
-    return `--${name}=${value}`;
-  });
+  return names
+    .filter((name) => given.has(name))
+    .map((name) => {
+      const value = name === 'user' ? String(flags.user).replace(/:.*/s, '') : String(flags[name]);
+      return `--${name}=${value}`;
+    });
 }
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */

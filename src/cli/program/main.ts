@@ -1,16 +1,21 @@
 import { boolFlag, type Flags } from '../../base/flags/declaration.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
 import type { BatchContext, Invocation } from '../bases/base-command.js';
+import { unsuitability } from '../batch/unsuitable-commands.js';
 import type { ManifestCommands } from '../catalog/manifest.js';
 import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
 import { ExitCode, HelpRequested } from '../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { SilenceNotice } from '../terminal/silence-notice.js';
+import { processTerminal, type Terminal } from '../terminal/terminal.js';
 import { wantsDebug } from './debug-flag.js';
 
 const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 /** `--version` without a command does the same as the command `version`. */
 const VERSION_FLAG = { version: boolFlag('version', { short: 'v' }) };
+
+const OWNING_THE_SCREEN = ['edit', 'top'];
 
 /** Finds and runs the commands of a program: through oclif, or by the shortcut. */
 export interface Dispatcher {
@@ -41,8 +46,24 @@ export async function runCommandLine(
     const { answerCompletion } = await import('../completion/answer.js');
     return answerCompletion(program, argv, dispatcher.commands, terminal);
   }
-  const invocation: Invocation = {
-    program,
+  let found: FoundCommand | undefined;
+  try {
+    found = await findOrOffer(dispatcher, argv);
+    if (found !== undefined)
+      await runFound(found, invocationOf(dispatcher, terminal, batch), dispatcher);
+    return ExitCode.Success;
+  } catch (error) {
+    return await report(error, { known: dispatcher, found, terminal, debug: wantsDebug(argv) });
+  }
+}
+
+function invocationOf(
+  dispatcher: Dispatcher,
+  terminal: Terminal,
+  batch: BatchContext | undefined,
+): Invocation {
+  return {
+    program: dispatcher.program,
     terminal,
     get commands() {
       return dispatcher.commands;
@@ -51,14 +72,6 @@ export async function runCommandLine(
       runCommandLine(dispatcher, line, lineTerminal, context),
     batch,
   };
-  let found: FoundCommand | undefined;
-  try {
-    found = await findOrOffer(dispatcher, argv);
-    if (found !== undefined) await runFound(found, invocation, dispatcher);
-    return ExitCode.Success;
-  } catch (error) {
-    return await report(error, { known: dispatcher, found, terminal, debug: wantsDebug(argv) });
-  }
 }
 
 /** Returns undefined if the command is unknown and a plugin has handled it. */
@@ -92,7 +105,23 @@ async function runFound(
     await runFound(version, invocation, dispatcher);
     return;
   }
-  await dispatcher.run(found.node.id, found.argv, invocation);
+  const { id } = found.node;
+  const { argv } = found;
+  const { program, terminal } = invocation;
+  if (program !== 'etcdkit' || (terminal !== processTerminal && !terminal.keyboard)) {
+    return dispatcher.run(id, argv, invocation);
+  }
+  // The others wait by design, or write past the terminal.
+  const isWanted = () =>
+    unsuitability(id, argv) === undefined &&
+    !OWNING_THE_SCREEN.includes(id) &&
+    dispatcher.commands[id]?.pluginType !== 'user';
+  const notice = new SilenceNotice(terminal, nodeClock, isWanted);
+  try {
+    await dispatcher.run(id, argv, invocationOf(dispatcher, notice, invocation.batch));
+  } finally {
+    notice.end();
+  }
 }
 
 /** What {@link report} needs to know about the command that failed. */

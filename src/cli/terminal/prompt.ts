@@ -21,7 +21,7 @@ const DELETE = 0x7f;
  * @throws Error if reading fails or the line is longer than 1 MiB
  */
 export async function askSecret(terminal: Terminal, prompt: string): Promise<string> {
-  const { stdin } = terminal;
+  const stdin = terminal.keyboard ?? terminal.stdin;
   const cut = stdin instanceof ReadStream ? editedLine : plainLine;
   // Switch the echo off before the prompt appears, so that not even the first keystroke is shown.
   if (stdin instanceof ReadStream) stdin.setRawMode(true);
@@ -132,5 +132,5 @@ function eraseCharacter(line: number[]): void {
 export async function agrees(terminal: Terminal, question: string): Promise<boolean> {
   if (!terminal.errorIsTerminal) return false;
   terminal.error(`${question} [y/N] `);
-  return /^y(es)?$/i.test((await readLine(terminal.stdin)).trim());
+  return /^y(es)?$/i.test((await readLine(terminal.keyboard ?? terminal.stdin)).trim());
 }

@@ -9,6 +9,8 @@ import { StatusLineWriter } from './status-line.js';
 export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: Readable;
+  /** Set at the prompt of `batch`, whose commands may ask the user but have no `stdin`. */
+  readonly keyboard?: Readable | undefined;
   /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */

@@ -28,7 +28,8 @@ export default class ContextList extends BaseCommand<Flags> {
     const contexts = [...(await file.all())];
     if (format !== 'simple') await this.write(contexts.map(recordOf).join(''));
     else if (contexts.length === 0) this.terminal.error(`there are no contexts in ${file.path}\n`);
-    else await this.write(columns([['NAME', 'ACCESS', 'USER', 'CLUSTER'], ...contexts.map(cellsOf)]));
+    else
+      await this.write(columns([['NAME', 'ACCESS', 'USER', 'CLUSTER'], ...contexts.map(cellsOf)]));
   }
 }
 
@@ -41,6 +42,8 @@ function cellsOf([name, context]: readonly [string, Context]): string[] {
 
 function recordOf([name, { password, ...settings }]: readonly [string, Context]): string {
   const all = { name, [READ_ONLY]: false, ...settings, 'has-password': password !== undefined };
-  const members = Object.entries(all).map(([key, value]) => [key.replaceAll('-', '_'), value] as const);
+  const members = Object.entries(all).map(
+    ([key, value]) => [key.replaceAll('-', '_'), value] as const,
+  );
   return `${plainJson(plainObject(members))}\n`;
 }

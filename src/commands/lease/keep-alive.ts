@@ -26,6 +26,8 @@ export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
       singleArgument(input.positionals, 'lease keep-alive command needs lease ID as argument'),
     );
     await this.withClient('none', async (context) => {
+      // The renewals would take a refusal for a broken stream, and wait.
+      context.session.requireWritable();
       const work = input.flags.once
         ? this.#renewOnce(id, context)
         : this.#renewUntilGone(id, context);

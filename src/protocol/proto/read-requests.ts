@@ -50,4 +50,3 @@ function changesNothing({ success, failure }: TxnRequest): boolean {
       : request?.$case === 'requestRange',
   );
 }
-

@@ -1,4 +1,4 @@
-import { LineCounter, parseDocument, type Tags } from 'yaml';
+import { LineCounter, parseDocument, visit } from 'yaml';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import {
   isPlainObject,
@@ -10,6 +10,7 @@ import {
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { toYaml } from '../../base/yaml.js';
+import { plainScalar } from '../../base/yaml-scalar.js';
 import { decodeValue } from '../kubernetes/decode-value.js';
 import { objectAt, valueAt } from '../kubernetes/object-fields.js';
 import { typeOfKind } from '../kubernetes/schema.js';
@@ -118,22 +119,12 @@ function withNextGeneration(wanted: PlainObject, before: PlainObject): PlainObje
   return { ...wanted, metadata: { ...objectAt(wanted, 'metadata'), generation: generation + 1 } };
 }
 
-/** Kubernetes reads YAML 1.1, in which 0644 is octal, but has no times and no numbers like 1:30. */
-const jsonTags = (tags: Tags): Tags =>
-  tags.filter(
-    (tag) =>
-      typeof tag === 'string' ||
-      (/:(map|seq|str|null|bool|int|float|merge)$/.test(tag.tag) && tag.format !== 'TIME'),
-  );
-
 /** @throws ToolError, which repeats nothing of the text */
 function parseObject(text: string): PlainObject {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, {
-    version: '1.1',
-    customTags: jsonTags,
+    schema: 'failsafe',
     resolveKnownTags: false,
-    intAsBigInt: true,
     stringKeys: true,
     lineCounter,
     prettyErrors: false,
@@ -144,6 +135,13 @@ function parseObject(text: string): PlainObject {
     const reason = problem.code.toLowerCase().replaceAll('_', ' ');
     throw new ToolError('invalid-input', `line ${line} is not valid YAML (${reason})`);
   }
+  // The library's rules for unquoted scalars are not those of Kubernetes.
+  visit(document, {
+    Scalar(place, node) {
+      const isPlain = node.type === 'PLAIN' && node.tag === undefined && place !== 'key';
+      if (isPlain) node.value = plainScalar(String(node.value));
+    },
+  });
   let object: PlainValue;
   try {
     object = plainValue(document.toJS({ mapAsMap: true }));
@@ -160,7 +158,6 @@ function plainValue(value: unknown): PlainValue {
   if (value instanceof Map) {
     return plainObject([...value].map(([name, member]) => [String(name), plainValue(member)]));
   }
-  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   if (typeof value !== 'number' || Number.isFinite(value)) return value as PlainValue;
-  throw new ToolError('invalid-input', `${value} is no number that JSON has`);
+  throw new ToolError('invalid-input', 'JSON has no .inf and no .nan');
 }

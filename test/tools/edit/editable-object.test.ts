@@ -20,7 +20,7 @@ const OBJECTS = kubernetesObjects().map(({ kind, value }) => ({
 const objectOf = (value: Buffer | undefined) =>
   decodeValue(KEY, value ?? EMPTY_BYTES, OPEN)?.object ?? {};
 
-describe.each(OBJECTS)('a $kind that Kubernetes has stored', ({ kind, value }) => {
+describe.each(OBJECTS)('a $kind that Kubernetes has stored', ({ value }) => {
   it('gets the same bytes when an edit is taken back', () => {
     const before = objectOf(value);
     const editable = editableValue(KEY, value, OPEN);
@@ -34,8 +34,8 @@ describe.each(OBJECTS)('a $kind that Kubernetes has stored', ({ kind, value }) =
   });
 
   it('can be encoded from its text alone', () => {
-    const { apiVersion, kind: _, ...body } = objectOf(value);
-    const type = typeOfKind(String(apiVersion), kind) ?? '';
+    const { apiVersion, kind, ...body } = objectOf(value);
+    const type = typeOfKind(String(apiVersion), String(kind)) ?? '';
     // Larger integers are only kept, not written.
     const small = JSON.parse(
       JSON.stringify(body, (_name, each) =>
@@ -50,7 +50,8 @@ describe.each(OBJECTS)('a $kind that Kubernetes has stored', ({ kind, value }) =
 });
 
 describe('an edit', () => {
-  const deployment = OBJECTS.find(({ kind }) => kind === 'Deployment')?.value ?? EMPTY_BYTES;
+  const deployment =
+    OBJECTS.find(({ kind }) => kind === 'apps/v1 Deployment')?.value ?? EMPTY_BYTES;
   const container = (members: object) => ({ template: { spec: { containers: [members] } } });
 
   it.each([
@@ -80,7 +81,7 @@ describe('an edit', () => {
       { spec: { big: 1, on: 'no', size: 1 } },
       { generation: 4 },
     );
-    const editable = editableValue(KEY, Buffer.from(text.replace('1', '9007199254740993')), {});
+    const editable = editableValue(KEY, Buffer.from(text.replace(':1', ':9007199254740993')), {});
     const edit = (from: string, to: string) => editable.valueFor(editable.text.replace(from, to));
     expect(`${edit('size: 1', 'size: 0644')}`).toMatch(
       /"generation":5,.*"spec":\{"big":9007199254740993,"on":"no","size":420\}/,

@@ -22,7 +22,10 @@ export function userDirectory(kind: keyof typeof PLACES, environment: Environmen
 }
 
 /** Says what a file's mode allows other users. On Windows the mode does not tell. */
-export function accessOfOthers(mode: number): { readonly reads: boolean; readonly writes: boolean } {
+export function accessOfOthers(mode: number): {
+  readonly reads: boolean;
+  readonly writes: boolean;
+} {
   const others = process.platform === 'win32' ? 0 : mode;
   return { reads: (others & 0o044) !== 0, writes: (others & 0o022) !== 0 };
 }

@@ -215,10 +215,7 @@ export class ExaminedServer {
     await this.#readMetricsAt(this.#metricsAt);
     if (!isFirst || this.#samples.length > 0 || this.status === undefined) return;
     const other = await this.#otherMetricsUrl(this.status.memberId);
-    if (other === undefined) {
-      this.metricsProblem += '; if they have a port of their own, name it with --metrics-urls';
-      return;
-    }
+    if (other === undefined) return;
     [this.#metricsAt, this.metricsProblem, this.hasLostMetrics] = [other, undefined, false];
     await this.#readMetricsAt(other);
   }
@@ -261,8 +258,10 @@ export class ExaminedServer {
       this.#samples.push({ atMillis: nodeClock.monotonicMillis(), samples });
       this.#compareClocks(Date.parse(date ?? ''), askedMillis);
     } catch (error) {
-      this.metricsProblem = errorMessage(error);
       const isLate = error instanceof MetricsTimeoutError;
+      const mayBeElsewhere = !isLate && this.#samples.length === 0;
+      const hint = '; if they have a port of their own, name it with --metrics-urls';
+      this.metricsProblem = errorMessage(error) + (mayBeElsewhere ? hint : '');
       this.hasLostMetrics ||= isLate || isUnanswered(error) || this.#samples.length > 0;
     }
   }

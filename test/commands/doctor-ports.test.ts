@@ -1,0 +1,19 @@
+import { expect, it, onTestFinished } from 'vitest';
+import Doctor from '../../src/commands/doctor.js';
+import { startEtcd } from '../../src/testing.js';
+import { freePort } from '../support/loopback.js';
+import { runCommand } from '../support/run-command.js';
+
+it('doctor reads the metrics at the one of --metrics-urls that belongs to the member', async () => {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const etcd = await startEtcd({ flags: [`--listen-client-http-urls=${url}`] });
+  onTestFinished(() => etcd.stop());
+  const other = await startEtcd({ flags: ['--initial-cluster-token=other'] });
+  onTestFinished(() => other.stop());
+  const omissions = async (urls: string): Promise<string> => {
+    const argv = [etcd.endpoint, '--command-timeout=60s', '-w=json', `--metrics-urls=${urls}`];
+    return JSON.parse((await runCommand(Doctor, argv)).stdout).omissions.join();
+  };
+  expect(await omissions(other.url)).toMatch(/metrics of .* name it with --metrics-urls/);
+  expect(await omissions(`${other.url},${url}`)).not.toContain('metrics of');
+});

@@ -1,0 +1,96 @@
+import { readFile, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { binaryPath } from '../support/binary.js';
+import { startRelay } from '../support/tcp-relay.js';
+import { tempDir } from '../support/temp-dir.js';
+import { hasTmux, Tmux } from '../support/tmux.js';
+import { server } from '../tools/mirror/scene.js';
+
+/** An editor that shows the file, and replaces it with a line from the keyboard. */
+const EDITOR = 'printf "editing %s: " "$(cat "$1")"; read -r line; echo "$line" > "$1"';
+
+async function start(argv: string) {
+  const directory = await tempDir();
+  await writeFile(join(directory, 'editor'), EDITOR);
+  const program = `${process.execPath} ${binaryPath('etcdkit')}`;
+  const script = `stty -g > before; ${program} ${argv} --command-timeout=60s --dial-timeout=60s; status=$?; stty -g > after; echo "status $status"`;
+  const environment = { HOME: directory, TMPDIR: directory, EDITOR: 'sh ./editor' };
+  const tmux = await Tmux.start(script, { directory, columns: 120, rows: 60, environment });
+  onTestFinished(() => tmux.stop());
+  const expectEnd = async (status: number): Promise<void> => {
+    await tmux.until(new RegExp(`status ${status}\n`));
+    const [before, after] = ['before', 'after'].map((name) => readFile(join(directory, name)));
+    expect(await after).toEqual(await before);
+  };
+  return { tmux, directory, expectEnd };
+}
+
+/** Matches a screen that ends with this text and an empty prompt. */
+const thenPrompt = (text: string): RegExp => new RegExp(`${text}\\n\\S+>\\s*$`);
+
+describe.skipIf(!hasTmux)('in a terminal', () => {
+  it('batch completes, edits and recalls lines, and saves no password', async () => {
+    const etcd = await server(['--bcrypt-cost=4']);
+    await etcd.change('app/first key=one', 'app/second=two');
+    const { tmux, directory, expectEnd } = await start(`batch --endpoints=${etcd.endpoint}`);
+    await tmux.until(thenPrompt('Ctrl-D ends.'));
+    await tmux.press('hist', 'Tab');
+    await tmux.until(/> history\s*$/);
+    await tmux.press('C-c', 'get app/f');
+    // A completion gives up on a server that a busy machine holds up for a second.
+    await expect
+      .poll(
+        async () => {
+          if ((await tmux.lines()).join('\n').includes('first\\ key')) return true;
+          await tmux.press('Tab');
+          return false;
+        },
+        { interval: 2000, timeout: 60_000 },
+      )
+      .toBe(true);
+    await tmux.press('Enter');
+    await tmux.until(thenPrompt('app/first key\\none'));
+    await tmux.press('ser add alice:hunter2', 'C-a', 'u', 'Enter');
+    await tmux.until(thenPrompt('User alice created'));
+    await tmux.press('hunter3', 'Enter');
+    await tmux.until(thenPrompt('for usage.'));
+    await tmux.press('Up', 'Up', 'Enter');
+    await tmux.until(thenPrompt('for usage.\\n.*\\napp/first key\\none'));
+    await tmux.press('put a 1\rput\rput b 2\r');
+    await tmux.until(thenPrompt('pasted lines that were not run: 1'));
+    await tmux.press('edit app/second', 'Enter');
+    await tmux.until(/editing two:/);
+    await tmux.press('three', 'Enter');
+    await tmux.until(thenPrompt('\\+three\\napp/second written at revision 5'));
+    await tmux.press('C-d');
+    await expectEnd(0);
+    const history = join(directory, '.local/state/etcdkit/history');
+    expect((await stat(history)).mode & 0o777).toBe(0o600);
+    expect(await readFile(history, 'utf8')).toMatch(
+      /^get app\/first\\ key \n(?!.*hunter).*edit app/s,
+    );
+    expect(await etcd.contents('')).toEqual(['a=1', 'app/first key=one', 'app/second=three']);
+  });
+
+  it('edit opens invalid text again', async () => {
+    const etcd = await server();
+    await etcd.change('a/k={}');
+    const { tmux, expectEnd } = await start(`edit a/k --endpoints=${etcd.endpoint}`);
+    await tmux.until(/editing \{\}:/);
+    await tmux.press('{"a":', 'Enter');
+    await tmux.until(/Edit it again\? \[y\/N\]/);
+    await tmux.press('y', 'Enter');
+    await tmux.until(/editing \{"a"::/);
+    await tmux.press('{"a":1}', 'Enter');
+    await expectEnd(0);
+    expect(await etcd.contents()).toEqual(['a/k={"a":1}']);
+  });
+
+  it('a command that waits shows the seconds', async () => {
+    const relay = await startRelay((await server()).endpoint, { fault: 'stall', afterBytes: 1 });
+    onTestFinished(() => relay.close());
+    const { tmux } = await start(`get a --endpoints=${relay.endpoint}`);
+    await tmux.until(/^working, \d+ s\n/);
+  });
+});
