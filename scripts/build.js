@@ -74,8 +74,9 @@ const BUNDLE = {
   bundle: true,
   minifySyntax: true,
   external: [...EXTERNAL, GRPC],
-  // Only of ES modules can the unused parts be left out.
-  mainFields: ['module', 'main'],
+  // Other packages `require` this one. The variables of its ES modules would therefore be set late,
+  // after other chunks have copied them (see TO_COMMONJS).
+  alias: { '@opentelemetry/api': './node_modules/@opentelemetry/api/build/src/index.js' },
   format: 'esm',
   outbase: 'src',
   outdir: 'dist',
@@ -139,6 +140,8 @@ function buildAwsSdk() {
     entryPoints: { 'aws-sdk': 'src/tools/backup/s3/aws-packages.ts' },
     outExtension: { '.js': '.cjs' },
     format: 'cjs',
+    // Only of ES modules can the unused parts be left out.
+    mainFields: ['module', 'main'],
     supported: TO_COMMONJS.supported,
     banner: {},
     define: {},
