@@ -21,3 +21,14 @@ export function compareRanges(
   if (shared === compared) return aEnd - a - (bEnd - b);
   return bytes.compare(bytes, b + compared, bEnd, a + compared, aEnd);
 }
+
+/** Like {@link compareRanges}, for `bytes[start, end)` and all of `other`. */
+export function compareWith(bytes: Buffer, start: number, end: number, other: Buffer): number {
+  const shared = Math.min(end - start, other.length);
+  if (shared > LOOKED_AT_BYTES) return bytes.compare(other, 0, other.length, start, end);
+  for (let index = 0; index < shared; index++) {
+    const difference = (bytes[start + index] as number) - (other[index] as number);
+    if (difference !== 0) return difference;
+  }
+  return end - start - other.length;
+}

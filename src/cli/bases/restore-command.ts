@@ -38,11 +38,23 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     return formatOf(flags.format);
   }
 
+  /** Returns where to unpack a snapshot, so that {@link restore} can move it instead of copying it. */
+  protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
+    if (flags.format !== 'etcd') return undefined;
+    const { unpackingPrefix } = await import('../../tools/offline/restore/restore-target.js');
+    return unpackingPrefix(nodeFs, dataDirectoryOf(flags));
+  }
+
   /**
    * Creates the data directory of the member that the flags name.
    * @param path the snapshot
+   * @param isDisposable whether the snapshot may be moved
    */
-  protected async restore(path: string, flags: RestoreFlags): Promise<RestoredMember> {
+  protected async restore(
+    path: string,
+    flags: RestoreFlags,
+    isDisposable: boolean,
+  ): Promise<RestoredMember> {
     const { restoreMember } = await import('../../tools/backup/restore/data-directories.js');
     const member = { name: flags.name, directory: dataDirectoryOf(flags) };
     const target = {
@@ -52,7 +64,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
       initialCluster: flags['initial-cluster'],
     };
     await undoneBySignals((signal) =>
-      restoreMember(target, this.directoryOptions(path, flags, signal)),
+      restoreMember(target, { ...this.directoryOptions(path, flags, signal), isDisposable }),
     );
     return member;
   }
@@ -78,7 +90,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     };
   }
 
-  /** Warns about the alarms in a snapshot that has been restored, and returns them. */
+  /** Warns about the alarms in a restored snapshot or data directory, and returns them. */
   protected async tellAlarms(path: string): Promise<readonly string[]> {
     const { alarmWarnings, storedAlarms } = await import(
       '../../tools/offline/database/stored-alarms.js'

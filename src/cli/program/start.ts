@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { CodeLoader, type Require } from '../../base/platform/process/code-loader.js';
 import { programArguments } from '../../base/platform/process/program-arguments.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
+import { widenThreadPool } from '../../base/platform/process/thread-pool.js';
 import type { ProgramName } from '../catalog/programs.js';
 import type * as serverProgram from '../serve/server-program.js';
 import { wantsDebug } from './debug-flag.js';
@@ -27,6 +28,9 @@ const SELDOM_USED = [
   'node:worker_threads',
   'node:zlib',
 ];
+
+/** The commands that compress or decompress whole databases. */
+const PACKING_COMMANDS = /^(backup|snapshot):/;
 
 /** The exports of shortcut.cjs: `runShortcut`, with the commands filled in. */
 interface Shortcut {
@@ -56,6 +60,7 @@ export async function start(program: ProgramName): Promise<void> {
   }
   const ids = COMMAND_IDS[program];
   const id = likelyCommand(ids, argv);
+  if (PACKING_COMMANDS.test(id)) widenThreadPool();
   let loader: CodeLoader;
   const loaderOf = (name: string): CodeLoader =>
     new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core'], SELDOM_USED);

@@ -1,7 +1,10 @@
+import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { errorMessage } from '../../base/errors.js';
 import { valueFlag } from '../../base/flags/declaration.js';
+import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
@@ -14,6 +17,7 @@ import { abortedBySignals } from '../../cli/terminal/interruption.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Outcome } from '../../tools/backup/backup-metrics.js';
+import { type Compression, compressionOf } from '../../tools/backup/compression-kind.js';
 import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import type { Manifest } from '../../tools/backup/manifest.js';
 import { OutcomeRecorder } from '../../tools/backup/outcome-recorder.js';
@@ -33,6 +37,7 @@ const FLAGS = {
     '15m',
     'exit with an error if no changes could be stored for this long (0 to keep trying)',
   ),
+  ...COMPRESSION_FLAG,
   ...KEEP_FLAG,
   ...METRICS_FLAG,
   ...ENCRYPTION_FLAGS,
@@ -42,6 +47,7 @@ const FLAGS = {
 interface Plan {
   readonly session: Session;
   readonly store: BackupStore;
+  readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
   readonly rules: readonly KeepRule[] | undefined;
   readonly metrics: OutcomeRecorder;
@@ -76,6 +82,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     }
     this.requireFormat('simple', 'json');
     const rules = await keepRules(flags.keep);
+    offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../tools/backup/open-store.js');
     const { Follower } = await import('../../tools/backup/segments/follower.js');
@@ -88,7 +95,14 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         const keys = await encryptionKeysOf(flags, this.terminal);
         const store = await openStore(flags.to);
         const client = await session.client();
-        const plan = { session, store, keys, rules, metrics };
+        const plan = {
+          session,
+          store,
+          compression: compressionOf(flags.compression),
+          keys,
+          rules,
+          metrics,
+        };
         requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
         await store.prepare();
         this.#warn(await encryptionWarning(store, keys));
@@ -124,7 +138,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
 
   /** Makes a full backup, and removes the backups that no retention rule keeps. */
   async #backUp(
-    { session, store, keys, rules, metrics }: Plan,
+    { session, store, compression, keys, rules, metrics }: Plan,
     signal: AbortSignal,
   ): Promise<Manifest> {
     const { makeBackup } = await import('../../tools/backup/make-backup.js');
@@ -132,6 +146,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     const own = session.another();
     const { manifest, laterFailures } = await makeBackup({
       store,
+      compression,
       keys,
       rules,
       signal,

@@ -61,11 +61,13 @@ export default class BackupRestore extends RestoreCommand {
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     const decoding = await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
-    await withSource({ ...options, location, isBackup: true }, async (source) => {
+    const isOneMember = flags.into === '' && !flags['all-members'];
+    const keptPrefix = isOneMember ? await this.keptPrefix(flags) : undefined;
+    await withSource({ ...options, location, isBackup: true, keptPrefix }, async (source) => {
       const { backup } = source;
       if (backup === undefined) throw new Error('the backup was not unpacked');
       try {
-        if (flags.into === '') await this.#restore(backup, input);
+        if (flags.into === '') await this.#restore(backup, input, source.isDisposable);
         else await this.#putBack(backup, flags, { source, options, decoding });
       } catch (error) {
         throw backupFailure(error);
@@ -95,6 +97,7 @@ export default class BackupRestore extends RestoreCommand {
   async #restore(
     snapshot: RecoveredSnapshot,
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
+    isDisposable: boolean,
   ): Promise<void> {
     const flags = await bumped(snapshot, given);
     const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
@@ -107,7 +110,7 @@ export default class BackupRestore extends RestoreCommand {
             this.directoryOptions(snapshot.path, flags, signal),
           ),
         )
-      : [await this.restore(snapshot.path, flags)];
+      : [await this.restore(snapshot.path, flags, isDisposable)];
     const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
     const report = {
       revision: snapshot.revision,
@@ -115,9 +118,9 @@ export default class BackupRestore extends RestoreCommand {
       isForKubernetes: flags.for !== '',
       members: restored,
       isWholeCluster: flags['all-members'],
-      alarms: await this.tellAlarms(snapshot.path),
+      alarms: await this.tellAlarms(restored[0]?.directory ?? snapshot.path),
     };
-    await this.tellLaterChanges(snapshot.path);
+    if (!isDisposable) await this.tellLaterChanges(snapshot.path);
     await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
   }
 

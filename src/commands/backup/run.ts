@@ -1,8 +1,11 @@
+import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { errorMessage } from '../../base/errors.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { formatGoMillis } from '../../base/go-format.js';
+import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
+import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/backup/key-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
@@ -14,6 +17,7 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { withProgress } from '../../cli/reading.js';
 import { undoneBySignals } from '../../cli/terminal/interruption.js';
 import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import { type Compression, compressionOf } from '../../tools/backup/compression-kind.js';
 import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import type { BackupEvent } from '../../tools/backup/make-backup.js';
 import { recordOutcome } from '../../tools/backup/outcome-recorder.js';
@@ -27,6 +31,7 @@ const FLAGS = {
     '',
     'where to store the backup: a directory, s3://BUCKET/PREFIX, or - for standard output',
   ),
+  ...COMPRESSION_FLAG,
   ...KEEP_FLAG,
   schedule: valueFlag(
     'string',
@@ -45,6 +50,7 @@ interface Plan {
   readonly to: string;
   readonly session: Session;
   readonly store: BackupStore;
+  readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
   readonly rules: readonly KeepRule[] | undefined;
   /** Empty if no metrics file is written. */
@@ -59,6 +65,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override usage = 'backup run --to <directory or s3://bucket/prefix>';
   static override examples = [
     '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
+    '# Faster\n<%= config.bin %> backup run --to backups --compression zstd',
     '# Without a file on this machine\n<%= config.bin %> backup run --to - | ssh backup-host "cat > etcd.db.gz"',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -80,6 +87,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       const message = '--keep, --schedule and --metrics-file need a directory or a bucket in --to';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
+    offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     await this.withSession(async (session) => {
       try {
@@ -102,7 +110,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { to, 'metrics-file': metricsFile } = flags;
     try {
       const keys = await encryptionKeysOf(flags, this.terminal);
-      return { to, store: await openStore(to), keys, metricsFile };
+      const compression = compressionOf(flags.compression);
+      return { to, store: await openStore(to), compression, keys, metricsFile };
     } catch (error) {
       await this.#recordFailure(metricsFile);
       throw error;
@@ -164,7 +173,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 
   /** Makes a backup. Returns the failures of the steps after it. */
   async #backUp(
-    { session, store, keys, rules, metricsFile }: Plan,
+    { session, store, compression, keys, rules, metricsFile }: Plan,
     signal: AbortSignal,
     due?: number,
   ): Promise<readonly unknown[]> {
@@ -174,6 +183,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
     const { laterFailures } = await makeBackup({
       store,
+      compression,
       keys,
       rules,
       due,
@@ -210,7 +220,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const source = await chooseSource(session);
     const format = this.requireFormat('simple', 'json');
     await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {
-      for await (const chunk of packedSnapshot(source, keys, onProgress)) await this.write(chunk);
+      const chunks = packedSnapshot(source, keys, compressionOf(flags.compression), onProgress);
+      for await (const chunk of chunks) await this.write(chunk);
     });
   }
 }

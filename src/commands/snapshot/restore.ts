@@ -40,11 +40,12 @@ export default class SnapshotRestore extends RestoreCommand {
       format: this.format,
       state: chosenState(flags),
     });
-    await withSource(source, async (opened) => {
+    await withSource({ ...source, keptPrefix: await this.keptPrefix(flags) }, async (opened) => {
       const path = await opened.path();
-      await this.restore(path, flags);
-      await this.tellAlarms(path);
-      await this.tellLaterChanges(path);
+      const { isDisposable } = opened;
+      const { directory } = await this.restore(path, flags, isDisposable);
+      await this.tellAlarms(isDisposable ? directory : path);
+      if (!isDisposable) await this.tellLaterChanges(path);
     });
   }
 }

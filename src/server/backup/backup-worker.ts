@@ -4,7 +4,9 @@
  */
 
 import { parentPort, workerData } from 'node:worker_threads';
+import { offerNativeCrc32c } from '../../base/crc32c.js';
 import { failureText } from '../../base/platform/files/file-error-text.js';
+import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import type { SnapshotPart } from '../../tools/backup/snapshot-source.js';
 import { makeDueBackup } from './due-backup.js';
 import type {
@@ -36,6 +38,7 @@ async function* snapshot(): AsyncGenerator<SnapshotPart> {
   }
 }
 
+offerNativeCrc32c(loadNativeCrc32c);
 const { config, facts, due }: BackupThreadSettings = workerData;
 makeDueBackup({
   config,

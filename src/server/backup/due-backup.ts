@@ -50,6 +50,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
   };
   const { laterFailures } = await makeBackup({
     store,
+    compression: config.compression,
     keys,
     rules: parseKeepRules(keep),
     due,

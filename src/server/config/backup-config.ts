@@ -1,3 +1,4 @@
+import { type Compression, compressionOf } from '../../tools/backup/compression-kind.js';
 import type { Settings } from './settings.js';
 
 /** Settings for the backups that the leader makes. etcd does not have this feature. */
@@ -8,6 +9,7 @@ export interface BackupConfig {
   readonly schedule: string;
   /** Which backups to keep; empty: all. */
   readonly keep: string;
+  readonly compression: Compression;
   /** The file with the age recipients; empty: none. */
   readonly recipientsFile: string;
   /** The file with the passphrase; empty: none. */
@@ -22,6 +24,7 @@ export function parseBackup(settings: Settings): BackupConfig | undefined {
     to,
     schedule: settings.get('backup-schedule'),
     keep: settings.get('backup-keep'),
+    compression: compressionOf(settings.get('backup-compression')),
     recipientsFile: settings.get('backup-recipients-file'),
     passphraseFile: settings.get('backup-passphrase-file'),
   };

@@ -1,4 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { COMPRESSION_TYPE } from '../../tools/backup/compression-kind.js';
 import { remoteClusterFlags } from './remote-cluster-settings.js';
 import { GATES, LIST, ORIGINS, UNIQUE_LIST } from './value-types.js';
 
@@ -217,6 +218,11 @@ export const FEATURES = {
     'When the leader makes a backup, as in a crontab.',
   ),
   'backup-keep': valueFlag('string', '', 'Backups to keep, such as 1h:24,1d:14. If not set: all.'),
+  'backup-compression': valueFlag(
+    COMPRESSION_TYPE,
+    'gzip',
+    'Compression of the backups: gzip or zstd.',
+  ),
   'backup-recipients-file': valueFlag(
     'string',
     '',

@@ -150,7 +150,8 @@ export class BboltFile {
 
   /**
    * Like {@link rows}, but passes whole leaf pages to `take` and creates no object for each row.
-   * Used where whole files are read.
+   * A leaf is valid only during the call. This is for tools that read whole files: the thread waits
+   * for the disk.
    */
   async eachLeaf(
     { root }: BboltBucket,
@@ -162,7 +163,7 @@ export class BboltFile {
       return;
     }
     const pages = this.#pages.forScan();
-    const cursor = new LeafCursor(pages, root.page, { visit });
+    const cursor = new LeafCursor(pages, root.page, { visit, blocks: true });
     try {
       for (;;) {
         const next = cursor.next();

@@ -1,4 +1,5 @@
 import { writeBytes } from '../../base/bytes.js';
+import { compareWith } from '../../base/compare-ranges.js';
 import { BboltError, type BboltSite } from './bbolt-error.js';
 import {
   decodePageHeader,
@@ -75,7 +76,7 @@ export function decodeBranch(page: Buffer, site: BboltSite): StoredChild[] {
     }
     dataEnd = end;
     const key = page.subarray(keyAt, end);
-    if (before !== undefined && before.compare(key) >= 0) {
+    if (before !== undefined && compareWith(page, keyAt, end, before) <= 0) {
       throw new BboltError(elementSite, `branch element ${index} is out of order`);
     }
     children.push({ key, page: readU64(page, at + 8) });

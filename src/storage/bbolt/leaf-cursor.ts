@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers/promises';
+import { compareWith } from '../../base/compare-ranges.js';
 import { BboltError } from './bbolt-error.js';
 import { decodeBranch, type StoredChild } from './branch.js';
 import { type LeafPlaces, locateLeaf } from './leaf.js';
@@ -7,6 +9,11 @@ import type { PageReader, StoredPage } from './page-reader.js';
 /** Maximum number of branch pages above a leaf. A file with more has a loop in its tree. */
 export const MAX_DEPTH = 64;
 
+/** Pages that are at most this far apart are read together, with the pages between them. */
+const MAX_GAP_PAGES = 16;
+/** After this many blocking reads, other work gets a turn. That is after about two milliseconds. */
+const READS_PER_TURN = 8;
+
 /** Called with each page of a tree before its contents are examined. */
 export type PageVisitor = (page: StoredPage) => void;
 
@@ -14,6 +21,11 @@ export interface LeafCursorOptions {
   readonly visit?: PageVisitor | undefined;
   /** Iterate from the highest key to the lowest. Default false. */
   readonly reverse?: boolean | undefined;
+  /**
+   * Read with blocking calls, and only the pages that the tree names next. A leaf is then valid only
+   * until the next one is requested. Default false.
+   */
+  readonly blocks?: boolean | undefined;
 }
 
 /** The range of keys that a subtree may contain: `from` <= key < `below`. */
@@ -40,16 +52,19 @@ export class LeafCursor {
   readonly #pages: PageReader;
   readonly #visit: PageVisitor | undefined;
   readonly #isReverse: boolean;
+  readonly #blocks: boolean;
+  #reads = 0;
   readonly #branches: OpenBranch[] = [];
   /** The next page to visit, and the range of keys that it may contain. */
   #page: number | undefined;
   #bounds = ANY_KEY;
 
-  constructor(pages: PageReader, root: number, { visit, reverse }: LeafCursorOptions) {
+  constructor(pages: PageReader, root: number, { visit, reverse, blocks }: LeafCursorOptions) {
     this.#pages = pages;
     this.#page = root;
     this.#visit = visit;
     this.#isReverse = reverse === true;
+    this.#blocks = blocks === true;
   }
 
   /**
@@ -63,13 +78,34 @@ export class LeafCursor {
     for (;;) {
       const id = this.#page;
       if (id === undefined) return undefined;
-      const page = this.#pages.peek(id);
+      let page = this.#pages.peek(id);
+      if (page === undefined && this.#blocks) {
+        if (++this.#reads % (READS_PER_TURN + 1) === 0)
+          return setImmediate().then(() => this.next());
+        page = this.#pages.readRun(id, this.#runLength(id));
+      }
       if (page === undefined) {
         return this.#pages.read(id).then((read) => this.#enter(read) ?? this.next());
       }
       const leaf = this.#enter(page);
       if (leaf !== undefined) return leaf;
     }
+  }
+
+  /**
+   * Returns how many pages to read at `first`, so as to include the following siblings that lie
+   * close behind it. etcd reuses free pages all over its file, so often there are none.
+   */
+  #runLength(first: number): number {
+    const { children = [], done = 0 } = this.#branches.at(-1) ?? {};
+    const end = first + this.#pages.runPages;
+    let last = first;
+    for (let index = done; index < children.length; index++) {
+      const { page } = children[index] as StoredChild;
+      if (page <= last || page > last + MAX_GAP_PAGES || page >= end) break;
+      last = page;
+    }
+    return last - first + 1;
   }
 
   /** Visits a page. Returns it if it is a leaf. */
@@ -84,10 +120,7 @@ export class LeafCursor {
     // Only the root may be an empty leaf.
     if (!isRoot) {
       if (leaf.count === 0) throw new BboltError(page.site, 'a leaf below a branch is empty');
-      const { bytes, places, count } = leaf;
-      const first = bytes.subarray(places[0], places[1]);
-      const last = bytes.subarray(places[2 * count - 2], places[2 * count - 1]);
-      requireWithin(first, last, this.#bounds, page);
+      if (!isLeafWithin(leaf, this.#bounds)) throw subtreeError(page);
     }
     this.#advance();
     return leaf;
@@ -142,9 +175,21 @@ export function requireWithin(
 ): void {
   const isLow = from !== undefined && first !== undefined && first.compare(from) < 0;
   const isHigh = below !== undefined && last !== undefined && last.compare(below) >= 0;
-  if (isLow || isHigh) {
-    throw new BboltError(page.site, `page ${page.header.id} has keys of another subtree`);
-  }
+  if (isLow || isHigh) throw subtreeError(page);
+}
+
+/** Like {@link requireWithin}, without making an object for a key. */
+function isLeafWithin({ bytes, places, count }: LeafPlaces, { from, below }: KeyBounds): boolean {
+  if (from !== undefined && compareWith(bytes, places[0] ?? 0, places[1] ?? 0, from) < 0)
+    return false;
+  const last = 2 * count - 2;
+  return (
+    below === undefined || compareWith(bytes, places[last] ?? 0, places[last + 1] ?? 0, below) < 0
+  );
+}
+
+function subtreeError({ site, header }: StoredPage): BboltError {
+  return new BboltError(site, `page ${header.id} has keys of another subtree`);
 }
 
 export function pageKindError({ header, site }: StoredPage, expected: string): BboltError {

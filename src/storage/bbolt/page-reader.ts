@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { PACKING_HEAD_BYTES, packingOf, packingText } from '../../base/packing.js';
 import type { FileHandle } from '../../base/platform/files/fs.js';
 import { FileWindows } from '../file-windows.js';
@@ -41,6 +42,10 @@ export class PageReader {
   readonly meta: BboltMeta;
   readonly #file: FileHandle;
   readonly #windows: FileWindows;
+  /** The pages that {@link readRun} has read last, and their place in the file. */
+  #run: Buffer = EMPTY_BYTES;
+  #runOffset = 0;
+  #runMemory: Buffer | undefined;
 
   private constructor(file: FileHandle, meta: BboltMeta, reuses: boolean) {
     this.path = file.path;
@@ -108,9 +113,39 @@ export class PageReader {
    * @throws BboltError like {@link read}
    */
   peek(id: number): StoredPage | undefined {
-    const first = this.#windows.peek(this.#offsetOf(id), this.meta.pageBytes);
+    const first = this.#cached(this.#offsetOf(id), this.meta.pageBytes);
     if (first?.length !== this.meta.pageBytes) return undefined;
     return this.#wholeInCache(this.#single(id, first));
+  }
+
+  /** Maximum number of pages for {@link readRun}. */
+  get runPages(): number {
+    return Math.ceil(WINDOW_BYTES / this.meta.pageBytes);
+  }
+
+  /**
+   * Reads `count` pages while the thread waits, over those of the last call. Returns the first page
+   * with its overflow pages, or undefined if only {@link read} can read it.
+   *
+   * @throws BboltError like {@link read}
+   */
+  readRun(id: number, count: number): StoredPage | undefined {
+    if (this.#file.readSync === undefined) return undefined;
+    const { pageBytes } = this.meta;
+    this.#runMemory ??= Buffer.allocUnsafeSlow(this.runPages * pageBytes);
+    this.#runOffset = this.#offsetOf(id);
+    const memory = this.#runMemory.subarray(0, count * pageBytes);
+    this.#run = this.#file.readSync(this.#runOffset, memory);
+    const page = this.peek(id);
+    if (page !== undefined || this.#run.length < memory.length) return page;
+    const needed = decodePageHeader(this.#run, 0).overflow + 1;
+    return needed > count && needed <= this.runPages ? this.readRun(id, needed) : undefined;
+  }
+
+  #cached(offset: number, length: number): Buffer | undefined {
+    const at = offset - this.#runOffset;
+    if (at >= 0 && at + length <= this.#run.length) return this.#run.subarray(at, at + length);
+    return this.#windows.peek(offset, length);
   }
 
   /**
@@ -123,7 +158,7 @@ export class PageReader {
     if (header.id + header.overflow >= this.meta.highWaterMark) return undefined;
     const length = this.#groupBytes(header, first);
     if (length === undefined) return undefined;
-    const bytes = this.#windows.peek(site.offset, length);
+    const bytes = this.#cached(site.offset, length);
     return bytes?.length === length ? { header, bytes, site } : undefined;
   }
 

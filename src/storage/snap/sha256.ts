@@ -3,6 +3,8 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
 import { addressSpaceLimit } from '../../base/platform/process/address-space.js';
 
 /** The compiled `sha256-worker.ts`, for `workerProgram`. */
@@ -17,8 +19,10 @@ const FAST_BYTES_PER_MILLI = 900_000;
 const SAMPLES = 4;
 const SAMPLE_BYTES = 64 * 1024;
 
-/** Asks the thread to hash a part of the shared memory. It answers each question, in order. */
+/** Asks the thread to hash a part of the shared memory or of a file. It answers each, in order. */
 export interface Sha256Question {
+  /** The open file; undefined for the shared memory. */
+  readonly descriptor?: number | undefined;
   readonly offset: number;
   readonly length: number;
   /** Whether the answer is the digest. */
@@ -28,6 +32,8 @@ export interface Sha256Question {
 /** The SHA-256 of a stream of bytes. Each call must be awaited before the next one. */
 export interface Sha256 {
   update(bytes: Uint8Array): Promise<void> | void;
+  /** Adds a part of a file, which must stay open and unchanged until `digest` or `close`. */
+  updateFromFile(file: FileHandle, start: number, end: number): Promise<void>;
   digest(): Promise<Buffer> | Buffer;
   close(): Promise<void> | void;
 }
@@ -55,7 +61,25 @@ export async function openSha256(
     }
   }
   const hash = createHash('sha256');
-  return { update: (bytes) => void hash.update(bytes), digest: () => hash.digest(), close() {} };
+  const update = (bytes: Uint8Array): void => void hash.update(bytes);
+  return {
+    update,
+    updateFromFile: (file, start, end) => readParts(file, start, end, update),
+    digest: () => hash.digest(),
+    close() {},
+  };
+}
+
+async function readParts(
+  file: FileHandle,
+  start: number,
+  end: number,
+  update: Sha256['update'],
+): Promise<void> {
+  const memory = Buffer.allocUnsafe(Math.min(SLOT_BYTES, end - start));
+  for (let at = start; at < end; at += memory.length) {
+    await update(await file.read(at, Math.min(memory.length, end - at), memory));
+  }
 }
 
 /**
@@ -96,6 +120,8 @@ export class Sha256Thread implements Sha256 {
   #unanswered = 1;
   #digest: Uint8Array = new Uint8Array();
   #failure: Error | undefined;
+  /** The file that the thread reads, for errors. */
+  #path: string | undefined;
   #wake = (): void => {};
 
   private constructor(program: URL) {
@@ -107,6 +133,7 @@ export class Sha256Thread implements Sha256 {
       this.#wake();
     });
     this.#worker.on('error', (error) => {
+      if (isSystemError(error) && this.#path !== undefined) error.path ??= this.#path;
       this.#failure ??= error;
     });
     this.#worker.once('exit', () => {
@@ -134,6 +161,23 @@ export class Sha256Thread implements Sha256 {
       this.#ask(false);
       await this.#answered(SLOTS - 1);
     }
+  }
+
+  /** The thread reads the file by itself, so that this thread has nothing to do for it. */
+  async updateFromFile(file: FileHandle, start: number, end: number): Promise<void> {
+    const { descriptor } = file;
+    if (descriptor === undefined) return readParts(file, start, end, (part) => this.update(part));
+    if (this.#length > 0) this.#ask(false);
+    this.#path = file.path;
+    const question: Sha256Question = {
+      descriptor,
+      offset: start,
+      length: end - start,
+      isLast: false,
+    };
+    this.#worker.postMessage(question);
+    this.#unanswered++;
+    await this.#answered(SLOTS - 1);
   }
 
   async digest(): Promise<Buffer> {

@@ -3,7 +3,7 @@ import { silentLogger } from '../../base/logger.js';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
 import { workerProgram } from '../../base/platform/process/worker-program.js';
 import { BboltError } from '../bbolt/bbolt-error.js';
-import { fileChunks } from '../file-chunks.js';
+import { FileGrowth } from '../file-growth.js';
 import { openSha256, SHA256_PROGRAM, THREAD_FROM_BYTES } from './sha256.js';
 
 /** Length of the hash at the end of a saved snapshot. */
@@ -13,6 +13,8 @@ export const HASH_BYTES = 32;
  * follows the pages.
  */
 const SECTOR_BYTES = 512;
+/** A file is hashed in steps of this length. */
+const STEP_BYTES = 4 * 1024 * 1024;
 
 /** Returns whether a file of this size ends with a hash of its content. */
 export function hasTrailingHash(bytes: number): boolean {
@@ -48,10 +50,14 @@ export class SnapshotChecksum {
    * undefined.
    */
   problem(): string | undefined {
-    if (!hasTrailingHash(this.#size)) return `sha256 checksum not found [bytes: ${this.#size}]`;
+    if (!hasTrailingHash(this.#size)) return missingText(this.#size);
     const computed = this.#hash.digest();
     return computed.equals(this.#tail) ? undefined : mismatchText(this.#tail, computed);
   }
+}
+
+function missingText(size: number): string {
+  return `sha256 checksum not found [bytes: ${size}]`;
 }
 
 /** Returns etcd's message for a wrong hash. */
@@ -91,7 +97,7 @@ export async function verifyTrailingHash(
       const reason = `the file ends with neither a whole page nor a hash: its size is ${left} bytes more than a multiple of ${SECTOR_BYTES}`;
       throw new BboltError({ file: path, offset: size - left }, reason);
     }
-    await verifyHash(file, (_chunk, read) => onRead(read));
+    await verifyHash(file, FileGrowth.complete(size), onRead);
   } finally {
     await file.close();
   }
@@ -115,30 +121,42 @@ export function startHashCheck(
   return () => running;
 }
 
-/** Gets each part of a file, and the number of bytes up to its end. If it throws, reading stops. */
-type ChunkListener = (chunk: Buffer, read: number) => void | Promise<void>;
-
 /**
- * Compares the last bytes of a file with the hash of the others.
- * @throws SnapshotChecksumError
+ * Compares the last bytes of a file with the hash of the others. Follows the writer of the file,
+ * on another thread if the file is large.
+ * @param onRead called periodically with the bytes read so far; if it throws, reading stops
+ * @throws SnapshotChecksumError if the hash is missing or wrong
  */
-export async function verifyHash(file: FileHandle, onChunk: ChunkListener): Promise<void> {
-  const end = (await file.size()) - HASH_BYTES;
-  const computed = await hashOfFile(file, end, onChunk);
-  const stored = await file.read(end, HASH_BYTES);
+export async function verifyHash(
+  file: FileHandle,
+  growth: FileGrowth,
+  onRead: (bytes: number) => void = () => {},
+): Promise<void> {
+  const computed = await hashOfFile(file, growth, HASH_BYTES, onRead);
+  const size = await growth.reach(Number.POSITIVE_INFINITY);
+  if (!hasTrailingHash(size)) throw new SnapshotChecksumError(missingText(size));
+  const stored = await file.read(size - HASH_BYTES, HASH_BYTES);
   if (!computed.equals(stored)) throw new SnapshotChecksumError(mismatchText(stored, computed));
 }
 
-/** Returns the SHA-256 of the bytes before `end`. */
-async function hashOfFile(file: FileHandle, end: number, onChunk: ChunkListener): Promise<Buffer> {
-  const hash = await openSha256(end, workerProgram(SHA256_PROGRAM), silentLogger);
+/** Returns the SHA-256 of a file without its last `tailBytes`. */
+async function hashOfFile(
+  file: FileHandle,
+  growth: FileGrowth,
+  tailBytes: number,
+  onRead: (bytes: number) => void,
+): Promise<Buffer> {
+  // The writer may learn the length only with the first bytes.
+  await growth.reach(1);
+  const hash = await openSha256(growth.expectedBytes, workerProgram(SHA256_PROGRAM), silentLogger);
   try {
-    let read = 0;
-    for await (const chunk of fileChunks(file, end)) {
-      read += chunk.length;
-      await Promise.all([onChunk(chunk, read), hash.update(chunk)]);
+    for (let read = 0; ; ) {
+      const end = (await growth.reach(read + STEP_BYTES + tailBytes)) - tailBytes;
+      if (end <= read) return await hash.digest();
+      await hash.updateFromFile(file, read, end);
+      read = end;
+      onRead(read);
     }
-    return await hash.digest();
   } finally {
     await hash.close();
   }
@@ -149,7 +167,8 @@ export async function appendHash(fs: Fs, path: string, signal?: AbortSignal): Pr
   const file = await fs.open(path, { read: true, write: true });
   try {
     const size = await file.size();
-    await file.write([await hashOfFile(file, size, () => signal?.throwIfAborted())], size);
+    const growth = FileGrowth.complete(size);
+    await file.write([await hashOfFile(file, growth, 0, () => signal?.throwIfAborted())], size);
     await file.sync();
   } finally {
     await file.close();

@@ -11,7 +11,7 @@ import { type BackupStore, StoreError } from './store.js';
 /** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
 const NAME_IN_BUCKET = /^(s3:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
 /** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
-const FILE_EXTENSION = /\.(?:db|gz|age|json)$/i;
+const FILE_EXTENSION = /\.(?:db|gz|zst|age|json)$/i;
 /** Number of files that the message about a place without backups names. */
 const SHOWN_FILES = 3;
 

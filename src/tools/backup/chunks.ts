@@ -32,3 +32,32 @@ export async function peek(
   }
   return { start, all: startingWith(start, chunks) };
 }
+
+/**
+ * Yields the results of `work` in the order of the items. Up to `limit` items are fetched and worked
+ * on ahead, also while the consumer is busy. `work` is called in the order of the items.
+ */
+export async function* inParallel<Item, Result>(
+  items: AsyncGenerator<Item>,
+  limit: number,
+  work: (item: Item) => Promise<Result>,
+): AsyncGenerator<Result> {
+  const start = (): Promise<{ readonly result: Result } | undefined> => {
+    const working = items
+      .next()
+      .then(async (next) => (next.done === true ? undefined : { result: await work(next.value) }));
+    // A failure is thrown when its turn comes, if the iteration gets that far.
+    working.catch(() => {});
+    return working;
+  };
+  const started = Array.from({ length: limit }, start);
+  try {
+    for (let next = await started.shift(); next !== undefined; next = await started.shift()) {
+      started.push(start());
+      yield next.result;
+    }
+  } finally {
+    await Promise.allSettled(started);
+    await items.return(undefined);
+  }
+}

@@ -1,7 +1,6 @@
 import { createHash, createHmac } from 'node:crypto';
-import type { Fs } from '../../base/platform/files/fs.js';
-import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
-import { elementsOf, type LeafPlaces } from '../../storage/bbolt/leaf.js';
+import { ByteBatch } from '../../base/byte-batch.js';
+import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 
 /** Rows of the bucket `meta` that say how far the member has applied the Raft log. */
@@ -12,48 +11,47 @@ const LOG_POSITION: readonly string[] = ['consistent_index', 'term'];
 const NEW_BUCKET = 0xffffffff;
 
 /**
- * Computes a hash of all rows of a snapshot: keys with their history, leases, users, members and so
- * on. The hash depends neither on the page layout nor on the position in the Raft log, so two
- * members with the same data have the same hash.
- * @throws BboltError if the file is damaged
+ * A hash of all rows of a snapshot: keys with their history, leases, users, members and so on. The
+ * hash depends neither on the page layout nor on the position in the Raft log, so two members with
+ * the same data have the same hash.
  */
-export async function contentHash(fs: Fs, path: string): Promise<string> {
-  // Hash the rows and their lengths separately, so that each hash needs only one update per page.
-  const rows = createHash('sha256');
-  const lengths = createHash('sha256');
-  const file = await BboltFile.open(fs, path);
-  try {
-    for await (const bucket of file.buckets()) {
-      rows.update(bucket.name);
-      lengths.update(Uint32Array.of(NEW_BUCKET, bucket.name.length));
-      const isMeta = bucket.name.toString() === 'meta';
-      await file.eachLeaf(bucket, undefined, (leaf) => {
-        if (isMeta) {
-          for (const { key, value } of elementsOf(leaf)) {
-            if (LOG_POSITION.includes(key.toString())) continue;
-            rows.update(key).update(value);
-            lengths.update(Uint32Array.of(key.length, value.length));
-          }
-          return;
-        }
-        // The keys and values of a leaf are contiguous, so hash them in one update.
-        const { bytes, places } = leaf;
-        rows.update(bytes.subarray(places[0] ?? 0, places.at(-1) ?? 0));
-        lengths.update(lengthsOf(leaf));
-      });
-    }
-  } finally {
-    await file.close();
-  }
-  return createHash('sha256').update(rows.digest()).update(lengths.digest()).digest('hex');
-}
+export class ContentHash {
+  // The rows and their lengths have separate hashes, so that the rows of a leaf stay in one piece.
+  readonly #rowHash = createHash('sha256');
+  readonly #lengthHash = createHash('sha256');
+  readonly #rows = new ByteBatch((bytes) => this.#rowHash.update(bytes));
+  readonly #lengths = new ByteBatch((bytes) => this.#lengthHash.update(bytes));
+  #isMeta = false;
 
-function lengthsOf({ count, places }: LeafPlaces): Uint32Array {
-  const lengths = new Uint32Array(2 * count);
-  for (let index = 0; index < lengths.length; index++) {
-    lengths[index] = (places[index + 1] ?? 0) - (places[index] ?? 0);
+  addBucket(name: string): void {
+    this.#isMeta = name === 'meta';
+    this.#rows.add(Buffer.from(name, 'latin1'));
+    this.#lengths.addUint32(NEW_BUCKET);
+    this.#lengths.addUint32(name.length);
   }
-  return lengths;
+
+  addLeaf({ bytes, count, places }: LeafPlaces): void {
+    if (!this.#isMeta) this.#rows.add(bytes, places[0], places[2 * count]);
+    for (let index = 0; index < 2 * count; index += 2) {
+      const keyAt = places[index] as number;
+      const valueAt = places[index + 1] as number;
+      const end = places[index + 2] as number;
+      if (this.#isMeta) {
+        if (LOG_POSITION.includes(bytes.toString('latin1', keyAt, valueAt))) continue;
+        this.#rows.add(bytes, keyAt, end);
+      }
+      this.#lengths.addUint32(valueAt - keyAt);
+      this.#lengths.addUint32(end - valueAt);
+    }
+  }
+
+  /** Returns the hash in hexadecimal. */
+  digest(): string {
+    this.#rows.flush();
+    this.#lengths.flush();
+    const parts = [this.#rowHash.digest(), this.#lengthHash.digest()];
+    return createHash('sha256').update(Buffer.concat(parts)).digest('hex');
+  }
 }
 
 /**

@@ -4,6 +4,7 @@ import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { backupOutcome, type Outcome } from './backup-metrics.js';
 import { readCatalog } from './catalog.js';
+import type { Compression } from './compression-kind.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import { changeText, historyChanges, unrecoveredChange } from './history-change.js';
 import { machineSecret, machineSecretPath } from './machine-secret.js';
@@ -27,6 +28,7 @@ export type BackupEvent =
 
 export interface BackupJob {
   readonly store: BackupStore;
+  readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
   /** Undefined to keep all backups. */
   readonly rules: readonly KeepRule[] | undefined;
@@ -119,6 +121,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
       clock: nodeClock,
       source,
       store,
+      compression: job.compression,
       keys,
       secret: keys && (await machineSecret(nodeFs, nodeRandom, machineSecretPath(environment))),
       temporaryPath,

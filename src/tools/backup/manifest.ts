@@ -1,14 +1,18 @@
 import { createHash } from 'node:crypto';
 import { isError } from '../../base/errors.js';
+import { COMPRESSIONS, type Compression } from './compression-kind.js';
 
 /** Version of the manifest's format. A reader refuses any other version. */
 const FORMAT = 1;
 /** The encodings of backups that this version can read. */
-const ENCODINGS: readonly string[] = ['gzip', 'age'];
+const ENCODINGS: readonly string[] = [...COMPRESSIONS, 'age'];
 const MANIFEST_SUFFIX = '.json';
-const SNAPSHOT_SUFFIX = '.db.gz';
-const ENCRYPTED_SUFFIX = '.db.gz.age';
-const BACKUP_FILE = /^(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)(\.json|\.db\.gz|\.db\.gz\.age)$/;
+const SNAPSHOT_SUFFIXES: Readonly<Record<Compression, string>> = {
+  gzip: '.db.gz',
+  zstd: '.db.zst',
+};
+const ENCRYPTED_SUFFIX = '.age';
+const BACKUP_FILE = /^(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)(\.json|\.db\.(?:gz|zst)(?:\.age)?)$/;
 
 /** What the last checks of a backup found. Times are ISO 8601 in UTC. */
 export interface Verification {
@@ -94,13 +98,20 @@ export function manifestFile(name: string): string {
 }
 
 /** Returns the name of the file with the compressed snapshot. */
-export function snapshotFile(name: string, isEncrypted: boolean): string {
-  return name + (isEncrypted ? ENCRYPTED_SUFFIX : SNAPSHOT_SUFFIX);
+export function snapshotFile(
+  name: string,
+  isEncrypted: boolean,
+  compression: Compression = 'gzip',
+): string {
+  return name + SNAPSHOT_SUFFIXES[compression] + (isEncrypted ? ENCRYPTED_SUFFIX : '');
 }
 
 /** Returns the possible names of the snapshot file. A backup uses one of them. */
 export function snapshotFiles(name: string): readonly string[] {
-  return [snapshotFile(name, false), snapshotFile(name, true)];
+  return COMPRESSIONS.flatMap((each) => [
+    snapshotFile(name, false, each),
+    snapshotFile(name, true, each),
+  ]);
 }
 
 /** Returns the name of the backup to which a file belongs; undefined for other files. */

@@ -1,21 +1,18 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
+import { FileGrowth } from '../../storage/file-growth.js';
 import { SnapshotFile } from '../offline/snapshots/snapshot-save.js';
 import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import type { Manifest } from './manifest.js';
-import type { SnapshotSource } from './snapshot-source.js';
 import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
-  readonly source: SnapshotSource;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
-  /** Called from time to time with the bytes fetched and the total. */
-  readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
   readonly onWarning?: ((warning: string) => void) | undefined;
 }
@@ -36,10 +33,8 @@ export async function encryptionWarning(
 }
 
 /**
- * Backs up a member. The snapshot is first downloaded at full speed, because the member cannot
- * reuse old pages of its database until the download ends. Then the snapshot is read completely and
- * stored. If the latest backup has the same data, the store duplicates that backup's file instead.
- * The new backup becomes visible when its manifest is published.
+ * Backs up a member, see {@link storeSnapshot}. The new backup becomes visible when its manifest is
+ * published.
  * @throws SnapshotSaveError if the snapshot is incomplete or cannot be stored
  * @throws RpcError if the member fails
  * @throws StoreError
@@ -51,8 +46,10 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   if (warning !== undefined) options.onWarning?.(warning);
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
+  const growth = new FileGrowth();
   const snapshot = await SnapshotFile.create(fs, temporaryPath, {
     partPath: `${temporaryPath}.part`,
+    growth,
   });
   const claimed = await claimName(store, startedWallMillis).catch(async (error: unknown) => {
     await snapshot.discard();
@@ -60,8 +57,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   });
   const { name, startedAt } = claimed;
   try {
-    await fetchSnapshot(snapshot, options);
-    const stored = await storeSnapshot(name, snapshot, options);
+    const stored = await storeSnapshot(name, { file: snapshot, growth }, options);
     const manifest: Manifest = {
       name,
       startedAt: startedAt.toISOString(),
@@ -90,16 +86,4 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   } finally {
     await snapshot.discard();
   }
-}
-
-async function fetchSnapshot(
-  snapshot: SnapshotFile,
-  { source, signal, onProgress }: RunBackupOptions,
-): Promise<void> {
-  for await (const { blob, remainingBytes } of source.snapshot(signal)) {
-    signal?.throwIfAborted();
-    await snapshot.write(blob);
-    onProgress?.(snapshot.size, snapshot.size + remainingBytes);
-  }
-  await snapshot.complete();
 }

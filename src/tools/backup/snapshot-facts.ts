@@ -1,8 +1,25 @@
+import { ByteBatch } from '../../base/byte-batch.js';
+import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { findBucket, openDatabase } from '../offline/database/database.js';
+import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
+import { ELEMENT_BYTES } from '../../storage/bbolt/page.js';
+import {
+  isTombstoneKey,
+  mainRevisionOf,
+  REVISION_KEY_BYTES,
+} from '../../storage/mvcc/revision-key.js';
+import { findBucket, isLmdbFile, openDatabase } from '../offline/database/database.js';
+import { openKeyspace } from '../offline/database/keyspace.js';
 import { fileHashKv } from '../offline/keys/file-hash-kv.js';
+import { LiveKeyCount } from '../offline/keys/live-key-count.js';
+import { scanSnapshot } from '../offline/snapshots/scan-snapshot.js';
 import { snapshotStatus } from '../offline/snapshots/snapshot-status.js';
+import type { ContentHash } from './content-hash.js';
 import type { Manifest } from './manifest.js';
+
+/** A row of the bucket `key` has an element in its page, and a revision as its key. */
+const MIN_ROW_BYTES = ELEMENT_BYTES + REVISION_KEY_BYTES;
 
 /** The manifest fields that can be read from the snapshot file itself. */
 export type SnapshotFacts = Pick<
@@ -10,30 +27,103 @@ export type SnapshotFacts = Pick<
   'revision' | 'compactRevision' | 'raftTerm' | 'raftIndex' | 'keys'
 > & { readonly hashKv: number };
 
+export interface FactsOptions {
+  /** Gets all rows, which saves it a pass of its own. */
+  readonly content?: ContentHash | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
 /**
- * Reads every page of a snapshot. The term is 0 in snapshots of etcd 3.4, which does not store it.
+ * Reads and checks every page of a snapshot. The hash at the end of the file is left to the caller.
+ * The term is 0 in snapshots of etcd 3.4, which does not store it.
  * @throws what snapshotStatus and fileHashKv throw for a damaged file
  */
-export async function snapshotFacts(fs: Fs, path: string): Promise<SnapshotFacts> {
-  // fileHashKv checks the hash at the end of the file.
-  const { totalKey } = await snapshotStatus(fs, path, { skipsHash: true });
-  const { hash, revision, compactRevision } = await fileHashKv(fs, path, 0);
+export async function snapshotFacts(
+  fs: Fs,
+  path: string,
+  options: FactsOptions = {},
+): Promise<SnapshotFacts> {
+  const marks = await readMarks(fs, path);
+  if (await isLmdbFile(fs, path)) {
+    const { totalKey } = await snapshotStatus(fs, path);
+    return { ...marks, hashKv: (await fileHashKv(fs, path, 0)).hash, keys: totalKey };
+  }
+  const file = await BboltFile.open(fs, path);
+  try {
+    return { ...marks, ...(await readKeys(file, marks.compactRevision, options)) };
+  } finally {
+    await file.close();
+  }
+}
+
+/** Reads the facts that need only a few rows. */
+async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'hashKv' | 'keys'>> {
   const database = await openDatabase(fs, path);
   try {
+    const { currentRevision, compactRevision } = await openKeyspace(database);
     const meta = await findBucket(database, 'meta');
     const number = async (key: string): Promise<number> => {
       const value = await meta?.get(Buffer.from(key));
       return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
     };
     return {
-      revision,
+      revision: currentRevision,
       compactRevision,
       raftTerm: await number('term'),
       raftIndex: await number('consistent_index'),
-      hashKv: hash,
-      keys: totalKey,
     };
   } finally {
     await database.close();
   }
+}
+
+/**
+ * Counts the keys and computes HashKV, by the rules of `KeyValueHasher`. After a compaction, that
+ * hash leaves out old rows that later ones have replaced, so it needs a second pass.
+ */
+async function readKeys(
+  file: BboltFile,
+  compactRevision: number,
+  { content, signal }: FactsOptions,
+): Promise<Pick<SnapshotFacts, 'hashKv' | 'keys'>> {
+  let hashKv = crc32c(Buffer.from('key'));
+  const hashed = new ByteBatch((bytes) => {
+    hashKv = crc32c(bytes, hashKv);
+  });
+  const isCompacted = compactRevision >= 0;
+  // One bit for each row that the file has room for.
+  const live = new Uint8Array(isCompacted ? Math.ceil(file.bytes / MIN_ROW_BYTES / 8) : 0);
+  const markLive = (row: number): void => {
+    live[row >>> 3] = (live[row >>> 3] ?? 0) | (1 << (row & 7));
+  };
+  const count = new LiveKeyCount(undefined, isCompacted ? markLive : undefined);
+  const keys = await scanSnapshot(file, count, (name) => {
+    content?.addBucket(name);
+    const isHashed = name === 'key' && !isCompacted;
+    return (leaf) => {
+      signal?.throwIfAborted();
+      content?.addLeaf(leaf);
+      if (isHashed) hashed.add(leaf.bytes, leaf.places[0], leaf.places[2 * leaf.count]);
+    };
+  });
+  let row = 0;
+  const hashVisible = ({ bytes, count: rows, places }: LeafPlaces): void => {
+    signal?.throwIfAborted();
+    let from = places[0] as number;
+    for (let index = 0; index < 2 * rows; index += 2, row++) {
+      const keyAt = places[index] as number;
+      const main = mainRevisionOf(bytes, keyAt);
+      if (main > compactRevision || ((live[row >>> 3] ?? 0) & (1 << (row & 7))) !== 0) continue;
+      const isLastTombstone =
+        main === compactRevision && isTombstoneKey(bytes, keyAt, places[index + 1]);
+      if (keys === 0 && !isLastTombstone) continue;
+      hashed.add(bytes, from, keyAt);
+      from = places[index + 2] as number;
+    }
+    hashed.add(bytes, from, places[2 * rows]);
+  };
+  const bucket = isCompacted ? await file.bucket('key') : undefined;
+  if (bucket !== undefined) await file.eachLeaf(bucket, undefined, hashVisible);
+  hashed.flush();
+  return { hashKv, keys };
 }

@@ -15,6 +15,8 @@ export interface SnapshotSource {
   readonly memberId: bigint;
   readonly serverVersion: string;
   readonly raftTerm: number;
+  /** The revision of the member shortly before the snapshot, if it is known. */
+  readonly revision?: number | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
   /** Yields the member's database as a bbolt file, followed by its SHA-256 (32 bytes). */
@@ -58,6 +60,7 @@ export async function memberSource(
     memberId: header?.memberId ?? 0n,
     serverVersion: version,
     raftTerm,
+    revision: header?.revision,
     warning,
     snapshot: (signal) => client.maintenance.snapshot({ signal }),
   };

@@ -1,6 +1,7 @@
 import { SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
 import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
 import { compressed } from './compression.js';
+import type { Compression } from './compression-kind.js';
 import { encrypted } from './encryption.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import type { SnapshotSource } from './snapshot-source.js';
@@ -12,17 +13,20 @@ import type { SnapshotSource } from './snapshot-source.js';
 export function packedSnapshot(
   source: SnapshotSource,
   keys: EncryptionKeys | undefined,
+  compression: Compression,
   onProgress?: (done: number, total: number) => void,
 ): AsyncIterable<Uint8Array> {
-  return packed(checked(source, onProgress), keys);
+  return packed(checked(source, onProgress), keys, compression);
 }
 
 /** Compresses the chunks, and encrypts them if there are keys. */
 export function packed(
   chunks: AsyncIterable<Uint8Array>,
   keys: EncryptionKeys | undefined,
+  compression: Compression = 'gzip',
 ): AsyncIterable<Uint8Array> {
-  return keys === undefined ? compressed(chunks) : encrypted(compressed(chunks), keys);
+  const plain = compressed(chunks, compression);
+  return keys === undefined ? plain : encrypted(plain, keys);
 }
 
 async function* checked(

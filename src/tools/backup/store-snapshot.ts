@@ -1,9 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { fileChunks } from '../../storage/file-chunks.js';
-import type { SnapshotFile } from '../offline/snapshots/snapshot-save.js';
+import type { FileGrowth } from '../../storage/file-growth.js';
+import { SnapshotChecksumError, verifyHash } from '../../storage/snap/snapshot-checksum.js';
+import { type SnapshotFile, SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
 import { latestBackup } from './catalog.js';
-import { contentHash, fingerprintOf } from './content-hash.js';
+import { BLOCK_BYTES } from './compression.js';
+import type { Compression } from './compression-kind.js';
+import { ContentHash, fingerprintOf } from './content-hash.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import { type BackupFile, type Manifest, snapshotFile } from './manifest.js';
 import { type SnapshotFacts, snapshotFacts } from './snapshot-facts.js';
@@ -13,10 +16,14 @@ import type { BackupStore, UnpublishedFile } from './store.js';
 
 export interface StoreSnapshotOptions {
   readonly fs: Fs;
-  readonly source: Pick<SnapshotSource, 'clusterId'>;
+  readonly source: SnapshotSource;
   readonly store: BackupStore;
+  /** Default: gzip. */
+  readonly compression?: Compression | undefined;
   /** The keys that encrypt the backup; undefined for an unencrypted backup. */
   readonly keys?: EncryptionKeys | undefined;
+  /** Called from time to time with the bytes fetched and the total. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /**
    * The result of machineSecret. Without it, an encrypted backup is stored again even if the data
    * has not changed.
@@ -31,92 +38,165 @@ export interface StoreSnapshotOptions {
 /** What the stored file contains. */
 export type StoredSnapshot = SnapshotFacts & Pick<Manifest, 'snapshotBytes' | 'file' | 'content'>;
 
+/** The temporary file for a snapshot. */
+export interface Download {
+  readonly file: SnapshotFile;
+  readonly growth: FileGrowth;
+}
+
 /**
- * Reads a complete snapshot and publishes it, compressed and optionally encrypted. If the latest
+ * Fetches a snapshot, checks it, and publishes it, compressed and optionally encrypted. If the latest
  * backup has the same data, the new backup gets a duplicate of that backup's file.
- * @throws StoreError
+ *
+ * The download waits for nothing but its file, because the member cannot reuse old pages of its
+ * database meanwhile. The hash and the packing follow it through that file, and go on while the pages
+ * are checked. Nothing is published before all checks have passed.
+ * @throws SnapshotSaveError, StoreError, and the errors of the source
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
 export async function storeSnapshot(
   name: string,
-  snapshot: SnapshotFile,
+  download: Download,
   options: StoreSnapshotOptions,
 ): Promise<StoredSnapshot> {
-  const { fs, keys, secret } = options;
-  const content = fingerprintOf(await contentHash(fs, snapshot.partPath), keys, secret);
-  const duplicate = await duplicateLatest(name, content, options);
-  if (duplicate === undefined) return { ...(await pack(name, snapshot, options)), content };
-  // The new snapshot is not stored, but check it anyway to detect damage in the member's database.
-  const facts = await snapshotFacts(fs, snapshot.partPath);
-  return { ...facts, ...duplicate, content };
-}
-
-/**
- * Duplicates the file of the latest backup if that backup has the same data. Returns the fields
- * that describe the duplicated file and may differ from the new snapshot's. Returns undefined if
- * the new snapshot has to be stored.
- */
-async function duplicateLatest(
-  name: string,
-  content: string | undefined,
-  { store, source, keys }: StoreSnapshotOptions,
-): Promise<Pick<StoredSnapshot, 'raftTerm' | 'raftIndex' | 'snapshotBytes' | 'file'> | undefined> {
-  if (content === undefined) return undefined;
-  const latest = await latestBackup(store, source.clusterId.toString(16));
-  if (latest?.content !== content) return undefined;
-  const file = { ...latest.file, name: snapshotFile(name, keys !== undefined) };
-  if (!(await store.duplicate(latest.file, file.name))) return undefined;
-  const { raftTerm, raftIndex, snapshotBytes } = latest;
-  return { raftTerm, raftIndex, snapshotBytes, file };
-}
-
-async function pack(
-  name: string,
-  snapshot: SnapshotFile,
-  { fs, store, keys, signal }: StoreSnapshotOptions,
-): Promise<StoredSnapshot> {
-  const fileName = snapshotFile(name, keys !== undefined);
-  const stored = await store.create(fileName, signal);
-  const unreadable = new AbortController();
-  const check = (): void => {
-    signal?.throwIfAborted();
-    unreadable.signal.throwIfAborted();
+  const { fs, source, store, keys, secret, compression = 'gzip' } = options;
+  const { file, growth } = download;
+  const latest = await sharableBackup(options);
+  const steps = new Steps(growth, options.signal);
+  const fileName = snapshotFile(name, keys !== undefined, compression);
+  let stored: UnpublishedFile | undefined;
+  const pack = async (): Promise<Pick<BackupFile, 'bytes' | 'sha256'>> => {
+    stored = await store.create(fileName, steps.signal);
+    return writeAll(stored, packed(blocksOf(download), keys, compression));
   };
   try {
-    const packing = packInto(stored, fs, snapshot, keys, check);
-    const reading = snapshotFacts(fs, snapshot.partPath);
-    reading.catch((error: unknown) => unreadable.abort(error));
-    // Both tasks read the snapshot file, so wait for both even if one fails.
-    await Promise.allSettled([packing, reading]);
-    const facts = await reading;
-    const encodings = keys === undefined ? ['gzip'] : ['gzip', 'age'];
-    const file = { name: fileName, ...(await packing), encodings };
-    await stored.publish();
-    return { ...facts, snapshotBytes: snapshot.size, file };
+    // Data that may be unchanged is not sent before that is known.
+    const isChanged = latest === undefined || (source.revision ?? 0) > latest.revision;
+    let packing = isChanged ? steps.start(pack()) : undefined;
+    const hashing = steps.start(checkHash(download));
+    await steps.start(fetchSnapshot(download, options, steps.signal));
+    const rows = new ContentHash();
+    const reading = snapshotFacts(fs, file.partPath, { content: rows, signal: steps.signal });
+    // A wrong hash is the better report: the damage may have happened on the way.
+    const facts = await reading.finally(() => hashing);
+    const content = fingerprintOf(rows.digest(), keys, secret);
+    const isSame = packing === undefined && latest !== undefined && latest.content === content;
+    if (isSame && (await store.duplicate(latest.file, fileName))) {
+      const { raftTerm, raftIndex, snapshotBytes } = latest;
+      return {
+        ...facts,
+        raftTerm,
+        raftIndex,
+        snapshotBytes,
+        file: { ...latest.file, name: fileName },
+        content,
+      };
+    }
+    packing ??= steps.start(pack());
+    const encodings = keys === undefined ? [compression] : [compression, 'age'];
+    const packedFile = { name: fileName, ...(await packing), encodings };
+    steps.signal.throwIfAborted();
+    await stored?.publish();
+    return { ...facts, snapshotBytes: file.size, file: packedFile, content };
+  } catch (error) {
+    throw await steps.stop(error);
   } finally {
-    await stored.discard();
+    steps.release();
+    await stored?.discard();
   }
 }
 
-async function packInto(
+/** Work that runs side by side. The first failure stops all of it. */
+class Steps {
+  readonly #stopped = new AbortController();
+  readonly signal = this.#stopped.signal;
+  readonly #running: Promise<unknown>[] = [];
+  readonly #outer: AbortSignal | undefined;
+  readonly #onAbort = (): void => this.#stopped.abort(this.#outer?.reason);
+
+  constructor(growth: FileGrowth, outer: AbortSignal | undefined) {
+    this.#outer = outer;
+    this.signal.addEventListener('abort', () => growth.fail(this.signal.reason));
+    if (outer?.aborted) this.#onAbort();
+    outer?.addEventListener('abort', this.#onAbort);
+  }
+
+  start<T>(step: Promise<T>): Promise<T> {
+    this.#running.push(step.catch((error: unknown) => this.#stopped.abort(error)));
+    return step;
+  }
+
+  /** Waits until no step uses the file. Returns the first failure. */
+  async stop(error: unknown): Promise<unknown> {
+    this.#stopped.abort(error);
+    await Promise.all(this.#running);
+    return this.signal.reason;
+  }
+
+  release(): void {
+    this.#outer?.removeEventListener('abort', this.#onAbort);
+  }
+}
+
+/** Returns the latest backup, if its file can be shared in case the data is the same. */
+async function sharableBackup({
+  store,
+  source,
+  keys,
+  secret,
+  compression,
+}: StoreSnapshotOptions): Promise<Manifest | undefined> {
+  if (keys !== undefined && secret === undefined) return undefined;
+  const latest = await latestBackup(store, source.clusterId.toString(16));
+  if (latest?.content === undefined) return undefined;
+  return latest.file.name === snapshotFile(latest.name, keys !== undefined, compression)
+    ? latest
+    : undefined;
+}
+
+async function fetchSnapshot(
+  { file, growth }: Download,
+  { source, onProgress }: StoreSnapshotOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for await (const { blob, remainingBytes } of source.snapshot(signal)) {
+    signal.throwIfAborted();
+    growth.expectedBytes = file.size + blob.length + remainingBytes;
+    await file.write(blob);
+    onProgress?.(file.size, growth.expectedBytes);
+  }
+  await file.complete();
+  growth.end();
+}
+
+/** Hashes what the file has, which is also what is packed. */
+async function checkHash({ file, growth }: Download): Promise<void> {
+  await verifyHash(file.handle, growth).catch((error: unknown) => {
+    throw error instanceof SnapshotChecksumError ? new SnapshotSaveError(error.message) : error;
+  });
+}
+
+async function* blocksOf({ file, growth }: Download): AsyncGenerator<Uint8Array> {
+  for (let at = 0; ; ) {
+    const end = await growth.reach(at + BLOCK_BYTES);
+    if (end === at) return;
+    const block = await file.handle.read(at, end - at);
+    if (block.length < end - at) throw new SnapshotSaveError(`${file.partPath} was truncated`);
+    yield block;
+    at = end;
+  }
+}
+
+async function writeAll(
   stored: UnpublishedFile,
-  fs: Fs,
-  snapshot: SnapshotFile,
-  keys: EncryptionKeys | undefined,
-  check: () => void,
+  chunks: AsyncIterable<Uint8Array>,
 ): Promise<Pick<BackupFile, 'bytes' | 'sha256'>> {
   const hash = createHash('sha256');
   let bytes = 0;
-  const source = await fs.open(snapshot.partPath, { read: true });
-  try {
-    for await (const chunk of packed(fileChunks(source, snapshot.size), keys)) {
-      check();
-      hash.update(chunk);
-      bytes += chunk.length;
-      await stored.write(chunk);
-    }
-  } finally {
-    await source.close();
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    bytes += chunk.length;
+    await stored.write(chunk);
   }
   return { bytes, sha256: hash.digest('hex') };
 }

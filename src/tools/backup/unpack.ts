@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { isError } from '../../base/errors.js';
 import { PACKING_HEAD_BYTES, packingOf } from '../../base/packing.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { FileAppender } from '../../storage/file-appender.js';
 import { peek } from './chunks.js';
 import { decompressed } from './compression.js';
 import { BackupDamage } from './damage.js';
@@ -25,6 +26,10 @@ export interface UnpackOptions {
   readonly maxBytes?: number | undefined;
   /** Path of the new file. */
   readonly path: string;
+  /** Whether the caller is going to make the file durable. The disk then gets it early. */
+  readonly isKept?: boolean | undefined;
+  /** Start of the paths of temporary files. Default: `path`. */
+  readonly temporaryPrefix?: string | undefined;
   /**
    * Called from time to time with the bytes written and the total; without a manifest, the two
    * numbers are equal.
@@ -45,7 +50,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
   const read: ReadSoFar = { bytes: 0, hash: createHash('sha256') };
   const total = manifest?.snapshotBytes;
   const output = await fs.open(path, { write: true, exclusive: true });
-  let written = 0;
+  const appender = new FileAppender(output, { syncsEarly: options.isKept });
   try {
     const { maxBytes = MAX_UNPACKED_BYTES } = options;
     const chunks =
@@ -54,28 +59,29 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
             fs,
             keys,
             maxBytes,
-            temporaryPrefix: path,
+            temporaryPrefix: options.temporaryPrefix ?? path,
             signal,
           })
         : unpacked(stored(options, read), keys);
     for await (const chunk of chunks) {
       signal?.throwIfAborted();
-      if (total !== undefined && written + chunk.length > total) throw wrongSize(total);
-      await output.write([chunk], written);
-      written += chunk.length;
-      onProgress?.(written, total ?? written);
+      if (total !== undefined && appender.size + chunk.length > total) throw wrongSize(total);
+      await appender.append(chunk);
+      onProgress?.(appender.size, total ?? appender.size);
     }
+    await appender.finish();
   } catch (error) {
     // Damage can look like a wrong key, so check the file's hash, which needs no key.
     if (error instanceof BackupKeyError) await checkFile(options);
     if (!isZlibError(error)) throw error;
     throw new BackupDamage(`it cannot be decompressed: ${error.message}`, { cause: error });
   } finally {
+    await appender.settled();
     await output.close();
   }
   if (manifest === undefined) return;
   compareFile(read, manifest);
-  if (written !== total) throw wrongSize(manifest.snapshotBytes);
+  if (appender.size !== total) throw wrongSize(manifest.snapshotBytes);
 }
 
 /** Reads the file of a backup and compares it with the manifest, if there is one. */
@@ -130,7 +136,9 @@ export async function* unpacked(
     packingOf(sealed.start) === 'age' ? decrypted(sealed.all, keys) : sealed.all,
     PACKING_HEAD_BYTES,
   );
-  yield* packingOf(start) === 'gzip' ? decompressed(all) : all;
+  const packing = packingOf(start);
+  if (packing === 'zstd') yield* (await import('./unpacking/zstd.js')).unzstd(all);
+  else yield* packing === 'gzip' ? decompressed(all) : all;
 }
 
 function wrongSize(expected: number): BackupDamage {

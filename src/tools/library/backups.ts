@@ -3,6 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
+import { COMPRESSIONS } from '../backup/compression-kind.js';
 import { encryptionKeys } from '../backup/encryption-keys.js';
 import * as backups from '../backup/make-backup.js';
 import { openStore } from '../backup/open-store.js';
@@ -11,6 +12,8 @@ import { memberSource, type SnapshotSource } from '../backup/snapshot-source.js'
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
+  /** Default: gzip. zstd is several times faster. */
+  readonly compression?: 'gzip' | 'zstd' | undefined;
   /** Encrypts the backup for these age recipients or public SSH keys. */
   readonly recipients?: readonly string[] | undefined;
   /** Or with this passphrase. */
@@ -41,6 +44,10 @@ export async function makeBackup(
     const message = 'a backup needs a place, and to be encrypted either recipients or a passphrase';
     throw new ToolError('invalid-argument', message);
   }
+  const { compression = 'gzip' } = options;
+  if (!COMPRESSIONS.includes(compression)) {
+    throw new ToolError('invalid-argument', `the compression must be ${COMPRESSIONS.join(' or ')}`);
+  }
   const clients: Client[] = [];
   const source = async (): Promise<SnapshotSource> => {
     const { endpoints } = cluster;
@@ -67,6 +74,7 @@ export async function makeBackup(
     const { manifest } = await runStep('fetching snapshot', options, (onProgress) =>
       backups.makeBackup({
         store,
+        compression,
         keys,
         source,
         signal,

@@ -1,6 +1,7 @@
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { isError } from '../../base/errors.js';
 import { runStep } from '../../base/operation.js';
+import { isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isReadOnce } from '../../base/platform/files/places.js';
 import type { TemporaryDirectory } from '../../base/platform/files/temporary-directory.js';
@@ -45,6 +46,11 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
   readonly walDirectory?: string | undefined;
   /** Whether anything but a backup, a store of backups or a snapshot is refused. */
   readonly isBackup?: boolean | undefined;
+  /**
+   * The start of the path of a temporary directory for the unpacked snapshot, for a caller that wants
+   * to move the file and keep it. Default: the system's temporary directory.
+   */
+  readonly keptPrefix?: string | undefined;
   /** Returns the keys of encrypted backups. It is called only if something must be unpacked. */
   readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
   /** Returns a client that the caller closes. Without this function, all locations are paths. */
@@ -66,6 +72,8 @@ export interface Source {
   readonly name: string;
   /** Set if the location was unpacked. */
   readonly backup: RecoveredSnapshot | undefined;
+  /** Whether the snapshot was unpacked at `keptPrefix`, and may be moved. */
+  readonly isDisposable: boolean;
   /**
    * Opens the keys and their history, until the source is closed.
    * @throws the errors of `openDatabase`, ToolError
@@ -132,6 +140,7 @@ class OpenedSource implements Source {
   #received: string | undefined;
   #unpacked: string | undefined;
   #temporary: Promise<TemporaryDirectory> | undefined;
+  #kept: TemporaryDirectory | undefined;
   #directories = 0;
   readonly #opened: KeySource[] = [];
 
@@ -171,12 +180,29 @@ class OpenedSource implements Source {
     const { recoverSnapshot } = await import('../backup/restore/recovered-snapshot.js');
     this.backup = await unpacking(this.#request, async (settings) => {
       const directory = await this.temporaryDirectory();
-      return recoverSnapshot({ ...settings, location, state, readsRevisions, directory });
+      this.#kept = await this.#keptDirectory();
+      const places = { directory, keptDirectory: this.#kept?.path };
+      return recoverSnapshot({ ...settings, location, state, readsRevisions, ...places });
     });
     const { path, manifest, revision, isChosen } = this.backup;
     this.#unpacked = path;
     if (isChosen && !isBackup)
       onNotice?.(`reading revision ${revision} of the backup ${manifest?.name}`);
+  }
+
+  get isDisposable(): boolean {
+    return this.#kept !== undefined;
+  }
+
+  async #keptDirectory(): Promise<TemporaryDirectory | undefined> {
+    const { keptPrefix } = this.#request;
+    if (keptPrefix === undefined) return undefined;
+    const { temporaryDirectory } = await import('../../base/platform/files/temporary-directory.js');
+    return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
+      // The caller writes there too, and reports the refusal in its own words.
+      if (isSystemError(error)) return undefined;
+      throw error;
+    });
   }
 
   async #tellLag(path: string): Promise<void> {
@@ -270,7 +296,8 @@ class OpenedSource implements Source {
       for (const keys of this.#opened.splice(0)) await keys.close();
     } finally {
       // A directory that could not be created has already been reported.
-      await (await this.#temporary?.catch(() => undefined))?.remove();
+      const temporary = await this.#temporary?.catch(() => undefined);
+      await Promise.all([temporary?.remove(), this.#kept?.remove()]);
     }
   }
 }

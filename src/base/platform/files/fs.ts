@@ -40,12 +40,19 @@ export type FilePlace =
 /** An open file. Offsets and lengths are in bytes. All methods reject with an `ErrnoException`. */
 export interface FileHandle {
   readonly path: string;
+  /** Lets other threads of this process read the file. Only real files have one. */
+  readonly descriptor?: number;
   /**
    * Reads up to `length` bytes at `position`. The result is shorter only at the end of the file.
    *
    * @param memory a buffer of at least `length` bytes that may be used for the result
    */
   read(position: number, length: number, memory?: Buffer): Promise<Buffer>;
+  /**
+   * Fills `memory` like {@link read}, but blocks this thread, and throws. For cached data that takes
+   * a fraction of the time. Only real files have this method.
+   */
+  readSync?(position: number, memory: Buffer): Buffer;
   /**
    * Writes `buffers` one after another, starting at `position`. The data is durable only after a
    * sync, unless the file was opened with `durableWrites`. After an error, any part of the data may

@@ -6,6 +6,7 @@ import { IS_LINUX, IS_WINDOWS } from '../system.js';
 import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
+import { readFully } from './sync-file.js';
 import { retryWhileInUse, syncWindowsDirectory } from './windows-files.js';
 
 const DEFAULT_FILE_MODE = 0o600;
@@ -124,6 +125,18 @@ class NodeFileHandle implements FileHandle {
     this.path = path;
     this.#descriptor = descriptor;
     this.#syncAfterWrite = syncAfterWrite;
+  }
+
+  get descriptor(): number {
+    return this.#descriptor;
+  }
+
+  readSync(position: number, memory: Buffer): Buffer {
+    try {
+      return readFully(this.#descriptor, memory, position);
+    } catch (error) {
+      throw withPath(error as NodeJS.ErrnoException, this.path);
+    }
   }
 
   async read(

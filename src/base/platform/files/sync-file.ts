@@ -27,13 +27,7 @@ export class SyncFile {
 
   /** Reads into a buffer and returns the part that was filled. */
   readInto(bytes: Buffer, position: number): Buffer {
-    let got = 0;
-    while (got < bytes.length) {
-      const count = readSync(this.#descriptor, bytes, got, bytes.length - got, position + got);
-      if (count === 0) break;
-      got += count;
-    }
-    return bytes.subarray(0, got);
+    return readFully(this.#descriptor, bytes, position);
   }
 
   close(): void {
@@ -47,4 +41,15 @@ export class SyncFile {
   closeInBackground(): Promise<void> {
     return promisify(close)(this.#descriptor);
   }
+}
+
+/** Fills a buffer, unless the file ends first, and returns the part that was filled. */
+export function readFully(descriptor: number, bytes: Buffer, position: number): Buffer {
+  let got = 0;
+  while (got < bytes.length) {
+    const count = readSync(descriptor, bytes, got, bytes.length - got, position + got);
+    if (count === 0) break;
+    got += count;
+  }
+  return bytes.subarray(0, got);
 }

@@ -16,9 +16,15 @@ export interface TemporaryDirectory {
   remove(): Promise<void>;
 }
 
-/** @param prefix prefix of the directory name */
-export async function temporaryDirectory(prefix: string): Promise<TemporaryDirectory> {
-  const path = await mkdtemp(join(tmpdir(), prefix));
+/**
+ * @param prefix prefix of the directory name
+ * @param parent where the directory is created
+ */
+export async function temporaryDirectory(
+  prefix: string,
+  parent: string = tmpdir(),
+): Promise<TemporaryDirectory> {
+  const path = await mkdtemp(join(parent, prefix));
   const keepAtExit = removeAtExit(path);
   const dismissGuard = guard(path);
   return {

@@ -27,7 +27,13 @@ export interface DirectoryOptions
   extends OperationOptions,
     Pick<
       SnapshotRestoreOptions,
-      'path' | 'logger' | 'format' | 'skipsHashCheck' | 'bumpRevision' | 'initialMemoryMapBytes'
+      | 'path'
+      | 'isDisposable'
+      | 'logger'
+      | 'format'
+      | 'skipsHashCheck'
+      | 'bumpRevision'
+      | 'initialMemoryMapBytes'
     > {
   /** Sets the new cluster apart from others. */
   readonly token: string;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
-import { isErrno } from '../../../base/platform/errno.js';
+import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -46,6 +46,8 @@ export interface UnpackSettings extends OperationOptions {
 interface UnpackOptions extends UnpackSettings {
   /** An empty directory for the snapshot. */
   readonly directory: string;
+  /** An empty directory for a result that the caller keeps. It gets no other file. */
+  readonly keptDirectory?: string | undefined;
 }
 
 export interface RecoverOptions extends UnpackOptions {
@@ -137,8 +139,9 @@ export async function unpackPlan(
 ): Promise<string> {
   const { manifest, revision } = plan;
   const target = { store, name: manifest.name, file: manifest.file.name, manifest };
-  const snapshot = await unpack(target, options);
-  return revision === manifest.revision ? snapshot : rebuild(plan, target, snapshot, options);
+  if (revision === manifest.revision) return unpack(target, options);
+  const snapshot = await unpack(target, { ...options, keptDirectory: undefined });
+  return rebuild(plan, target, snapshot, options);
 }
 
 const NO_MANIFEST = {
@@ -153,19 +156,33 @@ async function unpack(
   { store, name, file, manifest }: BackupTarget,
   options: UnpackOptions,
 ): Promise<string> {
-  const { keys, maxBytes, directory } = options;
-  const path = join(directory, 'snapshot.db');
+  const { keys, maxBytes, directory, keptDirectory } = options;
+  const path = join(keptDirectory ?? directory, 'snapshot.db');
+  const isKept = keptDirectory !== undefined;
+  const places = { path, isKept, temporaryPrefix: join(directory, 'layer') };
   try {
     if (manifest instanceof Error) throw new BackupDamage(manifest.message);
     await runStep('unpacking', options, (onProgress) =>
-      unpackBackup({ fs: nodeFs, store, file, manifest, keys, maxBytes, path, onProgress }).catch(
-        (error: unknown) => {
-          if (!isErrno(error, 'ENOSPC')) throw error;
-          const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
-          const message = fileErrorText('write', path, error);
-          throw new ToolError('io', message, { cause: error, hint });
-        },
-      ),
+      unpackBackup({
+        fs: nodeFs,
+        store,
+        file,
+        manifest,
+        keys,
+        maxBytes,
+        ...places,
+        onProgress,
+      }).catch((error: unknown) => {
+        if (!isErrno(error, 'ENOSPC')) throw error;
+        const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
+        const full = (isSystemError(error) && error.path) || path;
+        const message = fileErrorText('write', full, error);
+        throw new ToolError(
+          'io',
+          message,
+          isKept && full === path ? { cause: error } : { cause: error, hint },
+        );
+      }),
     );
     return path;
   } catch (error) {
@@ -191,8 +208,8 @@ async function rebuild(
   snapshot: string,
   options: UnpackOptions,
 ): Promise<string> {
-  const { keys, directory, signal } = options;
-  const path = join(directory, 'rebuilt.db');
+  const { keys, directory, keptDirectory, signal } = options;
+  const path = join(keptDirectory ?? directory, 'rebuilt.db');
   try {
     await runStep('adding later changes', options, (onProgress) =>
       rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, onProgress, signal }),

@@ -1,32 +1,37 @@
-import { Decompress } from 'fzstd';
 import { errorMessage } from '../../../base/errors.js';
+import { parallelTasks } from '../../../base/platform/process/thread-pool.js';
+import { inParallel } from '../chunks.js';
 import { BackupDamage } from '../damage.js';
+import { frameDecompressor, type StreamDecompressor, streamDecompressor } from '../zstd-library.js';
+import { type FramePart, frameParts } from './zstd-frames.js';
 
 /**
- * Number of bytes that are decompressed at once. Four bytes can stand for a block of 128 KiB, so
- * one step yields at most 32 MiB.
- */
-const STEP_BYTES = 1024;
-
-/**
- * Decompresses Zstandard as a stream. Node.js has a decoder of its own only since release 22.15.
+ * Decompresses Zstandard as a stream. Short frames, as in a backup, are decompressed on several
+ * threads. The one long frame that the program `zstd` writes can only be read from front to back.
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* unzstd(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const blocks: Uint8Array[] = [];
-  const decoder = new Decompress((block) => blocks.push(block));
-  const decode = (input: Uint8Array, isLast: boolean): readonly Uint8Array[] => {
-    try {
-      decoder.push(input, isLast);
-    } catch (error) {
-      throw new BackupDamage(`it cannot be decompressed: ${errorMessage(error)}`, { cause: error });
+  let ofFrame: { readonly decompress: ReturnType<typeof frameDecompressor> } | undefined;
+  let stream: StreamDecompressor | undefined;
+  let streamed: Promise<Uint8Array[]> = Promise.resolve([]);
+  const decode = async ({ bytes, isFirst, isLast }: FramePart): Promise<Uint8Array[]> => {
+    if (isFirst && isLast) {
+      ofFrame ??= { decompress: frameDecompressor() };
+      if (ofFrame.decompress !== undefined) return [await ofFrame.decompress(bytes)];
     }
-    return blocks.splice(0);
+    streamed = streamed.then(async () => {
+      if (isFirst || stream === undefined) stream = await streamDecompressor();
+      return stream.push(bytes, isLast);
+    });
+    return streamed;
   };
-  for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; at += STEP_BYTES) {
-      for (const block of decode(chunk.subarray(at, at + STEP_BYTES), false)) yield block;
-    }
+  const damaged = (cause: unknown): never => {
+    throw new BackupDamage(`it cannot be decompressed: ${errorMessage(cause)}`, { cause });
+  };
+  try {
+    const work = (part: FramePart) => decode(part).catch(damaged);
+    for await (const output of inParallel(frameParts(chunks), parallelTasks(), work)) yield* output;
+  } finally {
+    stream?.close();
   }
-  yield* decode(new Uint8Array(0), true);
 }

@@ -26,11 +26,24 @@ export function userKeyOf({ key, value, offset }: StoredElement, path: string): 
   }
 }
 
+/** Gets the user key `bytes[start, end)` of each row. */
+type KeyCounter = Pick<LiveKeyCount, 'put' | 'delete'>;
+
+const NO_COUNT: KeyCounter = { put() {}, delete() {} };
+
+/**
+ * Makes the checks of {@link userKeyOf} for a leaf of the bucket `key`.
+ * @throws BboltError like {@link userKeyOf}
+ */
+export function checkUserKeys(leaf: LeafPlaces, path: string): void {
+  countUserKeys(leaf, NO_COUNT, path);
+}
+
 /**
  * Counts the user keys in a leaf of the bucket `key`, with the checks of {@link userKeyOf}.
  * @throws BboltError like {@link userKeyOf}
  */
-export function countUserKeys(leaf: LeafPlaces, keys: LiveKeyCount, path: string): void {
+export function countUserKeys(leaf: LeafPlaces, keys: KeyCounter, path: string): void {
   const { bytes, count, places } = leaf;
   for (let index = 0; index < count; index++) {
     const keyAt = places[2 * index] as number;

@@ -1,21 +1,24 @@
 const FIRST_CAPACITY = 1024;
 /** The table doubles in size when its load factor exceeds this value. */
 const MAX_LOAD = 0.7;
-const State = { empty: 0, live: 1, dead: 2 } as const;
-/** Keys are stored one after another in chunks of this size. A longer key gets its own chunk. */
-const CHUNK_BYTES = 2 ** 20;
-const LENGTH_BYTES = 4;
+const FIRST_BYTES = 1024 * 1024;
+/** The memory for keys grows by this factor. What is not used of it takes no physical memory. */
+const GROWTH = 8;
+/** An entry has the length of its key, its state, and the key, padded to a multiple of 4 bytes. */
+const HEADER_BYTES = 8;
+/** The state of a deleted key. That of any other key is the number of its latest row plus 1. */
+const DELETED = 0;
 const SHORT_BYTES = 64;
 
 export interface LiveKeyLimits {
-  /** Maximum total length of the keys in memory, counting 4 extra bytes per key. */
+  /** Maximum total length of the keys in memory, counting about 10 extra bytes per key. */
   readonly bytes: number;
-  /** Maximum number of keys in memory. Each needs 20 to 40 bytes in addition to its length. */
+  /** Maximum number of keys in memory. Each needs 11 to 23 bytes in addition. */
   readonly keys: number;
 }
 
-/** The default limits, which add up to about 340 MiB. */
-const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 128 * 1024 * 1024, keys: 8_000_000 };
+/** The default limits, which add up to 88 MiB. */
+const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 56 * 1024 * 1024, keys: 2_900_000 };
 
 /**
  * A subset of the keys. A key belongs to it if the lowest `bits` bits of its hash equal `value`.
@@ -34,21 +37,29 @@ export class LiveKeyCount {
   readonly #limits: LiveKeyLimits;
   /** The shares that remain to be counted. The current pass counts the last share in the list. */
   readonly #shares: Share[] = [{ bits: 0, value: 0 }];
-  #table = new KeyTable();
+  readonly #table = new KeyTable();
+  readonly #onLive: ((row: number) => void) | undefined;
   #counted = 0;
+  #rows = 0;
 
-  constructor(limits: LiveKeyLimits = LIVE_KEY_LIMITS) {
+  /**
+   * @param onLive is called once for each key that exists, with the number of its last put among
+   *   all puts and deletions of a pass, counted from 0
+   */
+  constructor(limits: LiveKeyLimits = LIVE_KEY_LIMITS, onLive?: (row: number) => void) {
     this.#limits = limits;
+    this.#onLive = onLive;
   }
 
   /** Counts a put of the key `bytes[start, end)`. */
   put(bytes: Buffer, start = 0, end = bytes.length): void {
-    this.#set(bytes, start, end, State.live);
+    this.#set(bytes, start, end, ++this.#rows);
   }
 
   /** Counts a deletion of the key `bytes[start, end)`. */
   delete(bytes: Buffer, start = 0, end = bytes.length): void {
-    this.#set(bytes, start, end, State.dead);
+    this.#rows++;
+    this.#set(bytes, start, end, DELETED);
   }
 
   /**
@@ -56,9 +67,15 @@ export class LiveKeyCount {
    * @returns the number of keys that exist; undefined if another pass is needed
    */
   endPass(): number | undefined {
-    this.#counted += this.#table.live;
+    this.#table.retain((_start, _end, state) => {
+      if (state !== DELETED) {
+        this.#counted++;
+        this.#onLive?.(state - 1);
+      }
+      return false;
+    });
     this.#shares.pop();
-    this.#table = new KeyTable();
+    this.#rows = 0;
     return this.#shares.length === 0 ? this.#counted : undefined;
   }
 
@@ -87,7 +104,8 @@ export class LiveKeyCount {
     const kept = { bits: bits + 1, value };
     this.#shares.pop();
     this.#shares.push({ bits: bits + 1, value: (value | (1 << bits)) >>> 0 }, kept);
-    this.#table = this.#table.filtered((hash) => isInShare(hash, kept));
+    const table = this.#table;
+    table.retain((start, end) => isInShare(hashOf(table.entries, start, end), kept));
   }
 }
 
@@ -108,123 +126,96 @@ function hashOf(bytes: Uint8Array, start: number, end: number): number {
   return (hash ^ (hash >>> 13)) >>> 0;
 }
 
-/** An open-addressing hash table of keys and their states. */
+/**
+ * An open-addressing hash table of keys and their states. The keys are stored one after another in
+ * a buffer, which the garbage collector does not scan, and which all passes use again.
+ */
 class KeyTable {
-  live = 0;
   used = 0;
-  readonly #keys = new KeyChunks();
-  #hashes = new Uint32Array(FIRST_CAPACITY);
-  #places = new Float64Array(FIRST_CAPACITY);
-  #states = new Uint8Array(FIRST_CAPACITY);
-
-  /** Size of the stored keys, in bytes. */
-  get bytes(): number {
-    return this.#keys.bytes;
-  }
+  /** Length of all entries. */
+  bytes = 0;
+  entries: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
+  /** A view of `entries`. */
+  #words = new Uint32Array(this.entries.buffer);
+  /** For each slot, the hash of a key and the offset of the key. That is 0 in an empty slot. */
+  #slots = new Uint32Array(2 * FIRST_CAPACITY);
 
   set(bytes: Buffer, start: number, end: number, hash: number, state: number): void {
-    const slot = this.#slotOf(bytes, start, end, hash);
-    const before = this.#states[slot];
-    if (before === State.live) this.live--;
-    if (state === State.live) this.live++;
-    this.#states[slot] = state;
-    if (before !== State.empty) return;
-    this.#hashes[slot] = hash;
-    this.#places[slot] = this.#keys.add(bytes, start, end);
-    this.used++;
-    if (this.used > this.#states.length * MAX_LOAD) this.#grow();
-  }
-
-  /** Returns a table with only those keys whose hash `isWanted` accepts. */
-  filtered(isWanted: (hash: number) => boolean): KeyTable {
-    const table = new KeyTable();
-    for (let slot = 0; slot < this.#states.length; slot++) {
-      const state = this.#states[slot] as number;
-      const hash = this.#hashes[slot] as number;
-      if (state === State.empty || !isWanted(hash)) continue;
-      const key = this.#keys.at(this.#places[slot] as number);
-      table.set(key, 0, key.length, hash, state);
-    }
-    return table;
-  }
-
-  /** Returns the slot that holds the key, or the empty slot in which the key belongs. */
-  #slotOf(bytes: Buffer, start: number, end: number, hash: number): number {
-    const mask = this.#states.length - 1;
+    const slots = this.#slots;
+    const mask = slots.length / 2 - 1;
     let slot = firstSlot(hash, mask);
-    while (
-      this.#states[slot] !== State.empty &&
-      (this.#hashes[slot] !== hash ||
-        !this.#keys.isAt(this.#places[slot] as number, bytes, start, end))
-    ) {
-      slot = (slot + 1) & mask;
+    for (; slots[2 * slot + 1] !== 0; slot = (slot + 1) & mask) {
+      const at = slots[2 * slot + 1] as number;
+      if (slots[2 * slot] !== hash || !this.#isAt(at, bytes, start, end)) continue;
+      this.#words[at / 4 - 1] = state;
+      return;
     }
-    return slot;
+    slots[2 * slot] = hash;
+    slots[2 * slot + 1] = this.#append(bytes, start, end, state);
+    if (++this.used > (mask + 1) * MAX_LOAD) this.#growSlots();
   }
 
-  #grow(): void {
-    const [hashes, places, states] = [this.#hashes, this.#places, this.#states];
-    const capacity = states.length * 2;
-    this.#hashes = new Uint32Array(capacity);
-    this.#places = new Float64Array(capacity);
-    this.#states = new Uint8Array(capacity);
-    const mask = capacity - 1;
-    for (let index = 0; index < states.length; index++) {
-      if (states[index] === State.empty) continue;
-      const hash = hashes[index] as number;
-      let slot = firstSlot(hash, mask);
-      while (this.#states[slot] !== State.empty) slot = (slot + 1) & mask;
-      this.#hashes[slot] = hash;
-      this.#places[slot] = places[index] as number;
-      this.#states[slot] = states[index] as number;
+  /** Removes all keys but those that `isKept` accepts. It gets a key's place in `entries`. */
+  retain(isKept: (start: number, end: number, state: number) => boolean): void {
+    const { entries, bytes } = this;
+    this.#slots.fill(0);
+    this.used = 0;
+    this.bytes = 0;
+    for (let at = 0; at < bytes; ) {
+      const length = this.#words[at / 4] as number;
+      const state = this.#words[at / 4 + 1] as number;
+      const start = at + HEADER_BYTES;
+      const end = start + length;
+      // An entry moves only towards the start, so it overwrites none that is still to come.
+      if (isKept(start, end, state))
+        this.set(entries, start, end, hashOf(entries, start, end), state);
+      at += entryBytes(length);
     }
   }
+
+  #isAt(at: number, bytes: Buffer, start: number, end: number): boolean {
+    if (this.#words[at / 4 - 2] !== end - start) return false;
+    return this.entries.compare(bytes, start, end, at, at + end - start) === 0;
+  }
+
+  /** Returns the offset of the key. */
+  #append(bytes: Buffer, start: number, end: number, state: number): number {
+    const at = this.bytes;
+    this.bytes += entryBytes(end - start);
+    if (this.bytes > this.entries.length) {
+      const entries = Buffer.allocUnsafeSlow(Math.max(this.bytes, GROWTH * this.entries.length));
+      this.entries.copy(entries, 0, 0, at);
+      this.entries = entries;
+      this.#words = new Uint32Array(entries.buffer);
+    }
+    this.#words[at / 4] = end - start;
+    this.#words[at / 4 + 1] = state;
+    copyShort(bytes, start, end, this.entries, at + HEADER_BYTES);
+    return at + HEADER_BYTES;
+  }
+
+  #growSlots(): void {
+    const before = this.#slots;
+    const slots = new Uint32Array(2 * before.length);
+    const mask = before.length - 1;
+    for (let index = 0; index < before.length; index += 2) {
+      if (before[index + 1] === 0) continue;
+      let slot = firstSlot(before[index] as number, mask);
+      while (slots[2 * slot + 1] !== 0) slot = (slot + 1) & mask;
+      slots[2 * slot] = before[index] as number;
+      slots[2 * slot + 1] = before[index + 1] as number;
+    }
+    this.#slots = slots;
+  }
+}
+
+function entryBytes(keyBytes: number): number {
+  return HEADER_BYTES + ((keyBytes + 3) & ~3);
 }
 
 /** Mixes the hash first, because all keys of a share have the same low bits. */
 function firstSlot(hash: number, mask: number): number {
   return (Math.imul(hash, 0x9e3779b1) >>> 7) & mask;
-}
-
-/** Stores length-prefixed keys in large buffers that the garbage collector does not scan. */
-class KeyChunks {
-  bytes = 0;
-  readonly #chunks: Buffer[] = [];
-  #free = 0;
-
-  /**
-   * @returns the location of the key, which combines the chunk index and the offset in the chunk
-   */
-  add(bytes: Buffer, start: number, end: number): number {
-    const needed = LENGTH_BYTES + end - start;
-    this.bytes += needed;
-    let chunk = this.#chunks.at(-1);
-    if (chunk === undefined || this.#free + needed > chunk.length) {
-      chunk = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, needed));
-      this.#chunks.push(chunk);
-      this.#free = 0;
-    }
-    const at = this.#free;
-    chunk.writeUInt32LE(end - start, at);
-    copyShort(bytes, start, end, chunk, at + LENGTH_BYTES);
-    this.#free += needed;
-    return (this.#chunks.length - 1) * CHUNK_BYTES + at;
-  }
-
-  at(place: number): Buffer {
-    const chunk = this.#chunks[Math.floor(place / CHUNK_BYTES)];
-    if (chunk === undefined) throw new Error('no key is there');
-    const start = (place % CHUNK_BYTES) + LENGTH_BYTES;
-    return chunk.subarray(start, start + chunk.readUInt32LE(start - LENGTH_BYTES));
-  }
-
-  isAt(place: number, bytes: Buffer, from: number, to: number): boolean {
-    const chunk = this.#chunks[Math.floor(place / CHUNK_BYTES)];
-    if (chunk === undefined) return false;
-    const start = (place % CHUNK_BYTES) + LENGTH_BYTES;
-    if (chunk.readUInt32LE(start - LENGTH_BYTES) !== to - from) return false;
-    return chunk.compare(bytes, from, to, start, start + to - from) === 0;
-  }
 }
 
 /** Copies short keys byte by byte, which is faster than calling native code. */

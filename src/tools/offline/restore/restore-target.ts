@@ -1,5 +1,6 @@
-import { dirname, isAbsolute, join, relative } from 'node:path';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { quoteGo } from '../../../base/go-format.js';
+import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { missingDirectories, withoutEndingSeparators } from '../../../base/platform/files/paths.js';
@@ -17,6 +18,8 @@ export class RestoreError extends Error {
 }
 
 const STAGE_SUFFIX = '.restore.tmp';
+/** The start of the name of a directory in which a snapshot is unpacked for a restore. */
+const UNPACKED_PREFIX = '.etcdkit-unpacked-';
 /** A new ext4 volume has this directory. */
 const LOST_AND_FOUND = 'lost+found';
 const DIRECTORY_MODE = 0o700;
@@ -166,7 +169,26 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
   if (stat === undefined) return true;
   if (!stat.isDirectory) return false;
   const names = await fs.readDirectory(directory).catch(() => undefined);
-  return names?.every((name) => name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX)) ?? false;
+  const isIgnored = (name: string): boolean =>
+    name === LOST_AND_FOUND || name.endsWith(STAGE_SUFFIX) || name.startsWith(UNPACKED_PREFIX);
+  return names?.every(isIgnored) ?? false;
+}
+
+/**
+ * Returns the start of the path of a temporary directory, from which a restore can move a snapshot
+ * into the data directory. Returns undefined if the restore is going to refuse that directory.
+ */
+export async function unpackingPrefix(fs: Fs, dataDirectory: string): Promise<string | undefined> {
+  try {
+    if (!(await isFree(fs, dataDirectory))) return undefined;
+    let parent = resolve(dataDirectory);
+    while ((await fs.stat(parent)) === undefined && dirname(parent) !== parent)
+      parent = dirname(parent);
+    return join(parent, UNPACKED_PREFIX);
+  } catch (error) {
+    if (isSystemError(error)) return undefined;
+    throw error;
+  }
 }
 
 /**

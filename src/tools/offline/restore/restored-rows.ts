@@ -25,6 +25,14 @@ export interface RestoredCluster {
 /** Term of all log entries of a restored member. */
 export const RESTORED_TERM = 1;
 
+const REPLACED_BUCKETS = ['members', 'members_removed', 'meta'] as const;
+type ReplacedBucket = (typeof REPLACED_BUCKETS)[number];
+
+/** Whether a restore writes all rows of a bucket anew. */
+export function isReplacedBucket(name: string): boolean {
+  return REPLACED_BUCKETS.some((replaced) => replaced === name);
+}
+
 /** The changes that a restore makes to the rows of a snapshot. */
 export interface RowChanges {
   /** New contents of whole buckets, sorted by key. */
@@ -84,7 +92,7 @@ export function planChanges(
 ): RowChanges {
   const members = peers.map(({ id, context }): Row => [Buffer.from(id.toString(16)), context]);
   const revision = bumped === undefined ? undefined : encodeRevisionKey(bumped, 0);
-  const replaced = new Map<Bucket, readonly Row[]>([
+  const replaced = new Map<ReplacedBucket, readonly Row[]>([
     ['members', sorted(members)],
     ['members_removed', []],
     ['meta', restoredMeta(meta, peers, revision)],

@@ -13,12 +13,9 @@ import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import type { ConfState } from '../../../storage/conf-state.js';
-import { fileChunks } from '../../../storage/file-chunks.js';
 import {
-  HASH_BYTES,
   hasTrailingHash,
   SnapshotChecksumError,
-  verifyHash,
   verifyTrailingHash,
 } from '../../../storage/snap/snapshot-checksum.js';
 import { Snapshotter } from '../../../storage/snap/snapshotter.js';
@@ -27,12 +24,14 @@ import { encodeWalIdentity } from '../../../storage/wal/record-types.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { WalWriter } from '../../../storage/wal/writer.js';
 import { DatabaseNotFoundError } from '../database/database.js';
-import { userKeyOf } from '../keys/key-rows.js';
+import { checkUserKeys } from '../keys/key-rows.js';
 import { restoreMemberDatabase } from './member-database.js';
+import { placeSnapshot } from './place-snapshot.js';
 import { type RestoreSource, restoreSource } from './restore-source.js';
 import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-target.js';
 import {
   followedRevision,
+  isReplacedBucket,
   latestRevision,
   metaRows,
   planChanges,
@@ -66,6 +65,8 @@ export interface SnapshotRestoreOptions {
    * that contains such a database.
    */
   readonly path: string;
+  /** Whether the file at `path` is a temporary one, which may be moved instead of copied. */
+  readonly isDisposable?: boolean | undefined;
   readonly dataDirectory: string;
   readonly walDirectory: string;
   readonly cluster: RestoredCluster;
@@ -199,18 +200,21 @@ async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promis
     plan: (meta, latest) => plan(meta, latest, options),
     onProgress: (read, total) => report(options, Math.min(read, total), total),
   });
-  if (format === 'etcd') await checkBbolt(fs, path, signal);
+  if (format === 'etcd') await checkBbolt(fs, path, () => true, signal);
   else await checkLmdbFile(fs, path, { leaves: true });
 }
 
-/** Copies the pages unchanged, appends the few modified pages, then checks all pages. */
+/** Takes over the pages unchanged and checks them, then appends and checks the few modified pages. */
 async function restoreBbolt(
   source: FileHandle,
   path: string,
   options: SnapshotRestoreOptions,
 ): Promise<void> {
-  const { fs } = options;
-  await copyPages(source, path, options);
+  const { fs, signal } = options;
+  const onProgress = (done: number, total: number): void => report(options, done, total);
+  await placeSnapshot(source, path, { ...options, onProgress }, () =>
+    checkBbolt(fs, path, (name) => !isReplacedBucket(name), signal),
+  );
   const copy = await BboltFile.open(fs, path);
   let amendment: Parameters<typeof amendBboltFile>[2];
   try {
@@ -223,7 +227,10 @@ async function restoreBbolt(
     await copy.close();
   }
   await amendBboltFile(fs, path, amendment);
-  await checkBbolt(fs, path, options.signal);
+  // Of the large bucket, only the pages that lead to its last row can have changed.
+  await checkBbolt(fs, path, (name) => name !== 'key', signal);
+  const amended = await BboltFile.open(fs, path);
+  await latestRevision(amended).finally(() => amended.close());
 }
 
 /**
@@ -235,44 +242,27 @@ function report({ onProgress, signal }: SnapshotRestoreOptions, done: number, to
   onProgress?.(done, total);
 }
 
-/** Copies everything before the hash, then checks the hash unless `skipsHashCheck` is set. */
-async function copyPages(
-  source: FileHandle,
-  path: string,
-  options: SnapshotRestoreOptions,
-): Promise<void> {
-  const { fs, skipsHashCheck } = options;
-  const size = await source.size();
-  const end = hasTrailingHash(size) ? size - HASH_BYTES : size;
-  const file = await fs.open(path, { write: true, exclusive: true });
-  let written = 0;
-  const write = async (chunk: Buffer): Promise<void> => {
-    await file.write([chunk], written);
-    written += chunk.length;
-    report(options, written, size);
-  };
-  try {
-    if (skipsHashCheck) for await (const chunk of fileChunks(source, end)) await write(chunk);
-    else await verifyHash(source, write);
-  } finally {
-    await file.close();
-  }
-}
-
 /**
- * Checks the pages of all buckets, and the rows of the bucket `key`.
+ * Checks the pages of the chosen buckets, and the rows of the bucket `key`.
  * @throws BboltError
  */
-async function checkBbolt(fs: Fs, path: string, signal?: AbortSignal): Promise<void> {
+async function checkBbolt(
+  fs: Fs,
+  path: string,
+  isChosen: (bucket: string) => boolean,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   const file = await BboltFile.open(fs, path);
   try {
     const use = new PageUse(file.pageCount);
     for await (const bucket of file.buckets(use.visit)) {
-      const isKeys = bucket.name.toString('latin1') === 'key';
-      for await (const rows of file.rows(bucket, use.visit)) {
+      const name = bucket.name.toString('latin1');
+      if (!isChosen(name)) continue;
+      const isKeys = name === 'key';
+      await file.eachLeaf(bucket, use.visit, (leaf) => {
         signal?.throwIfAborted();
-        if (isKeys) for (const row of rows) userKeyOf(row, path);
-      }
+        if (isKeys) checkUserKeys(leaf, path);
+      });
     }
   } finally {
     await file.close();

@@ -1,13 +1,12 @@
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
+import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import { WholeFile, type WholeFileOptions } from '../../../base/platform/files/whole-file.js';
+import { FileAppender } from '../../../storage/file-appender.js';
+import type { FileGrowth } from '../../../storage/file-growth.js';
 import { SnapshotChecksum } from '../../../storage/snap/snapshot-checksum.js';
 
 export { SnapshotChecksum };
-
-/** Number of bytes that are collected before they are written. */
-const WRITE_BYTES = 1024 * 1024;
 
 /** Thrown if a snapshot could not be saved. The message is the same as in etcdctl. */
 export class SnapshotSaveError extends Error {
@@ -18,6 +17,14 @@ export class SnapshotSaveError extends Error {
   }
 }
 
+export interface SnapshotFileOptions extends WholeFileOptions {
+  /**
+   * Set for a file that is only read back, and never gets its name. The caller follows its growth,
+   * and checks the hash with `verifyHash`.
+   */
+  readonly growth?: FileGrowth;
+}
+
 /**
  * Writes a snapshot as a {@link WholeFile}, which gets its name only if the checksum is correct.
  * After a failure the caller calls {@link SnapshotFile.discard}.
@@ -26,27 +33,32 @@ export class SnapshotFile {
   readonly path: string;
   readonly partPath: string;
   readonly #file: WholeFile;
-  readonly #checksum = new SnapshotChecksum();
-  #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
-  #written = 0;
-  /** The write in progress. More snapshot data is received in the meantime. */
-  #writing: Promise<void> = Promise.resolve();
+  readonly #appender: FileAppender;
+  readonly #checksum: SnapshotChecksum | undefined;
 
-  private constructor(path: string, file: WholeFile) {
+  private constructor(path: string, file: WholeFile, growth: FileGrowth | undefined) {
     this.path = path;
     this.partPath = file.partPath;
     this.#file = file;
+    this.#checksum = growth === undefined ? new SnapshotChecksum() : undefined;
+    this.#appender = new FileAppender(file.handle, {
+      syncsEarly: growth === undefined && !file.isStream,
+      onWritten: (bytes) => growth?.grow(bytes),
+    });
   }
 
   /** @throws SnapshotSaveError */
-  static async create(fs: Fs, path: string, options: WholeFileOptions = {}): Promise<SnapshotFile> {
+  static async create(
+    fs: Fs,
+    path: string,
+    options: SnapshotFileOptions = {},
+  ): Promise<SnapshotFile> {
     const file = await WholeFile.create(fs, path, options).catch((error: unknown) => {
       const name = isErrno(error, 'EISDIR') ? path : `${path}.part`;
       const text = fileErrorText('open', name, error);
       throw new SnapshotSaveError(`could not open ${name} (${text})`, error);
     });
-    return new SnapshotFile(path, file);
+    return new SnapshotFile(path, file, options.growth);
   }
 
   /** The unfinished file as etcdctl's messages name it. */
@@ -56,15 +68,18 @@ export class SnapshotFile {
 
   /** Number of bytes received. */
   get size(): number {
-    return this.#written + this.#waitingBytes;
+    return this.#appender.size;
+  }
+
+  /** Reads the bytes that have been written. */
+  get handle(): FileHandle {
+    return this.#file.handle;
   }
 
   /** @throws SnapshotSaveError */
-  async write(blob: Uint8Array): Promise<void> {
-    this.#checksum.update(blob);
-    this.#waiting.push(blob);
-    this.#waitingBytes += blob.length;
-    if (this.#waitingBytes >= WRITE_BYTES) await this.#flush();
+  write(blob: Uint8Array): Promise<void> {
+    this.#checksum?.update(blob);
+    return this.#appender.append(blob).catch(this.#writeFailed);
   }
 
   /**
@@ -73,7 +88,8 @@ export class SnapshotFile {
    */
   async finish(): Promise<void> {
     await this.complete();
-    await this.#file.publish().catch((error: unknown) => {
+    const publishing = this.#appender.finish().then(() => this.#file.publish());
+    await publishing.catch((error: unknown) => {
       const name = this.#shownPath;
       const message =
         isSystemError(error) && error.syscall === 'rename'
@@ -88,32 +104,19 @@ export class SnapshotFile {
    * @throws SnapshotSaveError
    */
   async complete(): Promise<void> {
-    await this.#flush();
-    await this.#writing;
-    const problem = this.#checksum.problem();
+    await this.#appender.flush().catch(this.#writeFailed);
+    const problem = this.#checksum?.problem();
     if (problem !== undefined) throw new SnapshotSaveError(problem);
   }
 
   /** Removes an unfinished file. */
   async discard(): Promise<void> {
-    await Promise.allSettled([this.#writing]);
+    await this.#appender.settled();
     await this.#file.discard();
   }
 
-  /** Waits for the current write, then starts to write the collected bytes. */
-  async #flush(): Promise<void> {
-    await this.#writing;
-    const blobs = this.#waiting;
-    const bytes = this.#waitingBytes;
-    if (bytes === 0) return;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    this.#writing = this.#file.write(blobs).catch((error: unknown) => {
-      const text = fileErrorText('write', this.#shownPath, error);
-      throw new SnapshotSaveError(`could not write snapshot: ${text}`, error);
-    });
-    // If the write fails, the next call of `write` or `finish` throws the error.
-    this.#writing.catch(() => {});
-    this.#written += bytes;
-  }
+  readonly #writeFailed = (error: unknown): never => {
+    const text = fileErrorText('write', this.#shownPath, error);
+    throw new SnapshotSaveError(`could not write snapshot: ${text}`, error);
+  };
 }

@@ -28,6 +28,4 @@ export interface SnapshotStatusOptions {
   readonly onProgress?: (read: number, total: number) => void;
   /** Limits on the keys that are kept in memory. Default: {@link LIVE_KEY_LIMITS}. */
   readonly liveKeyLimits?: LiveKeyLimits;
-  /** Whether the hash at the end of the file is left to the caller. */
-  readonly skipsHash?: boolean;
 }
