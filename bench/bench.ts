@@ -6,6 +6,7 @@ import { BackupBench } from './backup-bench.js';
 import { ClusterBench } from './cluster-bench.js';
 import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-traffic-bench.js';
 import { CommandBench } from './command-bench.js';
+import { everydayFigures } from './everyday-bench.js';
 import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
 import { findFigures } from './find-bench.js';
@@ -130,6 +131,7 @@ export class Bench {
     if (only.some((name) => name === 'files' || name === 'snapshot'))
       figures.push(...(await this.#files.run()));
     if (only.includes('backup')) figures.push(...(await this.#backups.run()));
+    if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));

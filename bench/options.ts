@@ -22,6 +22,8 @@ export interface BenchOptions {
   readonly benchmark: string | undefined;
   /** Size of the values in the workload `large`. */
   readonly gigabytes: number;
+  /** Size of the database in the workload `everyday`. */
+  readonly megabytes: number;
   /** Number of rounds of changes in the workload `apiserver`. */
   readonly rounds: number;
   readonly jsonFile: string | undefined;
@@ -36,8 +38,8 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
-                   Default: all but large, stalled-snapshot and steady; apiserver only with
-                   Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
+                   Default: all but everyday, large, stalled-snapshot and steady; apiserver only
+                   with Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client only with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
   --seconds N      measured time of one run (default 4)
   --runs N         runs per workload and server, of which the median counts (default 3)
@@ -49,6 +51,7 @@ Measures this server and a real etcd side by side, with the same load, on the sa
   --etcd PATH      the real etcd, beside its etcdctl and etcdutl (default /usr/bin/etcd)
   --benchmark PATH the program tools/benchmark of etcd's sources, for go-client
   --gigabytes N    size of the values for large (default 2)
+  --megabytes N    size of the database for everyday, which needs zstd (default 200)
   --rounds N       rounds of changes for apiserver (default 15)
   --json FILE      write all results there, too
   --profile DIR    write a CPU profile of our server for each workload to DIR, and a summary
@@ -75,6 +78,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
       etcd: { type: 'string', default: '/usr/bin/etcd' },
       benchmark: { type: 'string' },
       gigabytes: { type: 'string', default: '2' },
+      megabytes: { type: 'string', default: '200' },
       rounds: { type: 'string', default: '15' },
       json: { type: 'string' },
       profile: { type: 'string' },
@@ -95,6 +99,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
     etcd: values.etcd,
     benchmark: values.benchmark,
     gigabytes: positive('gigabytes', values.gigabytes),
+    megabytes: positive('megabytes', values.megabytes),
     rounds: positive('rounds', values.rounds),
     jsonFile: values.json,
     profileDirectory: values.profile,
@@ -104,7 +109,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
 
 function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly WorkloadName[] {
   if (list === undefined) {
-    const left: WorkloadName[] = ['large', 'stalled-snapshot', 'steady'];
+    const left: WorkloadName[] = ['everyday', 'large', 'stalled-snapshot', 'steady'];
     if (!process.env.ETCDKIT_KUBERNETES_BIN_DIR) left.push('apiserver');
     if (!hasBenchmark) left.push('go-client');
     return WORKLOAD_NAMES.filter((name) => !left.includes(name));

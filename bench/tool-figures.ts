@@ -10,11 +10,17 @@ const MEBIBYTE = 2 ** 20;
 export function toolFigures(
   description: Pick<Figure, 'workload' | 'title' | 'target'>,
   results: ReadonlyMap<ServerKind, readonly ToolRun[]>,
+  memoryTarget?: Figure['target'],
 ): readonly Figure[] {
   if (results.size === 0) return [];
   const samples = (read: (run: ToolRun) => number) =>
     new Map([...results].map(([kind, runs]) => [kind, runs.map(read)] as const));
-  const memory = { ...description, title: '  memory at its peak', unit: 'MiB', target: undefined };
+  const memory = {
+    ...description,
+    title: '  memory at its peak',
+    unit: 'MiB',
+    target: memoryTarget,
+  };
   return [
     plainFigure(
       { ...description, unit: 's' },
