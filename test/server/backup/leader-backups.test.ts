@@ -22,6 +22,17 @@ describe('a server with --backup-to', () => {
     expect(text).not.toContain('etcdkit_backup_drill');
   });
 
+  it('compresses as --backup-compression says', async () => {
+    const directory = await tempDir();
+    const etcd = await startEtcd({
+      flags: [`--backup-to=${directory}`, '--backup-compression=zstd'],
+    });
+    onTestFinished(() => etcd.stop());
+    const names = async () => (await readdir(directory)).filter((name) => !name.startsWith('.'));
+    await until('there is a backup', async () => (await names()).length >= 2);
+    expect((await names())[0]).toMatch(/\.db\.zst$/);
+  });
+
   it('counts a backup as successful although old backups cannot be removed', async () => {
     const removal = vi.spyOn(retention, 'removeExpired').mockRejectedValue(new Error('read-only'));
     onTestFinished(() => removal.mockRestore());

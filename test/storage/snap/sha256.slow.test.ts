@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../src/base/logger.js';
+import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import {
   gainsFromThread,
   openSha256,
@@ -40,6 +41,22 @@ describe('the hash of a snapshot', () => {
     const data = DATA.subarray(0, length);
     for (let at = 0; at < length; at += step) await hash.update(data.subarray(at, at + step));
     expect(await hash.digest()).toEqual(sha256(data));
+  });
+
+  it('is right for parts of a file, which the thread reads itself, between other bytes', async () => {
+    const path = join(await tempDir(), 'file');
+    await writeFile(path, DATA);
+    const file = await nodeFs.open(path, { read: true });
+    const hash = await Sha256Thread.start(program);
+    onTestFinished(async () => {
+      await hash.close();
+      await file.close();
+    });
+    await hash.update(DATA.subarray(0, 5));
+    await hash.updateFromFile(file, 5, 300 * KIB);
+    await hash.updateFromFile(file, 300 * KIB, DATA.length - 7);
+    await hash.update(DATA.subarray(-7));
+    expect(await hash.digest()).toEqual(sha256(DATA));
   });
 
   it('gets a thread only for large data, and only one at a time', async () => {

@@ -1,4 +1,5 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { createHash } from 'node:crypto';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { FsOperation } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -74,6 +75,48 @@ describe('runBackup', () => {
     const changed = Buffer.from(image);
     changed[5000] = (changed[5000] ?? 0) ^ 1;
     await expect(backUp(sourceOf(changed))).rejects.toThrow('expected sha256');
+    expect(await fs.readDirectory('/backups')).toEqual([]);
+  });
+
+  it('packs while the snapshot arrives, but sends nothing if the data may be unchanged', async () => {
+    const image = snapshotImage(100);
+    const create = vi.spyOn(store, 'create');
+    const createdBeforeTheEnd = async (revision: number): Promise<number> => {
+      create.mockClear();
+      let created = 0;
+      const snapshot = async function* () {
+        yield* sourceOf(image).snapshot(undefined);
+        created = create.mock.calls.length;
+      };
+      await backUp({ ...sourceOf(image), revision, snapshot });
+      return created;
+    };
+    expect(await createdBeforeTheEnd(101)).toBe(1);
+    expect(await createdBeforeTheEnd(101)).toBe(0);
+    expect(create.mock.calls.map(([name]) => name.slice(24))).toEqual(['.json']);
+    expect(await createdBeforeTheEnd(102)).toBe(1);
+  });
+
+  it('ends the download as soon as the store fails', async () => {
+    vi.spyOn(store, 'create').mockRejectedValue(new Error('the store is gone'));
+    const snapshot = async function* (signal: AbortSignal | undefined) {
+      yield { blob: Buffer.alloc(4096), remainingBytes: 4096 };
+      if (!signal?.aborted)
+        await new Promise((resolve) => signal?.addEventListener('abort', resolve));
+      throw new Error('cancelled');
+    };
+    await expect(backUp({ ...sourceOf(Buffer.alloc(0)), snapshot })).rejects.toThrow(
+      'the store is gone',
+    );
+    expect(await fs.readDirectory('/backups')).toEqual([]);
+  });
+
+  it('publishes nothing of a damaged database, although its hash is right', async () => {
+    const pages = snapshotImage(1000)
+      .subarray(0, -32)
+      .fill(0, 5 * 4096, 6 * 4096);
+    const snapshot = Buffer.concat([pages, createHash('sha256').update(pages).digest()]);
+    await expect(backUp(sourceOf(snapshot))).rejects.toThrow('page 5');
     expect(await fs.readDirectory('/backups')).toEqual([]);
   });
 

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { WRITEBACK_BYTES } from '../../src/base/platform/files/writeback.js';
+import { FileAppender } from '../../src/storage/file-appender.js';
+
+const PART = Buffer.alloc(WRITEBACK_BYTES);
+
+it('reports an early sync that failed, although a later one would succeed', async () => {
+  const results = [new Error('the disk is gone')];
+  const datasync = async () => {
+    if (results.length > 0) throw results.shift();
+  };
+  const appender = new FileAppender({ write: async () => {}, datasync }, { syncsEarly: true });
+  for (let count = 0; count < 3; count++) await appender.append(PART);
+  await expect(appender.finish()).rejects.toThrow('the disk is gone');
+});
+
+it('goes on writing while the disk syncs, and tells only of bytes that are written', async () => {
+  const events: string[] = [];
+  const file = {
+    write: async (_buffers: unknown, position: number) =>
+      void events.push(`write ${position / PART.length}`),
+    datasync: () => new Promise<void>(() => events.push('sync')),
+  };
+  const onWritten = (bytes: number) => events.push(`has ${bytes / PART.length}`);
+  const appender = new FileAppender(file, { syncsEarly: true, onWritten });
+  for (let count = 0; count < 2; count++) await appender.append(PART);
+  await appender.flush();
+  expect(events).toEqual(['write 0', 'has 1', 'sync', 'write 1', 'has 2']);
+});
