@@ -55,3 +55,20 @@ export function plainJson(value: PlainValue): string {
   );
   return `{${members.join(',')}}`;
 }
+
+/** Yields the text of {@link plainJson} in short parts. */
+export function* plainJsonParts(value: PlainValue): Generator<string> {
+  if (value === null || typeof value !== 'object') {
+    yield plainJson(value);
+    return;
+  }
+  const isList = isPlainList(value);
+  let separator = '';
+  yield isList ? '[' : '{';
+  for (const [name, member] of isList ? value.entries() : Object.entries(value)) {
+    yield isList ? separator : `${separator}${plainJson(name)}:`;
+    yield* plainJsonParts(member);
+    separator = ',';
+  }
+  yield isList ? ']' : '}';
+}

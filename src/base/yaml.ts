@@ -1,4 +1,4 @@
-import { isPlainList, isPlainObject, type PlainObject, type PlainValue } from './plain-value.js';
+import { isPlainList, isPlainObject, type PlainValue } from './plain-value.js';
 import { yamlNumber, yamlText } from './yaml-scalar.js';
 
 /** Maximum length in bytes of a mapping key that is written in the simple form `key: value`. */
@@ -20,53 +20,65 @@ export interface YamlOptions {
  * terminal could interpret are always escaped.
  */
 export function toYaml(value: PlainValue, options: YamlOptions = {}): string {
-  return `${node(value, '', 'start', 0, options.keepOrder)}\n`;
+  return yamlParts(value, options).join('');
+}
+
+/** Returns the text of {@link toYaml} in short parts. */
+export function yamlParts(value: PlainValue, options: YamlOptions = {}): string[] {
+  const parts: string[] = [];
+  addNode(parts, value, '', 'start', 0, options.keepOrder);
+  parts.push('\n');
+  return parts;
 }
 
 /** What precedes a value on its line: nothing, a key with a colon, or an indicator such as `-`. */
 type Place = 'start' | 'name' | 'indicator';
 
 /** @param column the number of characters before the value in its line */
-function node(
+function addNode(
+  parts: string[],
   value: PlainValue,
   indent: string,
   place: Place,
   column: number,
   keepOrder = false,
-): string {
+): void {
   const space = place === 'start' ? '' : ' ';
   if (isPlainList(value)) {
-    if (value.length === 0) return `${space}[]`;
+    if (value.length === 0) parts.push(`${space}[]`);
     // If the list is the value of a mapping key, its dashes are not indented.
     const own = place === 'indicator' ? indent + INDENT : indent;
-    const items = value.map((item) => `-${node(item, own, 'indicator', own.length + 1)}`);
-    return lead(place, own) + items.join(`\n${own}`);
-  }
-  if (isPlainObject(value)) {
+    for (const [index, item] of value.entries()) {
+      parts.push(`${index === 0 ? lead(place, own) : `\n${own}`}-`);
+      addNode(parts, item, own, 'indicator', own.length + 1);
+    }
+  } else if (isPlainObject(value)) {
     const names = Object.keys(value);
-    if (names.length === 0) return `${space}{}`;
+    if (names.length === 0) parts.push(`${space}{}`);
     const own = place === 'start' ? indent : indent + INDENT;
     if (!keepOrder) names.sort(compareNames);
-    return lead(place, own) + members(value, names, own).join(`\n${own}`);
+    for (const [index, name] of names.entries()) {
+      parts.push(index === 0 ? lead(place, own) : `\n${own}`);
+      addMember(parts, name, value[name] ?? null, own);
+    }
+  } else if (typeof value === 'string') {
+    parts.push(space + yamlText(value, { column: column + space.length, indent: indent + INDENT }));
+  } else {
+    const isNumber = typeof value === 'number' || typeof value === 'bigint';
+    parts.push(space + (isNumber ? yamlNumber(value) : String(value)));
   }
-  if (typeof value === 'string') {
-    return space + yamlText(value, { column: column + space.length, indent: indent + INDENT });
-  }
-  const isNumber = typeof value === 'number' || typeof value === 'bigint';
-  return space + (isNumber ? yamlNumber(value) : String(value));
 }
 
-function members(value: PlainObject, names: readonly string[], indent: string): string[] {
-  return names.map((name) => {
-    const member = value[name] ?? null;
-    if (!LINE_BREAK.test(name) && Buffer.byteLength(name) <= MAX_SIMPLE_KEY) {
-      const key = `${yamlText(name)}:`;
-      return key + node(member, indent, 'name', indent.length + key.length);
-    }
-    const key = yamlText(name, { column: indent.length + 2, indent: indent + INDENT });
-    const content = node(member, indent, 'indicator', indent.length + 1);
-    return `? ${key}\n${indent}:${content}`;
-  });
+function addMember(parts: string[], name: string, member: PlainValue, indent: string): void {
+  if (!LINE_BREAK.test(name) && Buffer.byteLength(name) <= MAX_SIMPLE_KEY) {
+    const key = `${yamlText(name)}:`;
+    parts.push(key);
+    addNode(parts, member, indent, 'name', indent.length + key.length);
+    return;
+  }
+  const key = yamlText(name, { column: indent.length + 2, indent: indent + INDENT });
+  parts.push(`? ${key}\n${indent}:`);
+  addNode(parts, member, indent, 'indicator', indent.length + 1);
 }
 
 function lead(place: Place, indent: string): string {

@@ -4,6 +4,7 @@ import { ClientCommand, type ClientContext } from '../cli/bases/client-command.j
 import type { Section } from '../cli/catalog/programs.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/kv/range-warning.js';
+import { writeOutput } from '../cli/printers/output.js';
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -48,7 +49,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
         return;
       }
       const response = await this.#delete(request, context, flags['save-to']);
-      this.terminal.out(context.printer.deleteRange(response));
+      await writeOutput(this.terminal, context.printer.deleteRangeOutput(response));
       await this.#tellHowToUndo(input, request, response);
     });
   }

@@ -6,6 +6,7 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { OWN_GET_FLAGS } from '../cli/history/get-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/kv/get.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
+import { writeOutput } from '../cli/printers/output.js';
 import type { OutputFormat } from '../cli/printers/output-format.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
@@ -53,7 +54,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
         countOnly: flags['count-only'],
         keysOnly: flags['keys-only'],
       };
-      this.terminal.out(printer.get(response, parts));
+      await writeOutput(this.terminal, printer.getOutput(response, parts));
       requireDecrypted(await decodeOptions(flags));
       if ('read' in request) request.end();
     });

@@ -18,6 +18,7 @@ import {
   recordText,
 } from '../cli/keys/key-records.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { mapped, writeOutput } from '../cli/printers/output.js';
 import { keyProgress } from '../cli/reading.js';
 import { compilePattern } from '../tools/monitor/bounded-pattern.js';
 import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/monitor/search-keys.js';
@@ -106,7 +107,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
         const history = flags.history ? { from } : undefined;
         for await (const matches of searchKeys(source, { ...search, revision: to, history })) {
           count += matches.length;
-          await this.write(matches.map(textOf).join(''));
+          await writeOutput(this.terminal, mapped(matches, textOf));
         }
         await this.tellDamage(source);
       });

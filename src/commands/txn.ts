@@ -5,6 +5,7 @@ import { ClientCommand } from '../cli/bases/client-command.js';
 import type { Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
+import { writeOutput } from '../cli/printers/output.js';
 import { LineReader } from '../cli/terminal/line-reader.js';
 import { readTxn } from '../cli/txn/read-txn.js';
 
@@ -52,7 +53,7 @@ using =, !=, < or >.`;
       const explainsEnd =
         this.invocation.program === 'etcdkit' || this.terminal.errorIsTerminal === true;
       const request = await readTxn(reader, this.terminal, input.flags.interactive, explainsEnd);
-      this.terminal.out(printer.txn(await client.kv.txn(request)));
+      await writeOutput(this.terminal, printer.txnOutput(await client.kv.txn(request)));
     });
   }
 }

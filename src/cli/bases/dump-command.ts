@@ -3,8 +3,8 @@ import { isErrno } from '../../base/platform/errno.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { DatabaseCommand } from './database-command.js';
 
-/** Number of lines that are written together. */
-const BATCH_LINES = 500;
+/** Lines are written together up to this many characters. */
+const BATCH_LENGTH = 64 * 1024;
 
 /** Base of the commands of etcd-dump-db. Formats: `simple`, and `json` with one object per line. */
 export abstract class DumpCommand<Declared extends Flags> extends DatabaseCommand<Declared> {
@@ -21,16 +21,16 @@ export abstract class DumpCommand<Declared extends Flags> extends DatabaseComman
 
   /** Writes lines in batches. Waits when the reader of stdout is slow. */
   protected async writeLines(lines: AsyncIterable<string>): Promise<void> {
-    let waiting: string[] = [];
+    let waiting = '';
     try {
       for await (const line of lines) {
-        waiting.push(`${line}\n`);
-        if (waiting.length < BATCH_LINES) continue;
-        await this.write(waiting.join(''));
-        waiting = [];
+        waiting += `${line}\n`;
+        if (waiting.length < BATCH_LENGTH) continue;
+        await this.write(waiting);
+        waiting = '';
       }
     } finally {
-      await this.write(waiting.join(''));
+      await this.write(waiting);
     }
   }
 

@@ -21,7 +21,8 @@ import {
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import { followText } from './follow-text.js';
-import { enumName, hexId, leaseId, lines } from './go-text.js';
+import { enumName, hexId, leaseId, lineOutput, lines } from './go-text.js';
+import type { Output } from './output.js';
 import {
   type EndpointHashKv,
   type EndpointHealth,
@@ -44,31 +45,31 @@ export class FieldsPrinter extends Printer {
     this.#hex = hex;
   }
 
-  override get(response: RangeResponse): Buffer {
-    return lines(this.#getLines(response));
+  override getOutput(response: RangeResponse): Output {
+    return lineOutput(this.#getLines(response));
   }
 
   override put(response: PutResponse): Buffer {
     return lines(this.#putLines(response));
   }
 
-  override deleteRange(response: DeleteRangeResponse): Buffer {
-    return lines(this.#deleteRangeLines(response));
+  override deleteRangeOutput(response: DeleteRangeResponse): Output {
+    return lineOutput(this.#deleteRangeLines(response));
   }
 
-  override txn(response: TxnResponse): Buffer {
-    return lines(this.#txnLines(response));
+  override txnOutput(response: TxnResponse): Output {
+    return lineOutput(this.#txnLines(response));
   }
 
-  override watch(update: WatchUpdate): Buffer {
-    return lines([
-      ...this.#headerLines(update.header),
-      ...update.events.flatMap((event) => [
+  override *watchOutput(update: WatchUpdate): Output {
+    yield* lineOutput(this.#headerLines(update.header));
+    for (const event of update.events) {
+      yield* lineOutput([
         field('Type', enumName(Event_EventType, event.type)),
         ...this.#keyValueLines('Prev', event.prevKv),
         ...this.#keyValueLines('', event.kv),
-      ]),
-    ]);
+      ]);
+    }
   }
 
   override leaseGrant(response: LeaseGrantResponse): Buffer {
@@ -243,36 +244,30 @@ export class FieldsPrinter extends Printer {
     ]);
   }
 
-  #getLines(response: RangeResponse): string[] {
-    return [
-      ...this.#headerLines(response.header),
-      ...response.kvs.flatMap((keyValue) => this.#keyValueLines('', keyValue)),
-      field('More', response.more),
-      field('Count', response.count),
-    ];
+  *#getLines(response: RangeResponse): Iterable<string> {
+    yield* this.#headerLines(response.header);
+    for (const keyValue of response.kvs) yield* this.#keyValueLines('', keyValue);
+    yield field('More', response.more);
+    yield field('Count', response.count);
   }
 
   #putLines(response: PutResponse): string[] {
     return [...this.#headerLines(response.header), ...this.#keyValueLines('Prev', response.prevKv)];
   }
 
-  #deleteRangeLines(response: DeleteRangeResponse): string[] {
-    return [
-      ...this.#headerLines(response.header),
-      field('Deleted', response.deleted),
-      ...response.prevKvs.flatMap((keyValue) => this.#keyValueLines('Prev', keyValue)),
-    ];
+  *#deleteRangeLines(response: DeleteRangeResponse): Iterable<string> {
+    yield* this.#headerLines(response.header);
+    yield field('Deleted', response.deleted);
+    for (const keyValue of response.prevKvs) yield* this.#keyValueLines('Prev', keyValue);
   }
 
-  #txnLines(response: TxnResponse): string[] {
-    return [
-      ...this.#headerLines(response.header),
-      field('Succeeded', response.succeeded),
-      ...response.responses.flatMap((operation) => this.#operationLines(operation)),
-    ];
+  *#txnLines(response: TxnResponse): Iterable<string> {
+    yield* this.#headerLines(response.header);
+    yield field('Succeeded', response.succeeded);
+    for (const operation of response.responses) yield* this.#operationLines(operation);
   }
 
-  #operationLines({ response }: ResponseOp): string[] {
+  #operationLines({ response }: ResponseOp): Iterable<string> {
     switch (response?.$case) {
       case 'responseRange':
         return this.#getLines(response.value);

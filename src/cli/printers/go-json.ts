@@ -1,4 +1,5 @@
 import { goJson } from '../../base/go-json.js';
+import { mapped } from './output.js';
 
 /**
  * Encodes a string like Go's encoding/json, which also escapes `<`, `>`, `&` and the Unicode line
@@ -16,18 +17,55 @@ export function jsonArray(items: readonly string[]): string {
   return `[${items.join(',')}]`;
 }
 
+/** A list of any length. Its items are encoded one by one, each time it is written. */
+export interface JsonList {
+  items(): Iterable<Json>;
+}
+
+/** Encoded JSON, or JSON that is encoded in parts. */
+export type Json = string | JsonObject | JsonList;
+
+/** Yields the text in parts. No part has more than one item of a {@link JsonList}. */
+export function* jsonParts(json: Json): Generator<string> {
+  if (typeof json === 'string') {
+    yield json;
+    return;
+  }
+  let separator = '';
+  if (json instanceof JsonObject) {
+    yield '{';
+    for (const [name, value] of json.members) {
+      yield `${separator}${jsonString(name)}:`;
+      yield* jsonParts(value);
+      separator = ',';
+    }
+    yield '}';
+    return;
+  }
+  yield '[';
+  for (const item of json.items()) {
+    yield separator;
+    if (typeof item === 'string') yield item;
+    else yield* jsonParts(item);
+    separator = ',';
+  }
+  yield ']';
+}
+
+export function jsonList<Item>(items: readonly Item[], write: (item: Item) => Json): JsonList {
+  return { items: () => mapped(items, write) };
+}
+
 /**
  * Builds an object in the compact form of Go's encoding/json. The methods omit zero values like
  * `omitempty`, except for the methods named `required...`. 64-bit numbers are written with all
  * digits, even ids beyond 2^53.
  */
 export class JsonObject {
-  readonly #members: string[] = [];
+  readonly members: (readonly [name: string, value: Json])[] = [];
 
-  raw(name: string, json: string | undefined): this {
-    if (json !== undefined) {
-      this.#members.push(`${jsonString(name)}:${json}`);
-    }
+  raw(name: string, json: Json | undefined): this {
+    if (json !== undefined) this.members.push([name, json]);
     return this;
   }
 
@@ -63,8 +101,8 @@ export class JsonObject {
     return this.list(name, values, jsonString);
   }
 
-  list<Item>(name: string, items: readonly Item[], write: (item: Item) => string): this {
-    return items.length === 0 ? this : this.raw(name, jsonArray(items.map(write)));
+  list<Item>(name: string, items: readonly Item[], write: (item: Item) => Json): this {
+    return items.length === 0 ? this : this.raw(name, jsonList(items, write));
   }
 
   /** Adds a message field; omitted if undefined. */
@@ -77,6 +115,10 @@ export class JsonObject {
   }
 
   toString(): string {
-    return `{${this.#members.join(',')}}`;
+    const members = this.members.map(
+      ([name, json]) =>
+        `${jsonString(name)}:${typeof json === 'string' ? json : [...jsonParts(json)].join('')}`,
+    );
+    return `{${members.join(',')}}`;
   }
 }

@@ -1,5 +1,9 @@
 /** Formats ids, names and lines like etcdctl. */
 
+import { joined, mapped, type Output } from './output.js';
+
+const HEX_DIGITS = '0123456789abcdef';
+
 /** Formats a uint64 id like `%x`. */
 export function hexId(id: bigint): string {
   return id.toString(16);
@@ -27,11 +31,21 @@ export function enumName(names: Readonly<Record<string, number>>, value: number)
 }
 
 /** Formats bytes as `--hex` shows them: `\x66\x6f`. */
-export function hexBytes(bytes: Buffer): string {
-  return bytes.toString('hex').replace(/../g, '\\x$&');
+export function hexBytes(bytes: Buffer): Buffer {
+  const text = Buffer.alloc(4 * bytes.length, '\\x00');
+  for (let index = 0; index < bytes.length; index++) {
+    const byte = bytes[index] as number;
+    text[4 * index + 2] = HEX_DIGITS.charCodeAt(byte >> 4);
+    text[4 * index + 3] = HEX_DIGITS.charCodeAt(byte & 15);
+  }
+  return text;
 }
 
 /** Joins lines, each followed by a newline. Returns an empty buffer if there are no lines. */
 export function lines(texts: readonly string[]): Buffer {
-  return Buffer.from(texts.map((text) => `${text}\n`).join(''));
+  return joined(lineOutput(texts));
+}
+
+export function lineOutput(texts: Iterable<string>): Output {
+  return mapped(texts, (text) => `${text}\n`);
 }

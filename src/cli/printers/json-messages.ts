@@ -15,7 +15,7 @@ import type {
 import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Rule } from '../auth/access.js';
 import { followRecord } from './follow-text.js';
-import { JsonObject } from './go-json.js';
+import { type Json, JsonObject, jsonBytes } from './go-json.js';
 import { hexId } from './go-text.js';
 
 /*
@@ -52,15 +52,24 @@ export function withHeader(response: { readonly header: ResponseHeader | undefin
   return new JsonObject().message('header', response.header, headerJson);
 }
 
-function keyValueJson(keyValue: KeyValue): string {
-  return new JsonObject()
-    .bytes('key', keyValue.key)
-    .number('create_revision', keyValue.createRevision)
-    .number('mod_revision', keyValue.modRevision)
-    .number('version', keyValue.version)
-    .bytes('value', keyValue.value)
-    .number('lease', keyValue.lease)
-    .toString();
+/** This runs for each key, so it does without a {@link JsonObject}. */
+function keyValueJson({
+  key,
+  createRevision,
+  modRevision,
+  version,
+  value,
+  lease,
+}: KeyValue): string {
+  const members: string[] = [];
+  if (key.length > 0) members.push(`"key":${jsonBytes(key)}`);
+  if (createRevision !== 0) members.push(`"create_revision":${createRevision}`);
+  if (modRevision !== 0) members.push(`"mod_revision":${modRevision}`);
+  if (version !== 0) members.push(`"version":${version}`);
+  if (value.length > 0) members.push(`"value":${jsonBytes(value)}`);
+  if (lease !== 0n) members.push(`"lease":${lease}`);
+  // Unlike `join`, this does not copy the value.
+  return `{${members.reduce((all, member) => (all === '' ? member : `${all},${member}`), '')}}`;
 }
 
 export function eventJson(event: Event): string {
@@ -71,46 +80,43 @@ export function eventJson(event: Event): string {
     .toString();
 }
 
-export function rangeJson(response: RangeResponse): string {
+export function rangeJson(response: RangeResponse): JsonObject {
   return withHeader(response)
     .list('kvs', response.kvs, keyValueJson)
     .boolean('more', response.more)
-    .number('count', response.count)
-    .toString();
+    .number('count', response.count);
 }
 
-export function putJson(response: PutResponse): string {
-  return withHeader(response).message('prev_kv', response.prevKv, keyValueJson).toString();
+export function putJson(response: PutResponse): JsonObject {
+  return withHeader(response).message('prev_kv', response.prevKv, keyValueJson);
 }
 
-export function deleteRangeJson(response: DeleteRangeResponse): string {
+export function deleteRangeJson(response: DeleteRangeResponse): JsonObject {
   return withHeader(response)
     .number('deleted', response.deleted)
-    .list('prev_kvs', response.prevKvs, keyValueJson)
-    .toString();
+    .list('prev_kvs', response.prevKvs, keyValueJson);
 }
 
-export function txnJson(response: TxnResponse): string {
+export function txnJson(response: TxnResponse): JsonObject {
   return withHeader(response)
     .boolean('succeeded', response.succeeded)
-    .list('responses', response.responses, operationJson)
-    .toString();
+    .list('responses', response.responses, operationJson);
 }
 
-function operationJson({ response }: ResponseOp): string {
-  return new JsonObject().raw('Response', operationBody(response)).toString();
+function operationJson({ response }: ResponseOp): JsonObject {
+  return new JsonObject().raw('Response', operationBody(response));
 }
 
-function operationBody(response: ResponseOp['response']): string {
+function operationBody(response: ResponseOp['response']): Json {
   switch (response?.$case) {
     case 'responseRange':
-      return `{"response_range":${rangeJson(response.value)}}`;
+      return new JsonObject().raw('response_range', rangeJson(response.value));
     case 'responsePut':
-      return `{"response_put":${putJson(response.value)}}`;
+      return new JsonObject().raw('response_put', putJson(response.value));
     case 'responseDeleteRange':
-      return `{"response_delete_range":${deleteRangeJson(response.value)}}`;
+      return new JsonObject().raw('response_delete_range', deleteRangeJson(response.value));
     case 'responseTxn':
-      return `{"response_txn":${txnJson(response.value)}}`;
+      return new JsonObject().raw('response_txn', txnJson(response.value));
     default:
       return 'null';
   }

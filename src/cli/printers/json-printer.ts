@@ -21,7 +21,7 @@ import type {
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
-import { JsonObject, jsonArray, jsonBytes } from './go-json.js';
+import { type Json, JsonObject, jsonArray, jsonBytes, jsonList, jsonParts } from './go-json.js';
 import {
   addHeader,
   alarmJson,
@@ -40,6 +40,7 @@ import {
   txnJson,
   withHeader,
 } from './json-messages.js';
+import { joined, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
 import {
   type AccessAnswer,
@@ -71,25 +72,25 @@ export class JsonPrinter extends Printer {
     this.#hex = hex;
   }
 
-  override get(response: RangeResponse): Buffer {
-    return this.line(rangeJson(response));
+  override getOutput(response: RangeResponse): Output {
+    return this.lineOutput(rangeJson(response));
   }
 
   override put(response: PutResponse): Buffer {
     return this.line(putJson(response));
   }
 
-  override deleteRange(response: DeleteRangeResponse): Buffer {
-    return this.line(deleteRangeJson(response));
+  override deleteRangeOutput(response: DeleteRangeResponse): Output {
+    return this.lineOutput(deleteRangeJson(response));
   }
 
-  override txn(response: TxnResponse): Buffer {
-    return this.line(txnJson(response));
+  override txnOutput(response: TxnResponse): Output {
+    return this.lineOutput(txnJson(response));
   }
 
-  override watch(update: WatchUpdate): Buffer {
-    const events = update.events.length === 0 ? 'null' : jsonArray(update.events.map(eventJson));
-    return this.line(
+  override watchOutput(update: WatchUpdate): Output {
+    const events = update.events.length === 0 ? 'null' : jsonList(update.events, eventJson);
+    return this.lineOutput(
       new JsonObject()
         .raw('Header', headerJson(update.header))
         .raw('Events', events)
@@ -122,7 +123,7 @@ export class JsonPrinter extends Printer {
   }
 
   override leaseTimeToLive(response: LeaseTimeToLiveResponse, _keys: boolean): Buffer {
-    const keys = response.keys.length === 0 ? 'null' : jsonArray(response.keys.map(jsonBytes));
+    const keys = response.keys.length === 0 ? 'null' : jsonList(response.keys, jsonBytes);
     return this.line(
       addHeader(new JsonObject(), response.header)
         .requiredNumber('id', response.ID)
@@ -133,8 +134,8 @@ export class JsonPrinter extends Printer {
   }
 
   override leaseList(response: LeaseLeasesResponse): Buffer {
-    const leases = response.leases.map(({ ID }) => `{"id":${ID}}`);
-    return this.line(addHeader(new JsonObject(), response.header).raw('leases', jsonArray(leases)));
+    const leases = jsonList(response.leases, ({ ID }) => `{"id":${ID}}`);
+    return this.line(addHeader(new JsonObject(), response.header).raw('leases', leases));
   }
 
   override memberList(response: MemberListResponse): Buffer {
@@ -302,8 +303,13 @@ export class JsonPrinter extends Printer {
   }
 
   /** Returns the line for a result that is already encoded. */
-  protected line(json: JsonObject | string): Buffer {
-    return Buffer.from(`${json.toString()}\n`);
+  protected line(json: Json): Buffer {
+    return joined(this.lineOutput(json));
+  }
+
+  protected *lineOutput(json: Json): Output {
+    yield* jsonParts(json);
+    yield '\n';
   }
 
   #header(response: HasHeader): Buffer {

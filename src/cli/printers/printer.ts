@@ -38,6 +38,7 @@ import type {
 import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-status.js';
 import type { Access, Verdict } from '../auth/access.js';
 import type { KeyRange } from '../kv/key-range.js';
+import { joined, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
 
 /** The command does not support the requested format. etcdctl exits with 4. */
@@ -110,7 +111,16 @@ export interface SplitOutput {
 export abstract class Printer {
   abstract readonly format: OutputFormat;
 
-  get(_response: RangeResponse, _options?: GetOptions): Buffer {
+  /*
+   * The results that can have any number of keys have a second method, which formats them in parts.
+   * Printers override that one.
+   */
+
+  get(response: RangeResponse, options?: GetOptions): Buffer {
+    return joined(this.getOutput(response, options));
+  }
+
+  getOutput(_response: RangeResponse, _options?: GetOptions): Output {
     return this.unsupported();
   }
 
@@ -118,16 +128,28 @@ export abstract class Printer {
     return this.unsupported();
   }
 
-  deleteRange(_response: DeleteRangeResponse): Buffer {
+  deleteRange(response: DeleteRangeResponse): Buffer {
+    return joined(this.deleteRangeOutput(response));
+  }
+
+  deleteRangeOutput(_response: DeleteRangeResponse): Output {
     return this.unsupported();
   }
 
-  txn(_response: TxnResponse): Buffer {
+  txn(response: TxnResponse): Buffer {
+    return joined(this.txnOutput(response));
+  }
+
+  txnOutput(_response: TxnResponse): Output {
     return this.unsupported();
   }
 
   /** Formats events. The command itself prints the line about cancellation. */
-  watch(_update: WatchUpdate): Buffer {
+  watch(update: WatchUpdate): Buffer {
+    return joined(this.watchOutput(update));
+  }
+
+  watchOutput(_update: WatchUpdate): Output {
     return this.unsupported();
   }
 

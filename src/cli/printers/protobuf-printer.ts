@@ -1,6 +1,7 @@
 import type { WatchUpdate } from '../../client/watcher.js';
 import * as rpc from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MessageCodec } from '../../protocol/proto/wire/message.js';
+import type { Output } from './output.js';
 import { Printer } from './printer.js';
 
 type HasHeader = { readonly header: rpc.ResponseHeader | undefined };
@@ -9,34 +10,36 @@ type HasHeader = { readonly header: rpc.ResponseHeader | undefined };
 export class ProtobufPrinter extends Printer {
   override readonly format = 'protobuf';
 
-  override get(response: rpc.RangeResponse): Buffer {
-    return encode(rpc.RangeResponse, response);
+  override getOutput(response: rpc.RangeResponse): Output {
+    return [encode(rpc.RangeResponse, response)];
   }
 
   override put(response: rpc.PutResponse): Buffer {
     return encode(rpc.PutResponse, response);
   }
 
-  override deleteRange(response: rpc.DeleteRangeResponse): Buffer {
-    return encode(rpc.DeleteRangeResponse, response);
+  override deleteRangeOutput(response: rpc.DeleteRangeResponse): Output {
+    return [encode(rpc.DeleteRangeResponse, response)];
   }
 
-  override txn(response: rpc.TxnResponse): Buffer {
-    return encode(rpc.TxnResponse, response);
+  override txnOutput(response: rpc.TxnResponse): Output {
+    return [encode(rpc.TxnResponse, response)];
   }
 
-  override watch(update: WatchUpdate): Buffer {
-    return encode(
-      rpc.WatchResponse,
-      rpc.WatchResponse.create({
-        // etcd's client always has a header here, so write an empty header if it is missing.
-        header: update.header ?? rpc.ResponseHeader.create(),
-        events: [...update.events],
-        compactRevision: update.compactRevision,
-        canceled: update.canceled,
-        created: update.created,
-      }),
-    );
+  override watchOutput(update: WatchUpdate): Output {
+    return [
+      encode(
+        rpc.WatchResponse,
+        rpc.WatchResponse.create({
+          // etcd's client always has a header here, so write an empty header if it is missing.
+          header: update.header ?? rpc.ResponseHeader.create(),
+          events: [...update.events],
+          compactRevision: update.compactRevision,
+          canceled: update.canceled,
+          created: update.created,
+        }),
+      ),
+    ];
   }
 
   override leaseGrant(response: rpc.LeaseGrantResponse): Buffer {

@@ -1,7 +1,14 @@
 import { csvLine } from '../../base/csv.js';
 import { readJson } from '../../base/json-value.js';
-import { isPlainObject, type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
-import { toYaml } from '../../base/yaml.js';
+import {
+  isPlainObject,
+  type PlainObject,
+  type PlainValue,
+  plainJson,
+  plainJsonParts,
+  plainObject,
+} from '../../base/plain-value.js';
+import { toYaml, yamlParts } from '../../base/yaml.js';
 import type { WatchUpdate } from '../../client/watcher.js';
 import {
   type AlarmResponse,
@@ -15,9 +22,10 @@ import {
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { ByteOptions } from './encoding-flags.js';
 import { followRecord } from './follow-text.js';
-import type { JsonObject } from './go-json.js';
+import { type Json, JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';
 import { JsonPrinter } from './json-printer.js';
+import { joined, mapped, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
 import type {
   EndpointHashKv,
@@ -26,7 +34,12 @@ import type {
   GetOptions,
   SplitOutput,
 } from './printer.js';
-import { type FieldOptions, keyValueFields, readableResult } from './record-fields.js';
+import {
+  type FieldOptions,
+  keyValueFields,
+  type Members,
+  readableResult,
+} from './record-fields.js';
 import { shownKey } from './shown-value.js';
 
 /*
@@ -46,26 +59,48 @@ abstract class RecordPrinter extends JsonPrinter {
     this.#options = options;
   }
 
-  protected abstract records(records: readonly PlainObject[]): Buffer;
+  protected abstract recordOutput(records: Iterable<PlainObject>): Output;
 
-  protected override line(json: JsonObject | string): Buffer {
-    const result = readableResult(readJson(json.toString())?.value ?? null, this.#options);
-    return this.records(isPlainObject(result) ? [result] : []);
+  /** Formats one record that may be longer than a string can be. */
+  protected abstract longRecord(record: PlainObject): Output;
+
+  protected records(records: Iterable<PlainObject>): Buffer {
+    return joined(this.recordOutput(records));
   }
 
-  override get(response: RangeResponse, options: GetOptions = {}): Buffer {
-    if (options.countOnly === true) return this.records([{ count: response.count }]);
+  protected override lineOutput(json: Json): Output {
+    const result = this.#readable(json);
+    return isPlainObject(result) ? this.longRecord(result) : [];
+  }
+
+  /** Converts the items of lists one by one, so that the whole is never one text. */
+  #readable(json: Json): PlainValue {
+    const ofText = (text: string) => readableResult(readJson(text)?.value ?? null, this.#options);
+    if (typeof json === 'string') return ofText(json);
+    if (!(json instanceof JsonObject))
+      return Array.from(json.items(), (item) => this.#readable(item));
+    return plainObject(
+      json.members.flatMap(([name, member]): Members => {
+        if (typeof member !== 'string') return [[name, this.#readable(member)]];
+        // The name decides how the member is shown.
+        return Object.entries(ofText(new JsonObject().raw(name, member).toString()) ?? {});
+      }),
+    );
+  }
+
+  override getOutput(response: RangeResponse, options: GetOptions = {}): Output {
+    if (options.countOnly === true) return this.recordOutput([{ count: response.count }]);
     const isWithout = ([name]: readonly [string, unknown]) =>
       options.keysOnly === true && name.startsWith('value');
-    return this.records(
-      response.kvs.map((keyValue) =>
+    return this.recordOutput(
+      mapped(response.kvs, (keyValue) =>
         plainObject(keyValueFields(keyValue, this.#options).filter((field) => !isWithout(field))),
       ),
     );
   }
 
-  override watch({ events }: WatchUpdate): Buffer {
-    return this.records(events.map((event) => this.#event(event)));
+  override watchOutput({ events }: WatchUpdate): Output {
+    return this.recordOutput(mapped(events, (event) => this.#event(event)));
   }
 
   override watchProgress(revision: number): Buffer {
@@ -75,11 +110,8 @@ abstract class RecordPrinter extends JsonPrinter {
   override leaseTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): Buffer {
     const { ID, TTL, grantedTTL, keys } = response;
     const times = { id: leaseId(ID), ttl: TTL, granted_ttl: grantedTTL };
-    return this.records([
-      withKeys
-        ? { ...times, keys: keys.map((key) => shownKey(key, this.#options.keyEncoding)) }
-        : times,
-    ]);
+    const shown = (key: Buffer): string => shownKey(key, this.#options.keyEncoding);
+    return joined(this.longRecord(withKeys ? { ...times, keys: keys.map(shown) } : times));
   }
 
   override leaseList({ leases }: LeaseLeasesResponse): Buffer {
@@ -128,8 +160,13 @@ export class JsonLinesPrinter extends RecordPrinter {
     super({ ...options, hasEscapes: true, decodesValues: false });
   }
 
-  protected override records(records: readonly PlainObject[]): Buffer {
-    return Buffer.concat(records.map((record) => Buffer.from(`${plainJson(record)}\n`)));
+  protected override recordOutput(records: Iterable<PlainObject>): Output {
+    return mapped(records, (record) => `${plainJson(record)}\n`);
+  }
+
+  protected override *longRecord(record: PlainObject): Output {
+    yield* plainJsonParts(record);
+    yield '\n';
   }
 }
 
@@ -142,13 +179,19 @@ export class YamlPrinter extends RecordPrinter {
     super({ ...options, hasEscapes: true, decodesValues: true });
   }
 
-  protected override records(records: readonly PlainObject[]): Buffer {
-    const documents = records.map((record) => {
-      const separator = this.#isFirst ? '' : '---\n';
-      this.#isFirst = false;
-      return Buffer.from(separator + toYaml(record, { keepOrder: true }));
-    });
-    return Buffer.concat(documents);
+  protected override recordOutput(records: Iterable<PlainObject>): Output {
+    return mapped(records, (record) => this.#separator() + toYaml(record, { keepOrder: true }));
+  }
+
+  protected override *longRecord(record: PlainObject): Output {
+    yield this.#separator();
+    yield* yamlParts(record, { keepOrder: true });
+  }
+
+  #separator(): string {
+    const separator = this.#isFirst ? '' : '---\n';
+    this.#isFirst = false;
+    return separator;
   }
 }
 
@@ -172,41 +215,40 @@ export class CsvPrinter extends RecordPrinter {
     super({ ...options, hasEscapes: false, decodesValues: false });
   }
 
-  override get(response: RangeResponse, options: GetOptions = {}): Buffer {
+  override *getOutput(response: RangeResponse, options: GetOptions = {}): Output {
     if (options.countOnly !== true) this.#columns = [...KEY_COLUMNS, ...ENCODING_COLUMNS];
-    return Buffer.concat([this.#heading(), super.get(response, options)]);
+    if (this.#columns !== undefined) yield csvLine(this.#columns);
+    yield* super.getOutput(response, options);
   }
 
-  override watch(update: WatchUpdate): Buffer {
-    if (this.#columns !== undefined) return super.watch(update);
-    this.#columns = ['type', ...KEY_COLUMNS, ...ENCODING_COLUMNS, ...PREVIOUS_COLUMNS];
-    return Buffer.concat([this.#heading(), super.watch(update)]);
+  override *watchOutput(update: WatchUpdate): Output {
+    if (this.#columns === undefined) {
+      this.#columns = ['type', ...KEY_COLUMNS, ...ENCODING_COLUMNS, ...PREVIOUS_COLUMNS];
+      yield csvLine(this.#columns);
+    }
+    yield* super.watchOutput(update);
   }
 
   override watchProgress(): Buffer {
     return Buffer.alloc(0);
   }
 
-  protected override line(): Buffer {
+  protected override lineOutput(): Output {
     return this.unsupported();
   }
 
-  protected override records(records: readonly PlainObject[]): Buffer {
-    const [first] = records;
-    let heading: Buffer = Buffer.alloc(0);
-    if (this.#columns === undefined && first !== undefined) {
-      this.#columns = Object.keys(first);
-      heading = this.#heading();
+  protected override *recordOutput(records: Iterable<PlainObject>): Output {
+    for (const record of records) {
+      if (this.#columns === undefined) {
+        this.#columns = Object.keys(record);
+        yield csvLine(this.#columns);
+      }
+      yield csvLine(this.#columns.map((column) => record[column]));
     }
-    const columns = this.#columns ?? [];
-    const lines = records.map((record) =>
-      Buffer.from(csvLine(columns.map((column) => record[column]))),
-    );
-    return Buffer.concat([heading, ...lines]);
   }
 
-  #heading(): Buffer {
-    return Buffer.from(this.#columns === undefined ? '' : csvLine(this.#columns));
+  protected override longRecord(record: PlainObject): Output {
+    return this.recordOutput([record]);
   }
 }
 

@@ -28,6 +28,7 @@ import type { SnapshotSummary } from '../../tools/offline/snapshots/snapshot-sta
 import type { Reason, Rule } from '../auth/access.js';
 import { rangeText } from '../auth/range-text.js';
 import { enumName, hexBytes, hexId, leaseId, lines, paddedHexId } from './go-text.js';
+import { joined, type Output } from './output.js';
 import {
   type AccessAnswer,
   type EndpointHashKv,
@@ -72,33 +73,33 @@ export class SimplePrinter extends Printer {
     this.#hex = hex;
   }
 
-  override get(response: RangeResponse, options: GetOptions = {}): Buffer {
+  override getOutput(response: RangeResponse, options: GetOptions = {}): Output {
     return this.#keyValues(response.kvs, options.valueOnly === true);
   }
 
   override put(response: PutResponse): Buffer {
-    return Buffer.concat([Buffer.from('OK\n'), this.#keyValue(response.prevKv)]);
+    return joined(['OK\n', ...this.#keyValue(response.prevKv)]);
   }
 
-  override deleteRange(response: DeleteRangeResponse): Buffer {
-    return Buffer.concat([lines([String(response.deleted)]), this.#keyValues(response.prevKvs)]);
+  override *deleteRangeOutput(response: DeleteRangeResponse): Output {
+    yield `${response.deleted}\n`;
+    yield* this.#keyValues(response.prevKvs);
   }
 
-  override txn(response: TxnResponse): Buffer {
-    const parts: Buffer[] = [Buffer.from(response.succeeded ? 'SUCCESS\n' : 'FAILURE\n')];
+  override *txnOutput(response: TxnResponse): Output {
+    yield response.succeeded ? 'SUCCESS\n' : 'FAILURE\n';
     for (const operation of response.responses) {
-      parts.push(NEWLINE, this.#operation(operation));
+      yield NEWLINE;
+      yield* this.#operation(operation);
     }
-    return Buffer.concat(parts);
   }
 
-  override watch(update: WatchUpdate): Buffer {
-    const parts: Buffer[] = [];
+  override *watchOutput(update: WatchUpdate): Output {
     for (const event of update.events) {
-      parts.push(lines([enumName(Event_EventType, event.type)]));
-      parts.push(this.#keyValue(event.prevKv), this.#keyValue(event.kv));
+      yield `${enumName(Event_EventType, event.type)}\n`;
+      yield* this.#keyValue(event.prevKv);
+      yield* this.#keyValue(event.kv);
     }
-    return Buffer.concat(parts);
   }
 
   override leaseGrant({ ID, TTL }: LeaseGrantResponse): Buffer {
@@ -295,38 +296,38 @@ export class SimplePrinter extends Printer {
     return lines([`${hash.hash}, ${hash.hashRevision}, ${hash.compactRevision}`]);
   }
 
-  #operation({ response }: ResponseOp): Buffer {
+  #operation({ response }: ResponseOp): Output {
     switch (response?.$case) {
       case 'responseRange':
-        return this.get(response.value);
+        return this.getOutput(response.value);
       case 'responsePut':
-        return this.put(response.value);
+        return [this.put(response.value)];
       case 'responseDeleteRange':
-        return this.deleteRange(response.value);
+        return this.deleteRangeOutput(response.value);
       case 'responseTxn':
-        return this.txn(response.value);
+        return this.txnOutput(response.value);
       default:
-        return Buffer.from('unexpected response in transaction\n');
+        return ['unexpected response in transaction\n'];
     }
   }
 
-  #keyValues(keyValues: readonly KeyValue[], valueOnly = false): Buffer {
-    const parts: Buffer[] = [];
+  *#keyValues(keyValues: readonly KeyValue[], valueOnly = false): Output {
     for (const { key, value } of keyValues) {
       if (!valueOnly) {
-        parts.push(this.key(key), NEWLINE);
+        yield this.key(key);
+        yield NEWLINE;
       }
-      parts.push(this.value(key, value), NEWLINE);
+      yield this.value(key, value);
+      yield NEWLINE;
     }
-    return Buffer.concat(parts);
   }
 
-  #keyValue(keyValue: KeyValue | undefined): Buffer {
+  #keyValue(keyValue: KeyValue | undefined): Output {
     return this.#keyValues(keyValue === undefined ? [] : [keyValue]);
   }
 
   protected key(key: Buffer): Buffer {
-    return this.#hex ? Buffer.from(hexBytes(key)) : key;
+    return this.#hex ? hexBytes(key) : key;
   }
 
   /** As in etcdctl, `--hex` does not apply to the keys of permissions. */
@@ -335,7 +336,7 @@ export class SimplePrinter extends Printer {
   }
 
   protected value(_key: Buffer, value: Buffer): Buffer {
-    return this.#hex ? Buffer.from(hexBytes(value)) : value;
+    return this.#hex ? hexBytes(value) : value;
   }
 }
 

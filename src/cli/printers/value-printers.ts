@@ -6,6 +6,7 @@ import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-v
 import { objectDocument } from '../../tools/kubernetes/object-document.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { enumName } from './go-text.js';
+import { mapped, type Output } from './output.js';
 import type { OutputFormat } from './output-format.js';
 import { Printer } from './printer.js';
 import { plainText, shownKey } from './shown-value.js';
@@ -24,19 +25,17 @@ export class RawPrinter extends Printer {
   /**
    * @throws CommandFailure if there are several values, because the output would not separate them
    */
-  override get({ kvs }: RangeResponse): Buffer {
+  override getOutput({ kvs }: RangeResponse): Output {
     if (kvs.length > 1) {
       const text = `-w raw prints one value, but there are ${kvs.length} keys: use -w jsonl or csv`;
       throw new CommandFailure(ExitCode.BadFeature, text);
     }
-    return Buffer.concat(kvs.map((keyValue) => this.#value(keyValue)));
+    return kvs.map((keyValue) => this.#value(keyValue));
   }
 
-  override watch({ events }: WatchUpdate): Buffer {
-    return Buffer.concat(
-      events.flatMap(({ type, kv }) =>
-        type === Event_EventType.PUT && kv !== undefined ? [this.#value(kv)] : [],
-      ),
+  override watchOutput({ events }: WatchUpdate): Output {
+    return events.flatMap(({ type, kv }) =>
+      type === Event_EventType.PUT && kv !== undefined ? [this.#value(kv)] : [],
     );
   }
 
@@ -68,35 +67,32 @@ export class KubernetesPrinter extends Printer {
     this.#options = options;
   }
 
-  override get({ kvs }: RangeResponse): Buffer {
-    return Buffer.concat(
-      kvs.map(({ key, value, modRevision }) => {
-        const other = `# ${shownKey(key)} has no Kubernetes object (${humanizeBytes(value.length)})\n`;
-        return this.#document(kubernetesDocument(key, value, this.#options, modRevision) ?? other);
-      }),
-    );
+  override getOutput({ kvs }: RangeResponse): Output {
+    return mapped(kvs, ({ key, value, modRevision }) => {
+      const other = `# ${shownKey(key)} has no Kubernetes object (${humanizeBytes(value.length)})\n`;
+      return this.#document(kubernetesDocument(key, value, this.#options, modRevision) ?? other);
+    });
   }
 
-  override watch({ events }: WatchUpdate): Buffer {
-    const documents = events.flatMap(({ type, kv }) => {
-      if (kv === undefined) return [];
+  override watchOutput({ events }: WatchUpdate): Output {
+    return mapped(events, ({ type, kv }) => {
+      if (kv === undefined) return '';
       const { key, value, modRevision } = kv;
       const heading = `# ${enumName(Event_EventType, type)} ${shownKey(key)}, revision ${modRevision}\n`;
       const isPut = type === Event_EventType.PUT;
       const object = isPut ? kubernetesDocument(key, value, this.#options, modRevision) : undefined;
-      return [this.#document(heading + (object ?? ''))];
+      return this.#document(heading + (object ?? ''));
     });
-    return Buffer.concat(documents);
   }
 
   override watchProgress(revision: number): Buffer {
     return Buffer.from(`# progress, revision ${revision}\n`);
   }
 
-  #document(text: string): Buffer {
+  #document(text: string): string {
     const separator = this.#isFirst ? '' : '---\n';
     this.#isFirst = false;
-    return Buffer.from(separator + text);
+    return separator + text;
   }
 }
 

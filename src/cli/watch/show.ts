@@ -4,6 +4,7 @@ import { isProgress, type Watcher } from '../../client/watcher.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { quoteWords } from '../args/quote-words.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { blocksOf } from '../printers/output.js';
 import type { Printer } from '../printers/printer.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -21,7 +22,8 @@ export async function showWatch(
     if (update.canceled) terminal.error(`watch was canceled (${errorText(update.error)})\n`);
     const revision = update.header?.revision ?? 0;
     if (isProgress(update)) terminal.out(printer.watchProgress(revision));
-    terminal.out(printer.watch(update));
+    // Without a pause, in which another watch could print.
+    for (const block of blocksOf(printer.watchOutput(update))) terminal.out(block);
     if (exec.length === 0) continue;
     for (const event of update.events) await runForEvent(exec, event, revision, terminal);
   }

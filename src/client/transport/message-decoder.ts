@@ -6,6 +6,9 @@ import {
 import { RpcError } from '../../protocol/proto/errors.js';
 import { CallError } from '../errors.js';
 
+/** A message of this length gets its buffer at once, so that its chunks need not be kept. */
+const LARGE_BYTES = 1024 * 1024;
+
 /** Splits a stream of bytes into gRPC messages. */
 export class MessageDecoder {
   readonly #rules: MessageRules;
@@ -16,6 +19,8 @@ export class MessageDecoder {
    * message.
    */
   #needed = MESSAGE_PREFIX_BYTES;
+  /** The buffer of a large message that is incomplete. It has the first `buffered` bytes. */
+  #large: Buffer | undefined;
 
   /** @param maxBytes size limit of a message */
   constructor(maxBytes: number) {
@@ -33,14 +38,21 @@ export class MessageDecoder {
    *   compressed
    */
   push(chunk: Buffer, take: (message: Buffer) => void): void {
-    this.#chunks.push(chunk);
-    this.#buffered += chunk.length;
+    const rest = this.#large === undefined ? chunk : this.#fill(this.#large, chunk, take);
+    if (rest.length === 0) return;
+    this.#chunks.push(rest);
+    this.#buffered += rest.length;
     while (this.#buffered >= this.#needed) {
       const bytes = this.#joined();
       const length = this.#messageLength(bytes);
       const end = MESSAGE_PREFIX_BYTES + length;
       if (bytes.length < end) {
-        this.#needed = end;
+        if (end < LARGE_BYTES) this.#needed = end;
+        else {
+          this.#large = Buffer.allocUnsafe(end);
+          bytes.copy(this.#large);
+          this.#chunks = [];
+        }
         return;
       }
       this.#chunks = bytes.length === end ? [] : [bytes.subarray(end)];
@@ -48,6 +60,19 @@ export class MessageDecoder {
       this.#needed = MESSAGE_PREFIX_BYTES;
       take(bytes.subarray(MESSAGE_PREFIX_BYTES, end));
     }
+  }
+
+  /** Continues a large message. Returns what follows it in the chunk. */
+  #fill(large: Buffer, chunk: Buffer, take: (message: Buffer) => void): Buffer {
+    const copied = chunk.copy(large, this.#buffered);
+    this.#buffered += copied;
+    if (this.#buffered === large.length) {
+      this.#large = undefined;
+      this.#buffered = 0;
+      this.#needed = MESSAGE_PREFIX_BYTES;
+      take(large.subarray(MESSAGE_PREFIX_BYTES));
+    }
+    return chunk.subarray(copied);
   }
 
   #joined(): Buffer {

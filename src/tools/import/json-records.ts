@@ -7,7 +7,8 @@ import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
 /**
  * Reads JSON objects that follow each other, each on one line or on several, alone or as the items
- * of a list. Only one object is in memory at a time, and of a response only one key.
+ * of a list. Only one object is in memory at a time, of a response only one key, and of a
+ * plain map only a part.
  * @throws RecordError
  */
 export async function* jsonRecords(
@@ -36,6 +37,9 @@ const BETWEEN_ITEMS = /^\s*,\s*$/;
 /** {@link BEFORE_ITEMS} is searched in this many characters. */
 const BEFORE_ITEMS_LENGTH = 256;
 
+/** A plain map is read in parts of about this many characters. */
+const MAP_PART_LENGTH = 1024 * 1024;
+
 interface JsonText {
   readonly text: string;
   readonly line: number;
@@ -58,6 +62,8 @@ class ObjectSplitter {
   #envelope = '';
   /** Whether the last object that began directly in the open one is a key of a response. */
   #isInItems = false;
+  /** False once the open object is known to be no plain map. */
+  #mayBeMap = true;
 
   *push(piece: string): Generator<JsonText> {
     let start = 0;
@@ -75,8 +81,15 @@ class ObjectSplitter {
         this.#between(character);
         start = at - 1;
       } else if (character === '\\') at++;
-      else if (character === '"') this.#isInString = !this.#isInString;
-      else if (character === '{') {
+      else if (character === '"') {
+        this.#isInString = !this.#isInString;
+        if (!this.#isInString || this.#text.length < MAP_PART_LENGTH) continue;
+        const text = this.#mapPart(piece.slice(start, at - 1));
+        if (text === undefined) continue;
+        yield { text, line: this.#firstLine, isItem: false };
+        this.#text = '{';
+        start = at - 1;
+      } else if (character === '{') {
         if (++this.#depth > 2) continue;
         this.#beginInner(this.#text + piece.slice(start, at - 1));
         start = at - 1;
@@ -86,6 +99,7 @@ class ObjectSplitter {
         this.#text = '';
         this.#envelope = '';
         this.#isInItems = false;
+        this.#mayBeMap = true;
       } else if (this.#depth === 1 && this.#isInItems) {
         yield { text: this.#text + piece.slice(start, at), line: this.#firstLine, isItem: true };
         this.#text = '';
@@ -104,6 +118,24 @@ class ObjectSplitter {
     if (this.#isInList) {
       throw new RecordError(`line ${this.#line}: the file ends before the list does`);
     }
+  }
+
+  /**
+   * Returns the members so far as an object, if they are a plain map and the next name begins here.
+   * @param latest the text of the current piece up to a string that begins
+   */
+  #mapPart(latest: string): string | undefined {
+    if (!this.#mayBeMap || this.#depth > 1 || this.#envelope !== '') return undefined;
+    const members = latest.trimEnd();
+    if (!members.endsWith(',')) return undefined;
+    const text = `${this.#text}${members.slice(0, -1)}}`;
+    try {
+      this.#mayBeMap = isPlainMap(JSON.parse(text));
+    } catch {
+      // The comma is within a list, or the object is damaged. Its end will show which.
+      this.#mayBeMap = false;
+    }
+    return this.#mayBeMap ? text : undefined;
   }
 
   /** @param before the text since the last object that began directly in the open one, or its end */

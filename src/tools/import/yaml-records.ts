@@ -6,10 +6,16 @@ import type { RecordDecoder, RecordWrite } from './record-decoder.js';
 const DOCUMENT_START = /^---(?:\s|$)/;
 /** Lines that may precede the start of the first document. */
 const PREAMBLE = /^(?:[#%].*|\s*)$/;
+/** A list or a plain map is read in parts of about this many characters. */
+const PART_LENGTH = 128 * 1024;
+/** The lines that begin an item of the outermost list, or a member of the outermost map. */
+const LIST_ITEM = /^-(?:\s|$)/;
+const MAP_MEMBER = /^(?:"[^"]*"|'[^']*'|[^\s"'#%&*!|>?:[{-].*?) *:(?:\s|$)/;
+const RECORD_MEMBER = /^["']?(?:key|value|kvs|header|summary)["']? *:/i;
 
 /**
- * Reads YAML documents, each with a record, a list of records or a plain map. Only one document is in memory at
- * a time.
+ * Reads YAML documents, each with a record, a list of records or a plain map. Only one record, or
+ * one part of a list or a map, is in memory at a time.
  * @throws RecordError
  */
 export async function* yamlRecords(
@@ -22,6 +28,8 @@ export async function* yamlRecords(
   let isPreamble = true;
   let hasCopies = false;
   let rest = '';
+  /** Matches the lines before which the document can be cut; null if there are none. */
+  let partStart: RegExp | null | undefined;
   for await (const piece of pieces) {
     const lines = piece.split('\n');
     lines[0] = rest + lines[0];
@@ -29,7 +37,14 @@ export async function* yamlRecords(
     const writes: RecordWrite[][] = [];
     for (const line of lines.map((each) => (each.endsWith('\r') ? each.slice(0, -1) : each))) {
       lineNumber++;
-      if (DOCUMENT_START.test(line) && !isPreamble) {
+      const isStart = DOCUMENT_START.test(line);
+      if (isStart) partStart = PREAMBLE.test(line.slice(3).trim()) ? undefined : null;
+      else if (RECORD_MEMBER.test(line)) partStart = null;
+      const isCut = document.length > PART_LENGTH && partStart?.test(line) === true;
+      if (partStart === undefined && !isStart && !PREAMBLE.test(line)) {
+        partStart = [LIST_ITEM, MAP_MEMBER].find((start) => start.test(line)) ?? null;
+      }
+      if ((isStart && !isPreamble) || isCut) {
         const decoded = decodeDocument(document, firstLine, decoder);
         hasCopies ||= decoded.some(({ isCopy }) => isCopy);
         writes.push(decoded);
