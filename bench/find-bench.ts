@@ -4,6 +4,7 @@ import type { ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
 import { type Figure, medianOf, plainFigure, type Target } from './results.js';
 import { runTool, type ToolRun } from './tool-process.js';
+import { firstView } from './ui-first-view.js';
 
 const DIRECTORIES = 100;
 const KEYS_PER_CALL = 1000;
@@ -71,6 +72,7 @@ async function measure(parts: BenchParts, kind: ServerKind, endpoint: string): P
   await etcdkit('ls', '/app/dir000/key0');
   const listings = await repeated(() => etcdkit('ls', '/app/'));
   const searches = await repeated(() => etcdkit('grep', NEEDLE, '--prefix=/app/'));
+  const firstViews = await repeated(() => firstView(parts.tool('ours', 'etcdkit'), flags));
   const etcdctl = parts.tool('etcd', 'etcdctl').command;
   const pipeline = ['-c', `"$@" | grep ${NEEDLE}`, 'sh', etcdctl, 'get', '--prefix', '/app/'];
   const pipelines = await repeated(() => runTool({ command: 'sh', args: pipeline }, flags));
@@ -85,5 +87,7 @@ async function measure(parts: BenchParts, kind: ServerKind, endpoint: string): P
       seconds(pipelines),
     ),
     memory(searches),
+    figure(`start of ui and its first view ${on}`, 's', { ceiling: 1 }, seconds(firstViews)),
+    memory(firstViews),
   ];
 }

@@ -52,7 +52,7 @@ export function runTool(
 }
 
 /** Returns the peak memory of a process and its children in bytes; 0 if it has ended. */
-function peakOf(pid: number | string | undefined): number {
+export function peakOf(pid: number | string | undefined): number {
   try {
     const status = readFileSync(`/proc/${pid}/status`, 'latin1');
     const own = Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1024;

@@ -13,6 +13,7 @@
  *   dist/node/                               the same exports for Node.js, with the compile cache
  *   dist/index.js, testing.js, tools.js      the same exports as ES modules, for bundlers
  *   dist/aws-sdk.cjs                         the parts of Amazon's SDK that buckets need
+ *   dist/page/                               the page of `etcdkit ui`, for browsers
  *   dist/LICENSES.txt                        the licences of the bundled packages
  *   dist/chunks/...                          code that is shared or loaded on demand
  *
@@ -31,6 +32,7 @@ import {
 import { basename, dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build as esbuild, transform } from 'esbuild';
+import { buildPage } from './build-page.js';
 import { removeUnusedDeclarations } from './packing/declarations.js';
 import { licenceNotices } from './packing/licences.js';
 
@@ -111,6 +113,7 @@ await Promise.all([
   buildAwsSdk(),
   buildProgram(),
   buildLibrary(),
+  buildPage(build, writeOutput),
   buildCommonJs('server', SERVER, {
     entryPoints: { 'cli/server': 'src/cli/serve/server-program.ts' },
   }),

@@ -6,6 +6,7 @@ import { measure } from './measure.js';
 import { serverReference } from './server-reference.js';
 import { terminalSvg } from './terminal-svg.js';
 import { captureTop } from './top-screen.js';
+import { captureUi } from './ui-picture.js';
 
 /** Writes generated parts of `docs/`. The current directory is the root of the repository. */
 export async function main([part, ...args]: readonly string[]): Promise<void> {
@@ -19,12 +20,14 @@ export async function main([part, ...args]: readonly string[]): Promise<void> {
       return measure(args);
     case 'top':
       return write('docs/images/top.svg', terminalSvg('etcdkit top', await captureTop()));
+    case 'ui':
+      return write('docs/images/ui.png', await captureUi());
     default:
-      throw new Error('name one of: reference, measure, top');
+      throw new Error('name one of: reference, measure, top, ui');
   }
 }
 
-function write(path: string, text: string): void {
-  writeFileSync(path, text);
+function write(path: string, content: string | Buffer): void {
+  writeFileSync(path, content);
   console.log(`wrote ${path}`);
 }

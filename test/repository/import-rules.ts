@@ -238,6 +238,23 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'tools/sources',
     'cli',
   ],
+  'cli/ui': [
+    'base/platform',
+    'protocol/proto',
+    'tools/doctor',
+    'tools/examination',
+    'tools/keys',
+    'tools/kubernetes',
+    'tools/monitor',
+    'tools/offline',
+    'tools/open',
+    'tools/sources',
+    'tools/time',
+    'cli',
+    'cli/ui/page',
+  ],
+  // Runs in a browser.
+  'cli/ui/page': [],
   commands: [
     'base/platform',
     'protocol/net',
@@ -271,6 +288,8 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'server/proxy',
     'cli',
     'cli/top',
+    'cli/ui',
+    'cli/ui/page',
   ],
 };
 

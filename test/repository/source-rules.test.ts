@@ -70,6 +70,7 @@ const SOCKET_FOLDERS = [
   'src/server/proxy/',
   'src/member/bootstrap/',
   'src/client/',
+  'src/cli/ui/page-server.ts',
   'src/base/platform/',
 ];
 

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -26,7 +26,7 @@ export interface SourceFile {
 /** Reads all TypeScript files in `src` that are not generated. */
 export function sourceFiles(): SourceFile[] {
   return filesBelow(join(ROOT, 'src'))
-    .filter((path) => path.endsWith('.ts') && !path.includes('/gen/'))
+    .filter((path) => /\.tsx?$/.test(path) && !path.includes('/gen/'))
     .map(readSource)
     .sort((a, b) => (a.path < b.path ? -1 : 1));
 }
@@ -72,7 +72,8 @@ function importsOf(path: string, text: string): Import[] {
 function resolved(path: string, name: string): { target: string; isPackage: boolean } {
   if (!name.startsWith('.')) return { target: name, isPackage: true };
   const target = posix.normalize(posix.join(posix.dirname(path), name)).replace(/\.js$/, '.ts');
-  return { target, isPackage: false };
+  const isJsx = path.endsWith('.tsx') && existsSync(join(ROOT, `${target}x`));
+  return { target: isJsx ? `${target}x` : target, isPackage: false };
 }
 
 /** Removes comments and the contents of strings. Keeps line breaks and template strings. */

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
+import { hasChromium } from './browser.js';
 import { canRunContainers } from './container-tools.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { missingMinors } from './real-programs.js';
@@ -63,6 +64,7 @@ function missingServers(): string[] {
   if (!canRunContainers()) {
     notes.push('tests of the archive and the image: they need buildah, ip, and root with mounts');
   }
+  if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   return notes;
 }

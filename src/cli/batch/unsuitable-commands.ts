@@ -8,6 +8,7 @@ const ENDLESS: ReadonlySet<string> = new Set([
   'lock',
   'make-mirror',
   'serve',
+  'ui',
   'wal:follow',
   'watch',
 ]);

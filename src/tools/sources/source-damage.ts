@@ -2,7 +2,9 @@ import { ToolError } from '../../base/tool-error.js';
 import type { KeySource } from './source.js';
 
 /** Returns a line for each damage in what has been read from a source. */
-export async function damageLines(source: KeySource): Promise<string[]> {
+export async function damageLines(
+  source: Pick<KeySource, 'damage' | 'checked'>,
+): Promise<string[]> {
   await source.checked?.();
   return source.damage.map(({ file, offset, reason }) => {
     const place = offset === undefined ? '' : ` (offset ${offset})`;

@@ -177,6 +177,7 @@ export const TABLE: readonly Row[] = [
   files('serve', '--read-only=IN/snapshot.db'),
   files('snapshot diff', 'IN/snapshot.db IN/data'),
   files('top', 'IN/snapshot.db'),
+  files('ui', 'IN/snapshot.db'),
   files('undelete', '/gone/ --from=IN/snapshot.db'),
   files('verify', '--data-dir=IN/data'),
   files('wal follow', 'IN/data'),

@@ -1,0 +1,31 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { ServerProgram } from './server-process.js';
+import { peakOf, type ToolRun } from './tool-process.js';
+
+/** The requests of a browser for the first view. Those of one step are sent together. */
+const STEPS = [[''], ['page.js', 'page.css'], ['api/overview'], ['api/activity', 'api/changes']];
+
+/** Measures from the start of `etcdkit ui` until it has answered all that the first view needs. */
+export async function firstView(
+  program: ServerProgram,
+  flags: readonly string[],
+): Promise<ToolRun> {
+  const started = performance.now();
+  const child = spawn(program.command, [...program.args, 'ui', ...flags]);
+  const ended = once(child, 'exit');
+  try {
+    const [url] = await Promise.race([once(child.stdout, 'data'), ended]);
+    if (!Buffer.isBuffer(url)) throw new Error(`ui has ended: ${child.stderr.read()}`);
+    const get = async (path: string): Promise<void> => {
+      const response = await fetch(`${url}`.trim() + path);
+      const body = await response.text();
+      if (!response.ok) throw new Error(`ui: ${path}: ${body}`);
+    };
+    for (const paths of STEPS) await Promise.all(paths.map(get));
+    return { seconds: (performance.now() - started) / 1000, peak: peakOf(child.pid) };
+  } finally {
+    child.kill();
+    await ended;
+  }
+}

@@ -1,0 +1,129 @@
+import type { KeyText } from '../../base/bytes.js';
+import { prefixOf } from '../../tools/offline/keys/disk-usage.js';
+import type { IndexedChange } from './change-index.js';
+import type { Activity, Lane } from './page/api.js';
+import type { Query } from './page/query.js';
+import type { ShownSource } from './shown-source.js';
+
+const MAX_COLUMNS = 120;
+const MIN_COLUMNS = 30;
+const MAX_LANES = 8;
+/** The widths of a column in seconds. Multiples of a day follow. */
+const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
+const DAY_SECONDS = 86_400;
+
+/** Counts the writes and deletions of a span by prefix, and by time or revision. */
+export async function activity(
+  source: ShownSource,
+  query: Query,
+  signal: AbortSignal,
+): Promise<Activity> {
+  const prefix = source.within(query.prefix);
+  const span = await source.span(query, signal);
+  const [{ changes, ...read }] = await Promise.all([
+    source.index.read(prefix, span, signal),
+    source.awaitTimes(signal),
+  ]);
+  const times = query.axis === 'revision' ? undefined : estimatedTimes(source, changes);
+  const places = times ?? changes.map(({ revision }) => revision);
+  const [first = 0, last = 0] = [places[0], places.at(-1)];
+  const step = times ? 1000 * secondsStep((last - first) / 1000) : roundStep(last - first);
+  const lastColumn = Math.floor(last / step);
+  // Few changes are drawn as narrow bars too. No column lies before revision 0.
+  const firstColumn = Math.max(0, Math.min(Math.floor(first / step), lastColumn + 1 - MIN_COLUMNS));
+  const length = lastColumn - firstColumn + 1;
+
+  const names = laneNames(changes, prefix, source.separator);
+  const lanes = new Map(
+    busiest(names, changes).map((name) => [name, newLane(name, length)] as const),
+  );
+  const rest = newLane(undefined, length);
+  const columns = new Array<{ from: number; to: number } | null>(length).fill(null);
+  for (const [at, { revision, isDelete }] of changes.entries()) {
+    const column = Math.floor((places[at] ?? 0) / step) - firstColumn;
+    columns[column] = { from: columns[column]?.from ?? revision, to: revision };
+    const counts = (lanes.get(names[at] ?? '') ?? rest)[isDelete ? 'deletions' : 'writes'];
+    counts[column] = (counts[column] ?? 0) + 1;
+  }
+  const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
+  return {
+    ...read,
+    axis: { unit: times ? 'time' : 'revision', start: firstColumn * step, step },
+    columns,
+    lanes: [...lanes.values(), ...(hasRest ? [rest] : [])],
+    evidence: source.timeline?.evidence ?? (source.timesFailure === undefined ? undefined : []),
+    isEstimate: changes.some(({ revision }) => !source.timeOf(revision).isExact),
+  };
+}
+
+function newLane(prefix: KeyText | undefined, length: number) {
+  const zeros = () => new Array<number>(length).fill(0);
+  return { prefix, writes: zeros(), deletions: zeros() } satisfies Lane;
+}
+
+/**
+ * Returns a time for each change, in ascending order. Returns undefined if the times do not tell
+ * the changes apart, as in a backup, where all that is known is that they precede it.
+ */
+function estimatedTimes(
+  source: ShownSource,
+  changes: readonly IndexedChange[],
+): number[] | undefined {
+  const times: number[] = [];
+  let bounded = 0;
+  for (const { revision } of changes) {
+    const { notBefore, notAfter } = source.timeOf(revision);
+    const [low, high] = [notBefore ?? notAfter, notAfter ?? notBefore];
+    if (low === undefined || high === undefined) return undefined;
+    if (notBefore !== undefined && notAfter !== undefined) bounded++;
+    times.push(Math.max((low + high) / 2, times.at(-1) ?? 0));
+  }
+  const isSpread = (times.at(-1) ?? 0) - (times[0] ?? 0) >= 2000;
+  return isSpread && 2 * bounded >= changes.length ? times : undefined;
+}
+
+/** Returns the first of 1, 2, 5, 10, 20, … with which a distance fits into the columns. */
+function roundStep(distance: number): number {
+  for (let power = 1; ; power *= 10) {
+    const factor = [1, 2, 5].find((each) => distance < each * power * MAX_COLUMNS);
+    if (factor !== undefined) return factor * power;
+  }
+}
+
+function secondsStep(seconds: number): number {
+  const step = SECONDS.find((each) => seconds < each * MAX_COLUMNS);
+  return step ?? DAY_SECONDS * roundStep(seconds / DAY_SECONDS);
+}
+
+/** Returns the lane of each change: the shortest prefixes that tell the changes apart. */
+function laneNames(
+  changes: readonly IndexedChange[],
+  prefix: KeyText,
+  separator: KeyText,
+): KeyText[] {
+  // At the top, two parts are a Kubernetes resource.
+  let depth = prefix === '' ? 2 : 1;
+  for (let shared = prefix; ; depth = 1) {
+    const { length } = shared;
+    const names = changes.map(({ key }) => shared + prefixOf(key.slice(length), separator, depth));
+    const [first = shared] = names;
+    if (names.some((name) => name !== first)) {
+      return names.map((name, at) => name || (changes[at]?.key ?? ''));
+    }
+    if (first === shared) {
+      const keys = changes.map(({ key }) => key);
+      return shared === '' || new Set(keys).size <= MAX_LANES ? keys : names;
+    }
+    shared = first;
+  }
+}
+
+/** Chooses the lanes, in the order of their keys. Deletions are what people look for. */
+function busiest(names: readonly KeyText[], changes: readonly IndexedChange[]): KeyText[] {
+  const weights = new Map<KeyText, number>();
+  for (const [at, name] of names.entries()) {
+    weights.set(name, (weights.get(name) ?? 0) + (changes[at]?.isDelete ? 10 : 1));
+  }
+  const ranked = [...weights].sort(([, a], [, b]) => b - a).slice(0, MAX_LANES);
+  return ranked.map(([name]) => name).sort();
+}

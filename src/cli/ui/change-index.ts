@@ -1,0 +1,106 @@
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { type KeySource, prefixRange } from '../../tools/sources/source.js';
+import type { Span } from './page/api.js';
+
+/** Of a span with more changes, the newest are kept. Each takes about 150 bytes. */
+const MAX_CHANGES = 200_000;
+/** The oldest changes are dropped in batches of this size. */
+const DROPPED_CHANGES = 20_000;
+const KEPT_WINDOWS = 2;
+
+/** A change without its value. */
+export interface IndexedChange {
+  readonly revision: number;
+  readonly key: KeyText;
+  readonly isDelete: boolean;
+}
+
+export interface IndexedSpan extends Span {
+  /** In the order in which they happened. */
+  readonly changes: readonly IndexedChange[];
+  /** Whether older changes were dropped. The first revision may then be incomplete. */
+  readonly isCut: boolean;
+}
+
+/** The changes of a prefix in some revisions. */
+interface Window {
+  readonly prefix: KeyText;
+  readonly from: number;
+  to: number;
+  /** The last revision of which changes were dropped; 0 if none were. */
+  cutAt: number;
+  readonly changes: IndexedChange[];
+}
+
+/**
+ * Remembers which keys changed in the revisions that the page has looked at, so that a live view
+ * reads only what is new, and that opening a prefix reads nothing.
+ */
+export class ChangeIndex {
+  readonly #source: Pick<KeySource, 'changes'>;
+  /** Most recently used first. */
+  #windows: Window[] = [];
+  /** One read runs at a time, which bounds memory and the load on a cluster. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(source: Pick<KeySource, 'changes'>) {
+    this.#source = source;
+  }
+
+  /** Call it when the source's history has been replaced. */
+  forget(): void {
+    this.#windows = [];
+  }
+
+  read(prefix: KeyText, span: Span, signal: AbortSignal): Promise<IndexedSpan> {
+    const result = this.#turn.then(() => this.#read(prefix, span, signal));
+    this.#turn = Promise.allSettled([result]);
+    return result;
+  }
+
+  async #read(prefix: KeyText, { from, to }: Span, signal: AbortSignal): Promise<IndexedSpan> {
+    signal.throwIfAborted();
+    if (from > to) return { from, to, changes: [], isCut: false };
+    const serves = (each: Window): boolean =>
+      prefix.startsWith(each.prefix) &&
+      each.from <= from &&
+      from <= each.to + 1 &&
+      // Reading again helps only with fewer keys or with an earlier end.
+      (each.cutAt < from || (each.prefix === prefix && each.to <= to));
+    const window = this.#windows.find(serves) ?? {
+      prefix,
+      from,
+      to: from - 1,
+      cutAt: 0,
+      changes: [],
+    };
+    const others = this.#windows.filter((each) => each !== window);
+    this.#windows = [window, ...others].slice(0, KEPT_WINDOWS);
+    try {
+      if (window.to < to) await this.#extend(window, to, signal);
+    } catch (error) {
+      this.#windows = this.#windows.filter((each) => each !== window);
+      throw error;
+    }
+    const changes = window.changes.filter(
+      ({ revision, key }) => revision >= from && revision <= to && key.startsWith(prefix),
+    );
+    return { from: Math.max(from, window.cutAt), to, changes, isCut: window.cutAt >= from };
+  }
+
+  async #extend(window: Window, to: number, signal: AbortSignal): Promise<void> {
+    const { prefix, changes } = window;
+    const range = prefixRange(keyBytes(prefix));
+    // A few more revisions are worth finishing for a window that others use.
+    const isNew = changes.length === 0;
+    for await (const batch of this.#source.changes({ range, from: window.to + 1, to })) {
+      if (isNew) signal.throwIfAborted();
+      for (const { isDelete, keyValue } of batch) {
+        changes.push({ revision: keyValue.modRevision, key: keyText(keyValue.key), isDelete });
+        if (changes.length < MAX_CHANGES + DROPPED_CHANGES) continue;
+        window.cutAt = changes.splice(0, DROPPED_CHANGES).at(-1)?.revision ?? 0;
+      }
+    }
+    window.to = to;
+  }
+}

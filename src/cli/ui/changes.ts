@@ -1,0 +1,218 @@
+import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { ToolError } from '../../base/tool-error.js';
+import { HistoryReader } from '../../tools/keys/history.js';
+import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
+import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { describeChange } from '../../tools/time/describe-change.js';
+import type { IndexedChange } from './change-index.js';
+import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
+import type { Query } from './page/query.js';
+import { compactedError, revisionOf, type ShownSource } from './shown-source.js';
+import type { TakeBackCommands } from './take-back.js';
+import { shownDiff } from './value-text.js';
+
+const PAGE_CHANGES = 100;
+/** A page ends after this many changes, also if nearly all of them are folded. */
+const MAX_READ_CHANGES = 10_000;
+const KEPT_DESCRIPTIONS = 2 * MAX_READ_CHANGES;
+const SHOWN_FIELDS = 2;
+const FIELD_CHARACTERS = 120;
+
+/** A change without its time, which may become known later. */
+type Description = Omit<Change, 'time'> & { readonly routine: string | undefined };
+
+/** Lists changes, and shows single ones. */
+export class Changes {
+  readonly #source: ShownSource;
+  readonly #takeBack: TakeBackCommands;
+  /** A live list is asked for again and again. Oldest first. */
+  readonly #described = new Map<IndexedChange, Description>();
+
+  constructor(source: ShownSource, takeBack: TakeBackCommands) {
+    this.#source = source;
+    this.#takeBack = takeBack;
+  }
+
+  /** Lists the newest changes of a span. `before` is a revision, and a number of its changes. */
+  async list(query: Query, signal: AbortSignal): Promise<ChangeList> {
+    const source = this.#source;
+    const prefix = source.within(query.prefix);
+    const span = await source.span(query, signal);
+    const [{ changes: all }] = await Promise.all([
+      source.index.read(prefix, span, signal),
+      source.awaitTimes(signal),
+    ]);
+    let end = positionOf(all, query.before);
+    const limit = Math.max(0, end - MAX_READ_CHANGES);
+    const listed: Description[] = [];
+    const folded = new Map<string, number>();
+    for (let count = PAGE_CHANGES; end > limit && listed.length < PAGE_CHANGES; count *= 4) {
+      const described = await this.#describeAll(
+        prefix,
+        all,
+        Math.max(limit, end - count),
+        end,
+        signal,
+      );
+      for (const description of described.reverse()) {
+        if (listed.length === PAGE_CHANGES) break;
+        end--;
+        const { routine } = description;
+        if (routine === undefined || query.routine !== undefined) listed.push(description);
+        else folded.set(routine, (folded.get(routine) ?? 0) + 1);
+      }
+    }
+    return {
+      changes: listed.map((description) => this.#withTime(description)),
+      folded: [...folded].map(([name, count]) => ({ name, count })),
+      next: end === 0 ? undefined : cursorAt(all, end),
+      takeBack: query.whole && listed.length > 0 ? this.#takeBack.ofSpan(prefix, span) : undefined,
+    };
+  }
+
+  /** Describes `all.slice(start, end)`, where `all` has each change of a prefix in some span. */
+  async #describeAll(
+    prefix: KeyText,
+    all: readonly IndexedChange[],
+    start: number,
+    end: number,
+    signal: AbortSignal,
+  ): Promise<Description[]> {
+    const wanted = all.slice(start, end);
+    const found = wanted.map((change) => this.#described.get(change));
+    const [first, last] = [found.indexOf(undefined), found.lastIndexOf(undefined)];
+    const unknown = wanted.slice(first, last + 1);
+    const [from, to] = [unknown[0]?.revision, unknown.at(-1)?.revision];
+    if (from === undefined) return found.filter((each) => each !== undefined);
+    const { keys } = this.#source;
+    // A revision may have many more changes than a page.
+    let taken = 0;
+    const isWanted = ({ keyValue }: Pick<KeyChange, 'keyValue'>): boolean => {
+      const next = unknown[taken];
+      const isNext = next?.revision === keyValue.modRevision && next.key === keyText(keyValue.key);
+      if (isNext) taken++;
+      return isNext;
+    };
+    const request = { range: prefixRange(keyBytes(prefix)), from, to };
+    let at = first;
+    for await (const batch of keyHistory(keys, request, await this.#source.revisions(), isWanted)) {
+      for (const change of batch) {
+        const description = await this.#describe(change);
+        this.#keep(wanted[at] as IndexedChange, description);
+        found[at++] = description;
+      }
+      signal.throwIfAborted();
+    }
+    if (at > last) return found.filter((each) => each !== undefined);
+    this.#source.index.forget();
+    throw new ToolError('failed', 'the history has changed since it was read', {
+      hint: 'Reload the page.',
+    });
+  }
+
+  #keep(change: IndexedChange, description: Description): void {
+    this.#described.set(change, description);
+    if (this.#described.size <= KEPT_DESCRIPTIONS) return;
+    for (const old of [...this.#described.keys()].slice(0, KEPT_DESCRIPTIONS / 4)) {
+      this.#described.delete(old);
+    }
+  }
+
+  async #describe(change: KeyChange): Promise<Description> {
+    const origin = (await this.#source.origins())?.get(change.keyValue.modRevision);
+    const summary = describeChange({ ...change, origin }, this.#source);
+    const { revision, action, user, manager, routine } = summary;
+    const fields = summary.fields.slice(0, SHOWN_FIELDS).map(({ path, before, after }) => ({
+      path: shortened(path),
+      before: before && shortened(before),
+      after: after && shortened(after),
+    }));
+    const moreFields = summary.moreFields + summary.fields.length - fields.length;
+    return {
+      revision,
+      key: keyText(summary.key),
+      action,
+      user,
+      manager,
+      routine,
+      fields,
+      moreFields,
+    };
+  }
+
+  #withTime({ routine: _, ...description }: Description): Change {
+    return { ...description, time: this.#source.timeOf(description.revision) };
+  }
+
+  /** Returns the change that a revision made to a key. */
+  async detail(query: Query, signal: AbortSignal): Promise<ChangeDetail> {
+    const source = this.#source;
+    const key = keyBytes(source.within(query.key));
+    const revision = revisionOf(query.rev ?? '') ?? 0;
+    const { compacted } = await source.revisions();
+    // The value that a key had at the last compaction is kept.
+    const after = await keyAt(source.keys, key, Math.max(revision, compacted));
+    const isKept = revision > Math.max(1, compacted);
+    const previous = isKept ? await keyAt(source.keys, key, revision - 1) : undefined;
+    const keyValue =
+      after ?? (previous && { ...previous, modRevision: revision, value: EMPTY_BYTES });
+    if (keyValue?.modRevision !== revision) {
+      if (revision <= compacted) throw compactedError(compacted);
+      throw new ToolError('invalid-argument', `revision ${revision} did not change this key`);
+    }
+    await source.awaitTimes(signal);
+    const description = await this.#describe({ isDelete: !after, keyValue, previous });
+    const hidesBookkeeping = query.routine === undefined;
+    const { diff, notes } = shownDiff(previous, after, { ...source.decoding, hidesBookkeeping });
+    const isUnknown = previous === undefined && keyValue.version !== 1;
+    return {
+      change: this.#withTime(description),
+      diff,
+      notes: isUnknown
+        ? ['This is the whole value, because the one before is gone.', ...notes]
+        : notes,
+      takeBack:
+        isUnknown || !isKept
+          ? {
+              command: undefined,
+              text: 'What was there before is compacted. A backup may have it.',
+            }
+          : this.#takeBack.ofChange(description),
+    };
+  }
+
+  /** Lists the newest changes of a key, also those from before a deletion. */
+  async ofKey(query: Query, signal: AbortSignal): Promise<KeyHistory> {
+    const source = this.#source;
+    const range = { key: keyBytes(source.within(query.key)), rangeEnd: EMPTY_BYTES };
+    const reader = new HistoryReader({ range, signal });
+    let newest: readonly KeyChange[] = [];
+    for await (const batch of reader.changes(source.keys)) {
+      newest = [...newest, ...batch].slice(-PAGE_CHANGES);
+    }
+    await source.awaitTimes(signal);
+    const described = await Promise.all(newest.toReversed().map((each) => this.#describe(each)));
+    const changes = described.map((description) => this.#withTime(description));
+    return { changes, more: reader.count - changes.length, compacted: reader.compacted ?? 0 };
+  }
+}
+
+/** The result is a copy: a slice would keep the whole value in memory. */
+function shortened(text: string): string {
+  if (text.length <= FIELD_CHARACTERS) return text;
+  return `${Buffer.from(text.slice(0, FIELD_CHARACTERS))}…`;
+}
+
+/** Returns a name for the changes before a position that stays valid when the span moves. */
+function cursorAt(all: readonly IndexedChange[], position: number): string {
+  const revision = all[position - 1]?.revision;
+  return `${revision}.${position - all.findIndex((change) => change.revision === revision)}`;
+}
+
+function positionOf(all: readonly IndexedChange[], cursor: string | undefined): number {
+  if (cursor === undefined) return all.length;
+  const [revision = 0, count = 0] = cursor.split('.').map(revisionOf);
+  const start = all.findIndex((change) => change.revision >= revision);
+  if (start < 0) return all.length;
+  return all[start]?.revision === revision ? Math.min(all.length, start + count) : start;
+}

@@ -1,0 +1,77 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { Facts, MemberFacts } from '../../tools/doctor/facts.js';
+import { isDown } from '../../tools/doctor/member-state.js';
+import { reportText } from '../../tools/doctor/report.js';
+import { diagnose } from '../../tools/doctor/rules/diagnose.js';
+import { examineDatabase } from '../../tools/examination/examine-database.js';
+import { DatabaseNotFoundError, databasePath } from '../../tools/offline/database/database.js';
+import { hexId } from '../printers/go-text.js';
+import type { Progress } from '../reading.js';
+import type { Health, Member } from './page/api.js';
+
+/** Returns what `doctor` says about a cluster or a data directory. */
+export function healthOfFacts(facts: Facts): Health {
+  const findings = diagnose(facts);
+  const notes = [
+    ...facts.directories
+      .flatMap((directory) => directory.notes ?? [])
+      .map((text) => `Note: ${text}.`),
+    ...facts.omissions.map((text) => `Not examined: ${text}`),
+  ];
+  const known = facts.members.length > 0 ? facts.members : (facts.directories[0]?.members ?? []);
+  return {
+    members: known.map((member) => memberOf(facts, member)),
+    findings,
+    notes: findings.length > 0 ? notes : reportText(facts, []).trimEnd().split('\n'),
+  };
+}
+
+function memberOf(facts: Facts, member: MemberFacts): Member {
+  const { id, name, clientUrls, peerUrls, isLearner } = member;
+  const { status } = facts.servers.find((each) => each.memberId === id && each.status) ?? {};
+  const shown = { id, name, urls: clientUrls.length > 0 ? clientUrls : peerUrls, status };
+  if (status === undefined) {
+    const isOwner = facts.directories.some(({ memberId }) => memberId === id);
+    if (isOwner) return { ...shown, state: 'this directory', isTroubled: false };
+    if (facts.servers.length === 0) return { ...shown, state: 'not asked', isTroubled: false };
+    return { ...shown, state: isDown(facts, member) ? 'down' : 'no answer', isTroubled: true };
+  }
+  if (status.leaderId === '') return { ...shown, state: 'has no leader', isTroubled: true };
+  const state = status.leaderId === id ? 'leader' : isLearner ? 'learner' : 'follower';
+  return { ...shown, state, isTroubled: false };
+}
+
+/** Checks a database file, and returns the members that it lists. */
+export async function healthOfFile(path: string, onProgress: Progress): Promise<Health> {
+  const file = await databasePath(nodeFs, path).catch((error: unknown) => {
+    if (!(error instanceof DatabaseNotFoundError)) throw error;
+  });
+  if (file === undefined) {
+    return {
+      members: [],
+      findings: [],
+      notes: ['There is no database. etcdkit wal verify checks a log.'],
+    };
+  }
+  const { fault, cluster } = await examineDatabase(nodeFs, file, onProgress);
+  const findings = [
+    ...(fault === undefined
+      ? []
+      : [{ title: 'The database is not sound', evidence: [`It ${fault}`] }]),
+    ...(cluster?.alarms ?? []).map((alarm) => ({
+      title: `The cluster had the alarm ${alarm}`,
+      evidence: ['The alarm is stored in this database'],
+    })),
+  ];
+  return {
+    members: (cluster?.members ?? []).map(({ id, name, clientUrls, peerUrls, isLearner }) => ({
+      id: hexId(id),
+      name,
+      state: isLearner ? 'learner' : 'voter',
+      isTroubled: false,
+      urls: clientUrls.length > 0 ? clientUrls : peerUrls,
+    })),
+    findings: findings.map((finding) => ({ ...finding, next: [] })),
+    notes: findings.length > 0 ? [] : ['No problem found in the pages and rows of the database.'],
+  };
+}

@@ -1,0 +1,99 @@
+import { keyBytes, keyText } from '../../base/bytes.js';
+import { directoryOf, subdirectoryOf } from '../../tools/monitor/key-listing.js';
+import { listLevel } from '../../tools/monitor/list-level.js';
+import { searchKeys } from '../../tools/monitor/search-keys.js';
+import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { leaseId } from '../printers/go-text.js';
+import type { DeletedKeys, KeyState, Level, SearchResult } from './page/api.js';
+import type { Query } from './page/query.js';
+import { revisionOf, type ShownSource } from './shown-source.js';
+import { shownValue } from './value-text.js';
+
+const LEVEL_ENTRIES = 200;
+const MAX_DELETED_ENTRIES = 1000;
+const MAX_MATCHES = 200;
+const MATCH_LINES = 3;
+
+/** Lists one page of the keys and directories below a prefix. */
+export async function level(
+  source: ShownSource,
+  query: Query,
+  signal: AbortSignal,
+): Promise<Level> {
+  const { revision, entries, next } = await listLevel(source.keys, {
+    prefix: source.within(query.prefix),
+    separator: source.separator,
+    revision: revisionOf(query.rev),
+    from: query.from,
+    limit: LEVEL_ENTRIES,
+    signal,
+  });
+  const shown = entries.map(({ lease: _lease, modRevision: _revision, ...entry }) => entry);
+  return { revision, entries: shown, next };
+}
+
+/** Lists the keys below a prefix whose last change was a deletion, by the entries of that level. */
+export async function deletedKeys(
+  source: ShownSource,
+  query: Query,
+  signal: AbortSignal,
+): Promise<DeletedKeys> {
+  const prefix = source.within(query.prefix);
+  const span = await source.span({ from: query.from, to: query.rev }, signal);
+  const { from, changes } = await source.index.read(prefix, span, signal);
+  const deleted = new Set<string>();
+  for (const { key, isDelete } of changes) {
+    if (isDelete) deleted.add(key);
+    else deleted.delete(key);
+  }
+  const entries = new Map<string, DeletedKeys['entries'][number]>();
+  const parent = directoryOf(prefix, source.separator);
+  for (const key of deleted) {
+    const directory = subdirectoryOf(key, parent, source.separator);
+    const [name, isDirectory] = [directory ?? key, directory !== undefined];
+    entries.set(name, { name, isDirectory, keys: (entries.get(name)?.keys ?? 0) + 1 });
+  }
+  const shown = [...entries.values()].slice(-MAX_DELETED_ENTRIES);
+  return { since: from, entries: shown, more: entries.size - shown.length };
+}
+
+export async function search(
+  source: ShownSource,
+  query: Query,
+  signal: AbortSignal,
+): Promise<SearchResult> {
+  const batches = searchKeys(source.keys, {
+    pattern: keyBytes(query.q ?? '').toString(),
+    isLiteral: query.regexp === undefined,
+    ignoresCase: query.regexp === undefined,
+    range: prefixRange(keyBytes(source.prefix)),
+    revision: revisionOf(query.rev),
+    ...(query.past !== undefined && { history: {} }),
+    decoding: source.decoding,
+    signal,
+  });
+  const matches: SearchResult['matches'][number][] = [];
+  for await (const batch of batches) {
+    for (const { keyValue, lines } of batch) {
+      if (matches.length === MAX_MATCHES) return { matches, hasMore: true };
+      const texts = lines.slice(0, MATCH_LINES).map(({ text }) => text.trim());
+      matches.push({ key: keyText(keyValue.key), revision: keyValue.modRevision, lines: texts });
+    }
+  }
+  return { matches, hasMore: false };
+}
+
+export async function keyState(source: ShownSource, query: Query): Promise<KeyState> {
+  const wanted = revisionOf(query.rev);
+  const { compacted } = await source.revisions();
+  const key = keyBytes(source.within(query.key));
+  // A value may be older than the compaction that has kept it.
+  const kept =
+    wanted !== undefined && wanted < compacted && (await keyAt(source.keys, key, compacted));
+  const found = kept && kept.modRevision <= wanted ? kept : await keyAt(source.keys, key, wanted);
+  if (found === undefined) return { value: undefined };
+  const { version, createRevision, modRevision } = found;
+  const lease = found.lease === 0n ? undefined : leaseId(found.lease);
+  const facts = { bytes: found.value.length, version, createRevision, modRevision, lease };
+  return { value: { ...shownValue(found, source.decoding), ...facts } };
+}

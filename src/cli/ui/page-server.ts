@@ -1,0 +1,165 @@
+import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { errorMessage } from '../../base/errors.js';
+import { isErrno } from '../../base/platform/errno.js';
+import { workerProgram } from '../../base/platform/process/worker-program.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { Answers, Failure } from './page/api.js';
+import { parseQuery, type Query } from './page/query.js';
+
+const HOST = '127.0.0.1';
+const TOKEN_BYTES = 24;
+/** A browser opens six connections for all its tabs. */
+const MAX_CONNECTIONS = 64;
+/** The URL of a request contains a key, with up to three characters for each byte. */
+const MAX_HEADER_BYTES = 256 * 1024;
+/** Another name may be an attacker's that resolves to this machine. A tunnel changes the port. */
+const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/i;
+
+/** The files in dist/page by their path, and their types. */
+const FILES = new Map([
+  ['', ['index.html', 'text/html']],
+  ['page.js', ['page.js', 'text/javascript']],
+  ['page.css', ['page.css', 'text/css']],
+  ['icon.svg', ['icon.svg', 'image/svg+xml']],
+] as const);
+
+const HEADERS = {
+  'content-security-policy': [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join('; '),
+  'cache-control': 'no-store',
+  'cross-origin-opener-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'no-referrer',
+  'x-content-type-options': 'nosniff',
+};
+
+/** What the page asks. The signal is aborted when the browser no longer waits. */
+export type Routes = {
+  readonly [Path in keyof Answers]: (query: Query, signal: AbortSignal) => Promise<Answers[Path]>;
+};
+
+export interface PageOptions {
+  /** 0 chooses a free one. */
+  readonly port: number;
+  readonly routes: Routes;
+  /** Describes what a route has thrown. */
+  readonly failureOf: (error: unknown) => Promise<Failure>;
+}
+
+export interface PageServer {
+  /** Contains the token. */
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+type Reply = readonly [status: number, type: string, body: string | Buffer];
+
+/**
+ * Serves the page on loopback. The token is the first part of every path: a cookie would also be
+ * sent to all other ports of this machine.
+ * @throws ToolError if the port cannot be used
+ */
+export async function servePage({ port, routes, failureOf }: PageOptions): Promise<PageServer> {
+  const files = await readFiles();
+  const base = `/${randomBytes(TOKEN_BYTES).toString('hex')}/`;
+
+  async function replyTo(request: IncomingMessage, signal: AbortSignal): Promise<Reply> {
+    const refusal = refusalOf(request, base);
+    if (refusal !== undefined) return refusal;
+    const [, path = '', query = ''] =
+      /^([^?]*)\??(.*)$/.exec(request.url?.slice(base.length) ?? '') ?? [];
+    const [, route] = Object.entries(routes).find(([name]) => path === `api/${name}`) ?? [];
+    if (route === undefined) return files.get(path) ?? [404, 'text/plain', 'Not found.\n'];
+    try {
+      return [200, 'application/json', JSON.stringify(await route(parseQuery(query), signal))];
+    } catch (error) {
+      const status = error instanceof ToolError && error.kind === 'invalid-argument' ? 400 : 503;
+      return [status, 'application/json', JSON.stringify(await failureOf(error))];
+    }
+  }
+
+  function onRequest(request: IncomingMessage, response: ServerResponse): void {
+    const gone = new AbortController();
+    response.once('close', () => gone.abort());
+    void replyTo(request, gone.signal)
+      .catch(
+        (error): Reply => [
+          500,
+          'application/json',
+          JSON.stringify({ message: errorMessage(error) }),
+        ],
+      )
+      .then(([status, type, body]) => {
+        const headers = {
+          ...HEADERS,
+          allow: 'GET, HEAD',
+          'content-type': `${type}; charset=utf-8`,
+        };
+        response.writeHead(status, headers).end(body);
+      });
+  }
+
+  const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, onRequest);
+  server.maxConnections = MAX_CONNECTIONS;
+  await once(server.listen(port, HOST), 'listening').catch((cause: unknown) => {
+    const reason = isErrno(cause, 'EADDRINUSE') ? 'the port is in use' : errorMessage(cause);
+    const hint = 'without --port, a free port is chosen';
+    throw new ToolError('failed', `cannot listen on ${HOST}:${port}: ${reason}`, { cause, hint });
+  });
+  return {
+    url: `http://${HOST}:${(server.address() as AddressInfo).port}${base}`,
+    async close() {
+      const closed = once(server.close(), 'close');
+      server.closeAllConnections();
+      await closed;
+    },
+  };
+}
+
+/** @param base the start of all paths */
+function refusalOf(
+  { method, headers, url = '' }: IncomingMessage,
+  base: string,
+): Reply | undefined {
+  const refuse = (status: number, text: string): Reply => [status, 'text/plain', `${text}\n`];
+  const { host = '', origin, 'sec-fetch-site': site = 'none', 'sec-fetch-dest': use } = headers;
+  if (!OWN_HOST.test(host))
+    return refuse(403, 'This page is served only as 127.0.0.1 or localhost.');
+  // A link elsewhere, for example in a terminal that is a web page, may open the page.
+  const isOwnSite = site === 'none' || site === 'same-origin' || use === 'document';
+  if (!isOwnSite || (origin !== undefined && origin !== `http://${host}`)) {
+    return refuse(403, 'Other pages may not use this one.');
+  }
+  const [given, wanted] = [Buffer.from(url.slice(0, base.length)), Buffer.from(base)];
+  if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) {
+    return refuse(
+      403,
+      'The token is missing or wrong. Open the whole URL that etcdkit ui printed.',
+    );
+  }
+  return method === 'GET' || method === 'HEAD' ? undefined : refuse(405, 'This page is read-only.');
+}
+
+async function readFiles(): Promise<ReadonlyMap<string, Reply>> {
+  const replies = new Map<string, Reply>();
+  for (const [path, [name, type]] of FILES) {
+    const file = workerProgram(`page/${name}`);
+    if (file === undefined) throw new ToolError('failed', `this installation lacks page/${name}`);
+    replies.set(path, [200, type, await readFile(file)]);
+  }
+  return replies;
+}

@@ -1,0 +1,247 @@
+/*
+ * What the server sends to the page. Keys and prefixes have one character for each byte (Latin-1).
+ * Times are in milliseconds since 1970.
+ */
+
+/** The answer of each path below `api/`. */
+export interface Answers {
+  readonly overview: Overview;
+  readonly activity: Activity;
+  readonly changes: ChangeList;
+  readonly change: ChangeDetail;
+  readonly point: Point;
+  readonly level: Level;
+  readonly deleted: DeletedKeys;
+  readonly search: SearchResult;
+  readonly value: KeyState;
+  readonly history: KeyHistory;
+  readonly space: Space;
+  readonly health: Health;
+}
+
+/** The answer to a request that failed. */
+export interface Failure {
+  readonly message: string;
+  readonly hint?: string | undefined;
+}
+
+export interface Overview {
+  readonly name: string;
+  readonly kind: 'cluster' | 'file' | 'backup' | 'directory';
+  /** Only the keys with this prefix are shown. */
+  readonly prefix: string;
+  readonly separator: string;
+  readonly showsSecrets: boolean;
+  /** Undefined if the keys cannot be read now. */
+  readonly revisions: { readonly current: number; readonly compacted: number } | undefined;
+  readonly failure: Failure | undefined;
+  readonly damage: readonly string[];
+  /** What the source lacks. */
+  readonly missing: readonly string[];
+  readonly notices: readonly string[];
+  /** The fraction of a file that has been read; undefined if none is being read. */
+  readonly progress: number | undefined;
+  /** Grows whenever the times of more revisions are known. */
+  readonly timesVersion: number;
+}
+
+/** When a revision was written. */
+export interface Time {
+  readonly notBefore: number | undefined;
+  readonly notAfter: number | undefined;
+  readonly isExact: boolean;
+}
+
+/** Revisions. Both ends are included. */
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Activity extends Span {
+  /** Whether the span that was asked for has too many changes, so that it begins later. */
+  readonly isCut: boolean;
+  /** The first column begins at `start`, and each is `step` wide. */
+  readonly axis: {
+    readonly unit: 'time' | 'revision';
+    readonly start: number;
+    readonly step: number;
+  };
+  /** The revisions in each column; null for a column without changes. */
+  readonly columns: readonly (Span | null)[];
+  readonly lanes: readonly Lane[];
+  /** Where the times come from. Empty if there are none; undefined while they are read. */
+  readonly evidence: readonly string[] | undefined;
+  /** Whether the time of some change is not known to a second. */
+  readonly isEstimate: boolean;
+}
+
+/** The changes of a prefix, counted for each column. */
+export interface Lane {
+  /** Undefined for all prefixes that have no lane of their own. */
+  readonly prefix: string | undefined;
+  readonly writes: readonly number[];
+  readonly deletions: readonly number[];
+}
+
+export interface Change {
+  readonly revision: number;
+  readonly key: string;
+  readonly action: 'created' | 'changed' | 'deleted';
+  readonly time: Time;
+  readonly user: string | undefined;
+  /** Kubernetes' field manager. */
+  readonly manager: string | undefined;
+  readonly fields: readonly {
+    readonly path: string;
+    readonly before: string | undefined;
+    readonly after: string | undefined;
+  }[];
+  readonly moreFields: number;
+}
+
+export interface ChangeList {
+  /** Newest first. */
+  readonly changes: readonly Change[];
+  /** The heartbeats and the bookkeeping among them that were left out. */
+  readonly folded: readonly { readonly name: string; readonly count: number }[];
+  /** Where the list continues; undefined after the oldest change. */
+  readonly next: string | undefined;
+  /** The command that takes back all changes of the span. */
+  readonly takeBack?: TakeBack | undefined;
+}
+
+export interface TakeBack {
+  /** Undefined if there is none, and `text` then says why. */
+  readonly command: string | undefined;
+  readonly text: string;
+}
+
+export interface ChangeDetail {
+  readonly change: Change;
+  /** The lines of a unified diff. */
+  readonly diff: readonly string[];
+  readonly notes: readonly string[];
+  readonly takeBack: TakeBack;
+}
+
+/** The revision that a user means by a number or a time. */
+export interface Point {
+  readonly revision: number;
+  /** For a time: the last revision that may have been current then. */
+  readonly latest: number;
+  readonly time: Time;
+}
+
+export interface LevelEntry {
+  /** A key, or a prefix that ends with the separator. */
+  readonly name: string;
+  readonly isDirectory: boolean;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly isEstimate: boolean;
+}
+
+export interface Level {
+  readonly revision: number;
+  readonly entries: readonly LevelEntry[];
+  readonly next: string | undefined;
+}
+
+export interface DeletedKeys {
+  /** The first revision whose deletions were read. */
+  readonly since: number;
+  readonly entries: readonly Pick<LevelEntry, 'name' | 'isDirectory' | 'keys'>[];
+  /** The number of entries that were left out. */
+  readonly more: number;
+}
+
+export interface SearchResult {
+  readonly matches: readonly {
+    readonly key: string;
+    readonly revision: number;
+    readonly lines: readonly string[];
+  }[];
+  readonly hasMore: boolean;
+}
+
+export interface KeyState {
+  /** Undefined if the key does not exist at the revision. */
+  readonly value:
+    | {
+        readonly text: string;
+        readonly notes: readonly string[];
+        readonly bytes: number;
+        readonly version: number;
+        readonly createRevision: number;
+        readonly modRevision: number;
+        readonly lease: string | undefined;
+      }
+    | undefined;
+}
+
+export interface KeyHistory {
+  /** Newest first. */
+  readonly changes: readonly Change[];
+  /** The number of older changes that were left out. */
+  readonly more: number;
+  readonly compacted: number;
+}
+
+/** The bytes of a key or a prefix. */
+export interface Usage {
+  readonly name: string;
+  readonly isDirectory: boolean;
+  readonly keys: number;
+  readonly live: number;
+  /** Values that were replaced or deleted; undefined if only current values were measured. */
+  readonly history: number | undefined;
+  readonly isEstimate: boolean;
+  /** Whether it stands for what is left of `name` without the other entries. */
+  readonly isRest?: boolean;
+  readonly children?: readonly Usage[];
+}
+
+export interface Space {
+  readonly revision: number;
+  /** Largest first. */
+  readonly entries: readonly Usage[];
+  /** Undefined unless a database file was measured. */
+  readonly file:
+    | { readonly bytes: number; readonly usedBytes: number; readonly compactedBytes: number }
+    | undefined;
+  readonly notes: readonly string[];
+}
+
+export interface Member {
+  readonly id: string;
+  readonly name: string;
+  readonly state: string;
+  readonly isTroubled: boolean;
+  readonly urls: readonly string[];
+  readonly status?:
+    | {
+        readonly version: string;
+        readonly revision: number;
+        readonly databaseBytes: number;
+        readonly usedBytes: number;
+      }
+    | undefined;
+}
+
+export interface Finding {
+  readonly title: string;
+  readonly evidence: readonly string[];
+  readonly next: readonly {
+    readonly text: string;
+    readonly command?: string | undefined;
+    readonly rule?: string | undefined;
+  }[];
+}
+
+export interface Health {
+  readonly members: readonly Member[];
+  readonly findings: readonly Finding[];
+  /** The result if there are no findings, and what was not examined. */
+  readonly notes: readonly string[];
+}

@@ -1,0 +1,202 @@
+import type { Activity, ChangeList, Overview, Span } from './api.js';
+import { ChangeBody, ChangeSummary } from './change.js';
+import { Check, Crumbs, Loaded, moveFocus, TakeBackCommand } from './parts.js';
+import type { Query } from './query.js';
+import { linkTo, linkWith, navigate, type ViewProps } from './route.js';
+import { numberText, shownKey, spanText } from './text.js';
+import { Timeline } from './timeline.js';
+import { useAnswer } from './use-answer.js';
+
+/** The choices for the parameter `from`. */
+const WINDOWS = [
+  ['', 'Newest changes'],
+  ['5m', 'Last 5 minutes'],
+  ['15m', 'Last 15 minutes'],
+  ['1h', 'Last hour'],
+  ['24h', 'Last 24 hours'],
+  ['1', 'All history'],
+] as const;
+
+/** The parameters that belong to one timeline. */
+const NO_SELECTION: Query = { span: undefined, before: undefined };
+
+const windowLink = ({ from, to }: Span): string =>
+  linkWith({ ...NO_SELECTION, from: String(from), to: String(to) });
+
+export function ChangesView({ overview, query }: ViewProps) {
+  const { prefix = overview.prefix, from = '', to, axis, before, routine, key, rev } = query;
+  const [, first, last] = /^(\d+)-(\d+)$/.exec(query.span ?? '') ?? [];
+  const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
+  const { timesVersion, revisions } = overview;
+  const live = `${timesVersion} ${to === undefined && revisions?.current}`;
+  const activity = useAnswer('activity', { prefix, from, to, axis }, live);
+  const listed = selected ? { from: first, to: last, whole: '1' } : { from, to };
+  const isStill = selected !== undefined || before !== undefined;
+  const list = useAnswer(
+    'changes',
+    { prefix, ...listed, before, routine },
+    isStill ? timesVersion : live,
+  );
+  const prefixLink = (prefix: string) => linkWith({ prefix, before: undefined });
+  const isCustom = to !== undefined || WINDOWS.every(([value]) => value !== from);
+  return (
+    <>
+      <section class="card" aria-label="Timeline">
+        <div class="bar">
+          <Crumbs overview={overview} prefix={prefix} linkOf={prefixLink} />
+          <Check
+            isOn={axis === 'revision'}
+            onChange={(isOn) => navigate({ axis: isOn ? 'revision' : undefined })}
+          >
+            By revision
+          </Check>
+          <select
+            aria-label="Period"
+            value={isCustom ? 'custom' : from}
+            onChange={({ currentTarget }) =>
+              navigate({ ...NO_SELECTION, from: currentTarget.value, to: undefined })
+            }
+          >
+            {isCustom && <option value="custom">Chosen revisions</option>}
+            {WINDOWS.map(([value, label]) => (
+              <option key={value} value={value}>
+                {label}
+              </option>
+            ))}
+          </select>
+        </div>
+        <Loaded answer={activity} waiting="Reading the history…">
+          {(data) => (
+            <>
+              {data.lanes.length === 0 ? (
+                <p class="empty">
+                  No changes {data.from <= data.to ? `in ${spanText(data)}` : 'in this period'}.
+                </p>
+              ) : (
+                <Timeline
+                  activity={data}
+                  selected={selected}
+                  linkOf={prefixLink}
+                  onSelect={(span, replaces) =>
+                    navigate({ ...NO_SELECTION, span: span && `${span.from}-${span.to}` }, replaces)
+                  }
+                />
+              )}
+              <Coverage activity={data} overview={overview} hasEnd={to !== undefined} />
+            </>
+          )}
+        </Loaded>
+      </section>
+      <div class="columns">
+        <section class="card" aria-labelledby="list-title">
+          <div class="bar">
+            <h2 id="list-title">{selected ? `Changes in ${spanText(selected)}` : 'Changes'}</h2>
+            {selected && <a href={windowLink(selected)}>Zoom in</a>}
+            {selected && <a href={linkWith(NO_SELECTION)}>Clear</a>}
+            <Check
+              isOn={routine === '1'}
+              onChange={(isOn) => navigate({ routine: isOn ? '1' : undefined, before: undefined })}
+            >
+              Heartbeats
+            </Check>
+          </div>
+          {activity.failure && !selected && !activity.data ? undefined : (
+            <Loaded answer={list}>{(data) => <List list={data} query={query} />}</Loaded>
+          )}
+        </section>
+        <section class="card detail" aria-label="Selected change">
+          {key === undefined || rev === undefined ? (
+            <p class="empty">
+              Select a change to see its difference, and the command that takes it back.
+            </p>
+          ) : (
+            <>
+              <div class="bar">
+                <h2 class="key">{shownKey(key)}</h2>
+                <a href={linkTo('keys', { key, at: rev })}>Key and history</a>
+              </div>
+              <ChangeBody query={{ key, rev, routine }} showsSummary />
+            </>
+          )}
+        </section>
+      </div>
+    </>
+  );
+}
+
+interface CoverageProps {
+  readonly activity: Activity;
+  readonly overview: Overview;
+  /** Whether the period ends at a chosen revision, and not at the current one. */
+  readonly hasEnd: boolean;
+}
+
+/** Says which part of the history is shown, and where its times come from. */
+function Coverage({ activity, overview, hasEnd }: CoverageProps) {
+  const { from, to, isCut, evidence, isEstimate } = activity;
+  const { current = to, compacted = 0 } = overview.revisions ?? {};
+  const oldest = Math.max(2, compacted + 1);
+  const width = Math.max(100, to - from + 1);
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  return (
+    <p class="note coverage">
+      {from <= to && <span>Shows {spanText(activity)}.</span>}
+      {isCut && <strong>The period has too many changes to show them all.</strong>}
+      {from > oldest ? (
+        <a href={windowLink({ from: Math.max(oldest, from - width), to: isCut ? from : from - 1 })}>
+          Earlier ({numberText(from - oldest)} more)
+        </a>
+      ) : (
+        compacted > 0 && <span>Changes up to revision {compacted} are compacted.</span>
+      )}
+      {hasEnd && to < current && (
+        <a href={windowLink({ from: to + 1, to: Math.min(current, to + width) })}>Later</a>
+      )}
+      <span>
+        {evidence === undefined
+          ? 'Reading the times…'
+          : evidence.length === 0
+            ? 'This source has no times. Backups, members that run etcdkit and Kubernetes’ Leases have some.'
+            : `Times are ${isEstimate ? 'estimated ' : ''}from ${evidence.join(' and ')}, in ${zone}.`}
+      </span>
+    </p>
+  );
+}
+
+function List({ list, query }: { readonly list: ChangeList; readonly query: Query }) {
+  const { changes, folded, next, takeBack } = list;
+  const counts = folded.map(({ name, count }) => `${name} (${numberText(count)})`);
+  return (
+    <>
+      {takeBack && (
+        <details>
+          <summary>Take back this span</summary>
+          <TakeBackCommand takeBack={takeBack} />
+        </details>
+      )}
+      {counts.length > 0 && <p class="facts folded">Folded: {counts.join(', ')}</p>}
+      {changes.length === 0 && (
+        <p class="empty">
+          {counts.length > 0 ? 'Only heartbeats and bookkeeping.' : 'No changes.'}
+        </p>
+      )}
+      <ol class="rows" onKeyDown={moveFocus}>
+        {changes.map((change) => {
+          const [key, rev] = [change.key, String(change.revision)];
+          const isOpen = key === query.key && rev === query.rev;
+          return (
+            <li key={`${rev} ${key}`}>
+              <a class="row" href={linkWith({ key, rev })} aria-current={isOpen}>
+                <ChangeSummary change={change} showsKey showsFields />
+              </a>
+            </li>
+          );
+        })}
+      </ol>
+      <p class="note coverage">
+        {query.before && <a href={linkWith({ before: undefined })}>Newest changes</a>}
+        {next && <a href={linkWith({ before: next })}>Older changes</a>}
+      </p>
+    </>
+  );
+}

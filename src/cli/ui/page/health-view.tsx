@@ -1,0 +1,111 @@
+import { useState } from 'preact/hooks';
+import type { Finding, Health, Member } from './api.js';
+import { Command, Loaded, Notes } from './parts.js';
+import { bytesText, printable } from './text.js';
+import { useAnswer } from './use-answer.js';
+
+export function HealthView() {
+  const [round, setRound] = useState(0);
+  return (
+    <Loaded answer={useAnswer('health', { round: String(round) })} waiting="Examining…">
+      {(health) => (
+        <>
+          <section class="card" aria-labelledby="findings">
+            <div class="bar">
+              <h2 id="findings">Findings</h2>
+              <button type="button" onClick={() => setRound(round + 1)}>
+                Examine again
+              </button>
+            </div>
+            {health.findings.map((finding) => (
+              <FindingItem key={finding.title} finding={finding} />
+            ))}
+            <div class={health.findings.length === 0 ? 'verdict' : undefined}>
+              <Notes notes={health.notes} />
+            </div>
+          </section>
+          <section class="card" aria-labelledby="members">
+            <div class="bar">
+              <h2 id="members">Members</h2>
+            </div>
+            <Members health={health} />
+          </section>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function FindingItem({ finding: { title, evidence, next } }: { readonly finding: Finding }) {
+  return (
+    <article class="finding">
+      <h3>{printable(title)}</h3>
+      <ul>
+        {evidence.map((text) => (
+          <li key={text}>{printable(text)}</li>
+        ))}
+      </ul>
+      {next.map(({ text, command, rule }) => {
+        const pasted = command ?? rule;
+        return (
+          <div key={text}>
+            <p>{`${printable(text)}${pasted === undefined ? '.' : ':'}`}</p>
+            {pasted !== undefined && <Command command={pasted} />}
+          </div>
+        );
+      })}
+    </article>
+  );
+}
+
+function Members({ health: { members } }: { readonly health: Health }) {
+  if (members.length === 0) return <p class="empty">The members are not known.</p>;
+  const hasStatus = members.some(({ status }) => status !== undefined);
+  const figures = ({ status }: Member): string[] =>
+    status === undefined
+      ? ['', '', '', '']
+      : [
+          printable(status.version),
+          String(status.revision),
+          bytesText(status.databaseBytes),
+          bytesText(status.usedBytes),
+        ];
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Name</th>
+          <th>State</th>
+          <th>ID</th>
+          <th>Addresses</th>
+          {hasStatus &&
+            ['Version', 'Revision', 'Database', 'In use'].map((name) => (
+              <th class="number" key={name}>
+                {name}
+              </th>
+            ))}
+        </tr>
+      </thead>
+      <tbody>
+        {members.map((member) => (
+          <tr key={member.id}>
+            <td>{printable(member.name)}</td>
+            <td>
+              <span class={`badge ${member.isTroubled ? 'deleted' : 'changed'}`}>
+                {member.state}
+              </span>
+            </td>
+            <td class="key">{member.id}</td>
+            <td class="key">{printable(member.urls.join(' '))}</td>
+            {hasStatus &&
+              figures(member).map((text, at) => (
+                <td class="number" key={at}>
+                  {text}
+                </td>
+              ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

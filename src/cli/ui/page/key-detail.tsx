@@ -1,0 +1,89 @@
+import { ChangeBody, ChangeSummary } from './change.js';
+import { Loaded, moveFocus, Notes } from './parts.js';
+import { linkWith } from './route.js';
+import { bytesText, countText, shownKey } from './text.js';
+import { useAnswer } from './use-answer.js';
+
+interface KeyDetailProps {
+  readonly name: string;
+  /** The revision of the value. Undefined for the current one. */
+  readonly at: string | undefined;
+  /** The revision of the change whose difference is shown. */
+  readonly opened: string | undefined;
+  readonly timesVersion: number;
+}
+
+/** A key's value and history. */
+export function KeyDetail({ name: key, at, opened, timesVersion }: KeyDetailProps) {
+  const state = useAnswer('value', { key, rev: at });
+  const history = useAnswer('history', { key }, timesVersion > 0);
+  // Of a deleted key, the last value is what people look for.
+  const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));
+  const isGone = state.data && !state.data.value && deletion?.action === 'deleted';
+  const open = opened ?? (isGone ? String(deletion.revision) : undefined);
+  return (
+    <>
+      <div class="bar">
+        <h2 class="key">{shownKey(key)}</h2>
+      </div>
+      <Loaded answer={state}>
+        {({ value }) =>
+          value === undefined ? (
+            <p class="note">The key does not exist {at ? `at revision ${at}` : 'now'}.</p>
+          ) : (
+            <>
+              <p class="facts">
+                <span>{bytesText(value.bytes)}</span>
+                {value.version > 0 && <span>version {value.version}</span>}
+                {value.version > 0 && <span>created in revision {value.createRevision}</span>}
+                <span>written in revision {value.modRevision}</span>
+                {value.lease && <span>lease {value.lease}</span>}
+              </p>
+              {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must scroll it */}
+              <pre class="code value" tabIndex={0}>
+                {value.text}
+              </pre>
+              <Notes notes={value.notes} />
+            </>
+          )
+        }
+      </Loaded>
+      <h3>History</h3>
+      <Loaded answer={history}>
+        {({ changes, more, compacted }) => (
+          <>
+            <ol class="rows" onKeyDown={moveFocus}>
+              {changes.map((change) => {
+                const rev = String(change.revision);
+                const isOpen = rev === open;
+                return (
+                  <li key={rev}>
+                    <a
+                      class="row"
+                      href={linkWith({ rev: isOpen ? '0' : rev })}
+                      aria-expanded={isOpen}
+                    >
+                      <ChangeSummary change={change} showsFields />
+                    </a>
+                    {isOpen && (
+                      <div class="opened">
+                        <ChangeBody query={{ key, rev }} />
+                      </div>
+                    )}
+                  </li>
+                );
+              })}
+            </ol>
+            <p class="note coverage">
+              {changes.length === 0 && <span>No changes.</span>}
+              {more > 0 && (
+                <span>etcdkit history also shows {countText(more, 'older change')}.</span>
+              )}
+              {compacted > 0 && <span>Changes up to revision {compacted} are compacted.</span>}
+            </p>
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

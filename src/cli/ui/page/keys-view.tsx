@@ -1,0 +1,161 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Point } from './api.js';
+import { KeyDetail } from './key-detail.js';
+import { KeyTree } from './key-tree.js';
+import { Loaded, moveFocus } from './parts.js';
+import type { Query } from './query.js';
+import { linkWith, navigate, type ViewProps } from './route.js';
+import { countText, fromBytes, printable, shownKey, timeText, toBytes, withZone } from './text.js';
+import { useAnswer } from './use-answer.js';
+
+/** The names of the form's fields, which are also the parameters of the URL. */
+const FIELDS = ['q', 'regexp', 'past', 'at'];
+
+export function KeysView({ overview, query }: ViewProps) {
+  const { at, q, key, open, since } = query;
+  const [reads, setReads] = useState(0);
+  const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, reads);
+  const form = useRef<HTMLFormElement>(null);
+  // The fields follow the URL, for example after the browser's Back.
+  useEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
+  const submit = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
+    event.preventDefault();
+    const typed = new FormData(event.currentTarget);
+    const changed = Object.fromEntries(
+      FIELDS.map((name) => [name, toBytes(String(typed.get(name) ?? ''))]),
+    );
+    if (linkWith(changed) === location.hash) setReads(reads + 1);
+    else navigate({ ...changed, version: undefined });
+  };
+  const keys = (rev: string | undefined) => (
+    <div class="columns" key={reads}>
+      <section class="card listing" aria-label="Keys" onKeyDown={moveFocus}>
+        {q === undefined ? (
+          <KeyTree
+            prefix={overview.prefix}
+            tree={{
+              rev,
+              since,
+              selected: key ?? open ?? '',
+              compacted: overview.revisions?.compacted ?? 0,
+            }}
+          />
+        ) : (
+          <Matches query={query} rev={rev} />
+        )}
+      </section>
+      <section class="card detail" aria-label="Selected key">
+        {key === undefined ? (
+          <p class="empty">Select a key to see its value and its history.</p>
+        ) : (
+          <KeyDetail
+            name={key}
+            at={(q && query.version) || rev}
+            opened={query.rev}
+            timesVersion={overview.timesVersion}
+          />
+        )}
+      </section>
+    </div>
+  );
+  return (
+    <>
+      <search class="card">
+        <form class="bar" onSubmit={submit} ref={form}>
+          <input
+            type="search"
+            name="q"
+            aria-label="Search keys and values"
+            placeholder="Search keys and values"
+            defaultValue={fromBytes(q ?? '') ?? ''}
+          />
+          <label class="check">
+            <input type="checkbox" name="regexp" value="1" defaultChecked={!!query.regexp} />
+            Regular expression
+          </label>
+          <label class="check">
+            <input type="checkbox" name="past" value="1" defaultChecked={!!query.past} />
+            In history
+          </label>
+          <label class="check">
+            At
+            <input
+              type="text"
+              name="at"
+              placeholder="now, revision or 10m"
+              defaultValue={fromBytes(at ?? '') ?? ''}
+            />
+          </label>
+          <button type="submit">Show</button>
+        </form>
+        {point.data && <PointNote point={point.data} />}
+      </search>
+      {at === undefined ? (
+        keys(undefined)
+      ) : (
+        <Loaded answer={point}>{({ revision }) => keys(String(revision))}</Loaded>
+      )}
+    </>
+  );
+}
+
+function PointNote({ point: { revision, latest, time } }: { readonly point: Point }) {
+  const written = timeText(time);
+  return (
+    <p class="note coverage">
+      <strong>
+        The keys at revision {revision}
+        {written && `, written ${written}`}.
+      </strong>
+      {latest > revision && (
+        <span>
+          This is an estimate: any revision up to {latest} may have been current at that time.
+        </span>
+      )}
+      <a href={linkWith({ at: undefined })}>Current keys</a>
+    </p>
+  );
+}
+
+function Matches({ query, rev }: { readonly query: Query; readonly rev: string | undefined }) {
+  const { q, regexp, past } = query;
+  return (
+    <Loaded answer={useAnswer('search', { q, regexp, past, rev })} waiting="Searching…">
+      {({ matches, hasMore }) => (
+        <>
+          <div class="bar">
+            <h2>
+              {hasMore && 'The first '}
+              {countText(matches.length, 'result')}
+            </h2>
+            <a href={linkWith({ q: undefined })}>Back to the tree</a>
+          </div>
+          <ul class="rows">
+            {matches.map(({ key, revision, lines }) => {
+              const version = past && String(revision);
+              return (
+                <li key={`${revision} ${key}`}>
+                  <a
+                    class="row"
+                    href={linkWith({ key, version, rev: undefined })}
+                    aria-current={key === query.key && version === query.version}
+                  >
+                    <span class="about">
+                      <span class="key">{shownKey(key)}</span>
+                      {past && <span class="facts">revision {revision}</span>}
+                      {lines.map((line) => (
+                        <span class="field" key={line}>
+                          {printable(line)}
+                        </span>
+                      ))}
+                    </span>
+                  </a>
+                </li>
+              );
+            })}
+          </ul>
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,135 @@
+import type { ComponentChildren } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import type { Failure, Overview, TakeBack } from './api.js';
+import { printable, shownKey } from './text.js';
+import type { Answer } from './use-answer.js';
+
+export function Problem({ failure }: { readonly failure: Failure }) {
+  return (
+    <div class="banner bad" role="alert">
+      <strong>{printable(failure.message)}</strong>
+      {failure.hint && <div>{printable(failure.hint)}</div>}
+    </div>
+  );
+}
+
+interface LoadedProps<Data> {
+  readonly answer: Answer<Data>;
+  readonly waiting?: string;
+  readonly children: (data: Data) => ComponentChildren;
+}
+
+/** Shows an answer, its failure, or that it is still due. */
+export function Loaded<Data>({ answer, waiting = 'Reading…', children }: LoadedProps<Data>) {
+  const { data, failure } = answer;
+  if (data === undefined && failure === undefined) {
+    return (
+      <p class="empty waiting" role="status">
+        {waiting}
+      </p>
+    );
+  }
+  return (
+    <>
+      {failure && <Problem failure={failure} />}
+      {data !== undefined && children(data)}
+    </>
+  );
+}
+
+export function Notes({ notes }: { readonly notes: readonly string[] }) {
+  return (
+    <>
+      {notes.map((note) => (
+        <p class="note" key={note}>
+          {printable(note)}
+        </p>
+      ))}
+    </>
+  );
+}
+
+export function Command({ command }: { readonly command: string }) {
+  const code = useRef<HTMLElement>(null);
+  const [copied, setCopied] = useState<string>();
+  const copy = () =>
+    navigator.clipboard.writeText(command).then(
+      () => setCopied(command),
+      // Without the permission, the user copies the selection.
+      () => code.current && getSelection()?.selectAllChildren(code.current),
+    );
+  return (
+    <div class="command">
+      <code ref={code}>{printable(command)}</code>
+      <button type="button" onClick={copy} aria-live="polite">
+        {copied === command ? 'Copied' : 'Copy'}
+      </button>
+    </div>
+  );
+}
+
+export function TakeBackCommand({ takeBack }: { readonly takeBack: TakeBack }) {
+  return (
+    <div class="take-back">
+      <p class="note">{takeBack.text}</p>
+      {takeBack.command && <Command command={takeBack.command} />}
+    </div>
+  );
+}
+
+interface CrumbsProps {
+  readonly overview: Overview;
+  readonly prefix: string;
+  readonly linkOf: (prefix: string) => string;
+}
+
+/** Links to each part of a prefix. */
+export function Crumbs({ overview, prefix, linkOf }: CrumbsProps) {
+  const { prefix: root, separator } = overview;
+  const prefixes = [root];
+  for (let end = root.length; end < prefix.length; ) {
+    const found = prefix.indexOf(separator, end + 1);
+    end = found < 0 ? prefix.length : found + separator.length;
+    prefixes.push(prefix.slice(0, end));
+  }
+  return (
+    <nav class="crumbs" aria-label="Prefix">
+      {prefixes.map((each, at) => (
+        <a key={each} href={linkOf(each)} aria-current={at === prefixes.length - 1 && 'location'}>
+          {each === '' ? 'All keys' : shownKey(each.slice(prefixes[at - 1]?.length))}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+interface CheckProps {
+  readonly isOn: boolean;
+  readonly onChange: (isOn: boolean) => void;
+  readonly children: string;
+}
+
+export function Check({ isOn, onChange, children }: CheckProps) {
+  return (
+    <label class="check">
+      <input type="checkbox" checked={isOn} onChange={() => onChange(!isOn)} />
+      {children}
+    </label>
+  );
+}
+
+/** Moves the focus between the elements with the class `row` by the arrow keys, Home and End. */
+export function moveFocus(event: KeyboardEvent & { readonly currentTarget: HTMLElement }): void {
+  const rows = [...event.currentTarget.querySelectorAll<HTMLElement>('.row')];
+  const at = rows.indexOf(event.target as HTMLElement);
+  const steps: Record<string, number> = {
+    ArrowDown: at + 1,
+    ArrowUp: at - 1,
+    Home: 0,
+    End: rows.length - 1,
+  };
+  const next = rows[steps[event.key] ?? -1];
+  if (at < 0 || next === undefined) return;
+  event.preventDefault();
+  next.focus();
+}

@@ -1,0 +1,84 @@
+import type { Span, Time } from './api.js';
+
+/** Characters that are invisible, or that change the direction of the text around them. */
+const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
+const BYTE_UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];
+
+/** Returns the UTF-8 of a text, with one character for each byte. */
+export function toBytes(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+}
+
+/** The inverse of {@link toBytes}. Returns undefined if the bytes are not UTF-8. */
+export function fromBytes(bytes: string): string | undefined {
+  const array = Uint8Array.from(bytes, (byte) => byte.charCodeAt(0));
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(array);
+  return toBytes(text) === bytes ? text : undefined;
+}
+
+function escaped(character: string): string {
+  const code = character.codePointAt(0) ?? 0;
+  return code < 0x100 ? `\\x${code.toString(16).padStart(2, '0')}` : `\\u{${code.toString(16)}}`;
+}
+
+/** Escapes the unprintable characters of a text, other than line breaks and tabs. */
+export function printable(text: string): string {
+  return text.replace(UNPRINTABLE, (found) => (/[\n\t]/.test(found) ? found : escaped(found)));
+}
+
+/** Returns a key as one line. A key with escapes is quoted, so that no two keys look the same. */
+export function shownKey(key: string): string {
+  const text = fromBytes(key);
+  if (text !== undefined && text.search(UNPRINTABLE) < 0 && !text.startsWith('"')) return text;
+  const quoted = (text ?? key).replace(/["\\]/g, '\\$&');
+  return `"${quoted.replace(text === undefined ? /[^ -~]/g : UNPRINTABLE, escaped)}"`;
+}
+
+export function numberText(number: number): string {
+  return number.toLocaleString('en-US');
+}
+
+/** Returns `1 key` or `2 keys`. */
+export function countText(count: number, noun: string): string {
+  return `${numberText(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+export function bytesText(bytes: number, isEstimate = false): string {
+  const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  const amount = bytes / 1000 ** power;
+  const digits = power > 0 && amount < 9.95 ? 1 : 0;
+  return `${isEstimate ? 'about ' : ''}${amount.toFixed(digits)} ${BYTE_UNITS[power]}`;
+}
+
+export function spanText({ from, to }: Span): string {
+  return from === to ? `revision ${from}` : `revisions ${from} to ${to}`;
+}
+
+// Swedish writes dates and times as ISO 8601 does.
+const dayOf = (millis: number): string => new Date(millis).toLocaleDateString('sv');
+
+/** Returns a local time, with its date unless that is the day of `beside`. */
+export function clockText(millis: number, beside = Date.now()): string {
+  const clock = new Date(millis).toLocaleTimeString('sv');
+  return dayOf(millis) === dayOf(beside) ? clock : `${dayOf(millis)} ${clock}`;
+}
+
+/** Returns a time, or the bounds of an estimate. Empty if nothing is known. */
+export function timeText({ notBefore, notAfter, isExact }: Time): string {
+  const latest = notAfter === undefined ? undefined : Math.ceil(notAfter / 1000) * 1000;
+  if (notBefore === undefined) return latest === undefined ? '' : `before ${clockText(latest)}`;
+  if (latest === undefined) return `after ${clockText(notBefore)}`;
+  if (isExact) return clockText(notBefore);
+  return `between ${clockText(notBefore)} and ${clockText(latest, notBefore)}`;
+}
+
+/** Adds the browser's time zone to a typed time: behind a tunnel, the server may have another. */
+export function withZone(typed: string): string {
+  const [, day = dayOf(Date.now()), clock] =
+    /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d?:\d\d(?::\d\d)?)$/.exec(typed) ?? [];
+  const local = `${day}T${clock?.replace(/^\d:/, '0$&')}`;
+  const minutes = -new Date(local).getTimezoneOffset();
+  if (Number.isNaN(minutes)) return typed;
+  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+  return `${local}${minutes < 0 ? '-' : '+'}${offset}`;
+}

@@ -1,0 +1,65 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Answers, Failure } from './api.js';
+import { formatQuery, type Query } from './query.js';
+
+const STOPPED: Failure = {
+  message: 'etcdkit ui does not answer.',
+  hint: 'If it has ended, start it again and open the new address.',
+};
+
+/** Neither field is set before the first answer. After a failed refresh, both are. */
+export interface Answer<Data> {
+  readonly data?: Data | undefined;
+  readonly failure?: Failure | undefined;
+}
+
+async function ask<Data>(url: string, signal: AbortSignal): Promise<Answer<Data>> {
+  try {
+    const response = await fetch(url, { signal });
+    if (response.status === 403) return { failure: STOPPED };
+    return response.ok ? { data: await response.json() } : { failure: await response.json() };
+  } catch {
+    return { failure: STOPPED };
+  }
+}
+
+/**
+ * Asks the server. An answer is never shown for other parameters than its own.
+ * @param query undefined asks nothing
+ * @param version a change asks again, once the request in flight has ended
+ */
+export function useAnswer<Path extends keyof Answers>(
+  path: Path,
+  query: Query | undefined,
+  version?: unknown,
+): Answer<Answers[Path]> {
+  const url = query && `api/${path}?${formatQuery(query)}`;
+  const [state, setState] = useState<Answer<Answers[Path]> & { url?: string; version?: unknown }>(
+    {},
+  );
+  const inFlight = useRef<AbortController | undefined>(undefined);
+  useEffect(
+    () => () => {
+      inFlight.current?.abort();
+      inFlight.current = undefined;
+    },
+    [url],
+  );
+  useEffect(() => {
+    const isAnswered = state.url === url && state.version === version;
+    if (url === undefined || isAnswered || inFlight.current !== undefined) return;
+    const controller = new AbortController();
+    inFlight.current = controller;
+    void ask<Answers[Path]>(url, controller.signal).then((answer) => {
+      if (controller.signal.aborted) return;
+      inFlight.current = undefined;
+      setState((old) => ({
+        data: old.url === url ? old.data : undefined,
+        ...answer,
+        url,
+        version,
+      }));
+    });
+  }, [url, version, state]);
+  return url !== undefined && state.url === url ? state : {};
+}

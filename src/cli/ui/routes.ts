@@ -1,0 +1,108 @@
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { Source } from '../../tools/open/open-source.js';
+import { damageLines } from '../../tools/sources/source-damage.js';
+import { callFailure, type Session } from '../connection/session.js';
+import { activity } from './activity.js';
+import { Changes } from './changes.js';
+import { deletedKeys, keyState, level, search } from './keys.js';
+import type { Failure, Health, Overview } from './page/api.js';
+import type { Routes } from './page-server.js';
+import { compactedError, type ShownSource } from './shown-source.js';
+import { SpaceMeter } from './space.js';
+import type { TakeBackCommands } from './take-back.js';
+
+/** How far a file has been read. */
+export class ReadProgress {
+  #fraction: number | undefined;
+
+  readonly update = (done: number, total: number): void => {
+    this.#fraction = done < total ? done / total : undefined;
+  };
+
+  /** Returns the fraction, if there has been progress since the last call. */
+  take(): number | undefined {
+    const fraction = this.#fraction;
+    this.#fraction = undefined;
+    return fraction;
+  }
+}
+
+interface RouteOptions {
+  readonly source: ShownSource;
+  readonly opened: Source;
+  readonly kind: Overview['kind'];
+  /** What was said while the source was opened. */
+  readonly notices: readonly string[];
+  readonly progress: ReadProgress;
+  readonly takeBack: TakeBackCommands;
+  readonly examine: () => Promise<Health>;
+  readonly failureOf: (error: unknown) => Promise<Failure>;
+}
+
+export function routesOf(options: RouteOptions): Routes {
+  const { source, opened, progress } = options;
+  const changes = new Changes(source, options.takeBack);
+  const meter = new SpaceMeter(source, opened, progress.update);
+  let examining: Promise<Health> | undefined;
+  return {
+    overview: () => overviewOf(options),
+    activity: (query, signal) => activity(source, query, signal),
+    changes: (query, signal) => changes.list(query, signal),
+    change: (query, signal) => changes.detail(query, signal),
+    history: (query, signal) => changes.ofKey(query, signal),
+    point: async ({ at = '' }, signal) => {
+      await source.awaitTimes(signal);
+      return source.point(at);
+    },
+    level: (query, signal) => level(source, query, signal),
+    deleted: (query, signal) => deletedKeys(source, query, signal),
+    search: (query, signal) => search(source, query, signal),
+    value: (query) => keyState(source, query),
+    space: (query, signal) => meter.space(query, signal),
+    health: () => {
+      examining ??= options.examine().finally(() => {
+        examining = undefined;
+      });
+      return examining;
+    },
+  };
+}
+
+/** Describes an error as a command would. */
+export async function failureOf(error: unknown, session: Session): Promise<Failure> {
+  const known = isEtcdError(error, 'Compacted') ? compactedError() : error;
+  const { message, hint } = await session.explained(callFailure(known));
+  return { message, hint };
+}
+
+/** Also answers while the keys cannot be read, so that the page can show the findings. */
+async function overviewOf(options: RouteOptions): Promise<Overview> {
+  const { source, kind, notices, progress, failureOf } = options;
+  const { keys, prefix, separator, decoding } = source;
+  const [revisions, failure] = await source.revisions().then(
+    (found) => [found, undefined] as const,
+    async (error: unknown) => [undefined, await failureOf(error)] as const,
+  );
+  if (revisions !== undefined && source.timesVersion > 0) void source.readTimes();
+  return {
+    name: keys.name,
+    kind,
+    prefix,
+    separator,
+    showsSecrets: decoding.showSecrets === true,
+    revisions,
+    failure,
+    // Without waiting for the check of the whole file. The page asks again.
+    damage: await damageLines({ damage: keys.damage }),
+    missing: keys.missing ?? [],
+    notices: [
+      ...notices,
+      ...(source.timeline?.notes ?? []),
+      ...[source.timesFailure, decoding.decryption?.firstFailure].filter(
+        (text) => text !== undefined,
+      ),
+    ],
+    progress: progress.take(),
+    timesVersion: source.timesVersion,
+  };
+}

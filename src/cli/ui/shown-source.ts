@@ -1,0 +1,218 @@
+import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { errorMessage } from '../../base/errors.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { pause } from '../../base/platform/time/pause.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import {
+  type KeySource,
+  prefixRange,
+  type RequestOrigin,
+  type SourceRevisions,
+} from '../../tools/sources/source.js';
+import { parseMoment } from '../../tools/time/moment.js';
+import { readTimeline } from '../../tools/time/read-timeline.js';
+import { isExact, type Timeline } from '../../tools/time/timeline.js';
+import { ChangeIndex } from './change-index.js';
+import type { Point, Span, Time } from './page/api.js';
+import type { Query } from './page/query.js';
+
+/** The requests of one view share a cluster's answer about its revisions for this long. */
+const REVISIONS_MILLIS = 500;
+/** A view waits this long for times. Without them it is drawn, and drawn again when they arrive. */
+const TIMES_MILLIS = 100;
+/** A cluster's times are read during at most this fraction of the time. */
+const TIMES_SHARE = 0.2;
+/** What the first view reads of a cluster. The newest revisions tell how large the others are. */
+const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
+
+export interface ShownSourceOptions {
+  readonly keys: KeySource;
+  /** Only the keys with this prefix are read. */
+  readonly prefix: KeyText;
+  readonly separator: KeyText;
+  readonly decoding: DecodeOptions;
+}
+
+/** The source of the page, with what its views share: revisions, times and recent changes. */
+export class ShownSource {
+  readonly keys: KeySource;
+  readonly prefix: KeyText;
+  readonly separator: KeyText;
+  readonly decoding: DecodeOptions;
+  readonly index: ChangeIndex;
+  /** Undefined until it has been read. */
+  timeline: Timeline | undefined;
+  timesVersion = 0;
+  timesFailure: string | undefined;
+  #current = 0;
+  /** How far the cluster's clock is ahead of this machine's, in ms. */
+  #clockOffset = 0;
+  #revisions: { readonly answer: Promise<SourceRevisions>; validUntil: number } | undefined;
+  #times: { readonly reading: Promise<void>; readonly revision: number; dueAt: number } | undefined;
+  #firstRevision: Promise<number> | undefined;
+  #origins: Promise<ReadonlyMap<number, RequestOrigin>> | undefined;
+
+  constructor({ keys, prefix, separator, decoding }: ShownSourceOptions) {
+    this.keys = keys;
+    this.prefix = prefix;
+    this.separator = separator;
+    this.decoding = decoding;
+    this.index = new ChangeIndex(keys);
+  }
+
+  revisions(): Promise<SourceRevisions> {
+    if (this.#revisions === undefined || this.#revisions.validUntil < nodeClock.monotonicMillis()) {
+      const asked = { answer: this.#readRevisions(), validUntil: Number.POSITIVE_INFINITY };
+      const expire = (): void => {
+        asked.validUntil = nodeClock.monotonicMillis() + REVISIONS_MILLIS;
+      };
+      asked.answer.then(expire, expire);
+      this.#revisions = asked;
+    }
+    return this.#revisions.answer;
+  }
+
+  async #readRevisions(): Promise<SourceRevisions> {
+    const revisions = await this.keys.revisions();
+    if (revisions.current < this.#current) {
+      // The cluster has been restored.
+      this.index.forget();
+      this.timeline = this.#times = this.#firstRevision = undefined;
+    }
+    this.#current = revisions.current;
+    return revisions;
+  }
+
+  /** Starts to read the times of new revisions. Resolves when the latest reading has ended. */
+  readTimes(): Promise<void> {
+    const started = nodeClock.monotonicMillis();
+    const last = this.#times;
+    const isDone = last?.revision === this.#current && this.timesFailure === undefined;
+    if (last !== undefined && (isDone || started < last.dueAt)) return last.reading;
+    const read = async (): Promise<void> => {
+      try {
+        const now = nodeClock.wallMillis();
+        this.timeline = await readTimeline(this.keys, { decoding: this.decoding });
+        this.#clockOffset = (this.timeline.nowMillis ?? now) - now;
+        this.timesFailure = undefined;
+      } catch (error) {
+        this.timesFailure = `Times may be missing: ${errorMessage(error)}`;
+      }
+      this.timesVersion++;
+      times.dueAt = started + (nodeClock.monotonicMillis() - started) / TIMES_SHARE;
+    };
+    const times = { reading: read(), revision: this.#current, dueAt: Number.POSITIVE_INFINITY };
+    this.#times = times;
+    return times.reading;
+  }
+
+  /** Gives {@link timeline} a moment to become current. */
+  async awaitTimes(signal: AbortSignal): Promise<void> {
+    await Promise.race([this.readTimes(), pause(TIMES_MILLIS, { clock: nodeClock, signal })]);
+  }
+
+  timeOf(revision: number): Time {
+    const bounds = this.timeline?.boundsOf(revision) ?? {
+      notBefore: undefined,
+      notAfter: undefined,
+    };
+    return { ...bounds, isExact: isExact(bounds) };
+  }
+
+  /** Returns who made each revision, if the source has a log. */
+  async origins(): Promise<ReadonlyMap<number, RequestOrigin> | undefined> {
+    this.#origins ??= this.keys.origins?.(prefixRange(keyBytes(this.prefix)));
+    return this.#origins;
+  }
+
+  /** @throws ToolError if the key or prefix is not among those that are shown */
+  within(key: KeyText = this.prefix): KeyText {
+    if (key.startsWith(this.prefix)) return key;
+    throw new ToolError('invalid-argument', 'this key is outside of --prefix');
+  }
+
+  /** Returns the revision that a number or a time stands for. */
+  async point(text: string): Promise<Point> {
+    const { current, compacted } = await this.revisions();
+    const { low, high } = await this.#revisionsAt(text);
+    if (low > current) {
+      throw new ToolError('invalid-argument', `the last revision is ${current}, not ${low}`);
+    }
+    if (high < compacted) throw compactedError(compacted);
+    const revision = Math.max(1, low, compacted);
+    return { revision, latest: Math.min(high, current), time: this.timeOf(revision) };
+  }
+
+  /** Returns the revisions of the parameters `from` and `to` that are not compacted. */
+  async span(query: Query, signal: AbortSignal): Promise<Span> {
+    const { current, compacted } = await this.revisions();
+    const to = Math.min(current, revisionOf(query.to) ?? current);
+    if (to < compacted) throw compactedError(compacted);
+    let from = revisionOf(/^\d+$/.test(query.from ?? '') ? query.from : undefined) ?? 0;
+    if (query.from === undefined && this.keys.kind === 'cluster') {
+      const first = await this.#firstOfFirstView(signal);
+      if (first <= to) from = first;
+      else from = to - (current - first);
+    } else if (query.from !== undefined && from === 0) {
+      from = (await this.#revisionsAt(query.from)).low + 1;
+    }
+    // Revision 1 is the empty store.
+    return { from: Math.max(2, compacted + 1, from), to };
+  }
+
+  async #revisionsAt(text: string): Promise<{ readonly low: number; readonly high: number }> {
+    if (/^\d+$/.test(text)) return { low: Number(text), high: Number(text) };
+    const now = nodeClock.wallMillis();
+    const { millis, ageMillis } = parseMoment(keyBytes(text).toString(), 'time', now);
+    if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
+    await this.readTimes();
+    // An age is counted back by the cluster's clock.
+    const offset = ageMillis === undefined ? 0 : this.#clockOffset;
+    if (this.timeline?.evidence.length) return this.timeline.revisionsAt(millis + offset);
+    const hint =
+      "Choose revisions instead. Backups, members that run etcdkit and Kubernetes' Leases have times.";
+    throw new ToolError('invalid-argument', this.timesFailure ?? 'this source has no times', {
+      hint,
+    });
+  }
+
+  /** A cluster's history may be long, so the page begins with its end. */
+  #firstOfFirstView(signal: AbortSignal): Promise<number> {
+    signal.throwIfAborted();
+    this.#firstRevision ??= this.#probe().catch((error: unknown) => {
+      this.#firstRevision = undefined;
+      throw error;
+    });
+    return this.#firstRevision;
+  }
+
+  async #probe(): Promise<number> {
+    const { current: to, compacted } = await this.revisions();
+    const { probed, revisions, changes, bytes } = FIRST_VIEW;
+    const from = to - probed + 1;
+    if (from <= Math.max(2, compacted + 1)) return 0;
+    let [count, size] = [0, 0];
+    const range = prefixRange(keyBytes(this.prefix));
+    for await (const batch of this.keys.changes({ range, from, to })) {
+      count += batch.length;
+      for (const { keyValue } of batch) size += keyValue.value.length;
+    }
+    const fitting = probed * Math.min(changes / count, bytes / size);
+    return to + 1 - Math.max(probed, Math.min(revisions, Math.floor(fitting)));
+  }
+}
+
+/** @throws ToolError if the parameter is set, and is no revision */
+export function revisionOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw new ToolError('invalid-argument', `${JSON.stringify(text)} is not a revision`);
+}
+
+export function compactedError(compacted?: number): ToolError {
+  const what = compacted ? `the history before revision ${compacted}` : 'this revision';
+  return new ToolError('failed', `${what} is compacted`, {
+    hint: 'A backup or a snapshot from that time may have it: etcdkit ui SOURCE',
+  });
+}

@@ -1,0 +1,75 @@
+import { argumentText } from '../../base/argument-bytes.js';
+import { type KeyText, keyBytes } from '../../base/bytes.js';
+import { shellWord } from '../../base/shell-word.js';
+import { revertWords } from '../../tools/time/revert-command.js';
+import type { Change, Span, TakeBack } from './page/api.js';
+
+const UNTYPABLE: TakeBack = {
+  command: undefined,
+  text: 'No command line can name this key, because it has a zero byte.',
+};
+
+/** The commands that take changes back. */
+export interface TakeBackCommands {
+  ofChange(change: Pick<Change, 'key' | 'revision' | 'action'>): TakeBack;
+  /** Undefined if no single command does it. */
+  ofSpan(prefix: KeyText, span: Span): TakeBack | undefined;
+}
+
+/** How a command reaches the cluster. */
+interface Target {
+  /** The words before the command's name. */
+  readonly program: readonly string[];
+  readonly connection: readonly string[];
+}
+
+function takeBack(key: KeyText, text: string, words: readonly string[]): TakeBack {
+  return key.includes('\0') ? UNTYPABLE : { text, command: words.map(shellWord).join(' ') };
+}
+
+function operand(key: KeyText): string[] {
+  const word = argumentText(keyBytes(key));
+  return word.startsWith('-') ? ['--', word] : [word];
+}
+
+/** @param decryption the flags that name the keys of encrypted values */
+export function inCluster(target: Target, decryption: readonly string[]): TakeBackCommands {
+  const { program } = target;
+  const connection = [...target.connection, ...decryption];
+  return {
+    ofChange({ key, revision }) {
+      const [, ...words] = revertWords([revision], { key: keyBytes(key), connection });
+      return takeBack(key, 'To take it back:', [...program, ...words]);
+    },
+    ofSpan(prefix, { from, to }) {
+      const keys = prefix === '' ? ['--all-keys'] : operand(prefix);
+      const flags = [`--start-rev=${from}`, `--end-rev=${to}`, ...connection];
+      return takeBack(prefix, 'It shows its plan and asks first:', [
+        ...program,
+        'revert',
+        ...flags,
+        ...keys,
+      ]);
+    },
+  };
+}
+
+/** @param source the flags that name a file or backups */
+export function fromFile(
+  { program, connection }: Target,
+  source: readonly string[],
+): TakeBackCommands {
+  return {
+    ofChange({ key, revision, action }) {
+      if (action === 'created') {
+        const words = [...program, 'del', ...connection, ...operand(key)];
+        return takeBack(key, 'To delete the key in the running cluster:', words);
+      }
+      const flags = [...connection, ...source, `--rev=${revision - 1}`, '--exact'];
+      if (action === 'changed') flags.push('--overwrite');
+      const text = 'To write the value from before this change into the running cluster:';
+      return takeBack(key, text, [...program, 'undelete', ...flags, ...operand(key)]);
+    },
+    ofSpan: () => undefined,
+  };
+}

@@ -1,0 +1,110 @@
+import { isPlainObject, plainObject } from '../../base/plain-value.js';
+import { plainText } from '../../base/shown-key.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
+import { objectDocument } from '../../tools/kubernetes/object-document.js';
+import { valueDiff } from '../printers/value-diff.js';
+
+/** A browser becomes slow with more. */
+const MAX_LINES = 5000;
+const MAX_CHARACTERS = 500_000;
+/** Deeper JSON is not indented further, so that its text stays small. */
+const MAX_INDENT = 20;
+const DUMP_WIDTH = 16;
+/** The metadata that an API server changes with every update. */
+const BOOKKEEPING = ['managedFields', 'generation'];
+const CUT = 'Only the beginning is shown. etcdkit get and etcdkit history print all of it.';
+
+interface TextOptions extends DecodeOptions {
+  readonly hidesBookkeeping?: boolean;
+}
+
+/** Returns a value as printable text. The contents of Secrets are hidden unless `options` say so. */
+function valueText({ key, value }: KeyValue, options: TextOptions): string {
+  const decoded = decodeValue(key, value, options);
+  if (decoded === undefined) {
+    const text = plainText(value) ?? withEscapedReturns(value);
+    return text === undefined ? hexDump(value) : indentedJson(text);
+  }
+  const { metadata } = decoded.object;
+  if (!options.hidesBookkeeping || !isPlainObject(metadata)) return objectDocument(decoded);
+  const kept = plainObject(
+    Object.entries(metadata).filter(([name]) => !BOOKKEEPING.includes(name)),
+  );
+  return objectDocument({ ...decoded, object: { ...decoded.object, metadata: kept } });
+}
+
+/** Returns a text with the line ends of Windows, whose carriage returns are made visible. */
+function withEscapedReturns(value: Buffer): string | undefined {
+  return plainText(Buffer.from(value.toString('latin1').replaceAll('\r', '\\r'), 'latin1'));
+}
+
+/** Spreads one line of JSON over lines. Unlike `JSON.stringify`, keeps all digits and all names. */
+function indentedJson(text: string): string {
+  if (!/^[[{][^\n]*\n?$/.test(text)) return text;
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const line = (change: number): string => {
+    depth += change;
+    return `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`;
+  };
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:\s]/g, (token) => {
+    if (token === '{' || token === '[') return token + line(1);
+    if (token === '}' || token === ']') return line(-1) + token;
+    return token === ',' ? `,${line(0)}` : token === ':' ? ': ' : token.trim();
+  });
+}
+
+function hexDump(value: Buffer): string {
+  const lines: string[] = [];
+  for (let at = 0; at < value.length; at += DUMP_WIDTH) {
+    const bytes = value.subarray(at, at + DUMP_WIDTH);
+    const digits = bytes.toString('hex').replace(/.{4}/g, '$& ');
+    const letters = bytes.toString('latin1').replace(/[^ -~]/g, '.');
+    lines.push(`${digits.padEnd(2.5 * DUMP_WIDTH)} ${letters}`);
+  }
+  return lines.join('\n');
+}
+
+function bounded(lines: readonly string[]): { lines: string[]; notes: string[] } {
+  const kept = lines.slice(0, MAX_LINES).join('\n');
+  const isCut = lines.length > MAX_LINES || kept.length > MAX_CHARACTERS;
+  return { lines: kept.slice(0, MAX_CHARACTERS).split('\n'), notes: isCut ? [CUT] : [] };
+}
+
+/** Returns the text of a value, and what the reader must know about it. */
+export function shownValue(
+  keyValue: KeyValue,
+  decoding: DecodeOptions,
+): { readonly text: string; readonly notes: readonly string[] } {
+  if (keyValue.value.length === 0) return { text: '', notes: ['The value is empty.'] };
+  const { lines, notes } = bounded(valueText(keyValue, decoding).split('\n'));
+  return { text: lines.join('\n'), notes };
+}
+
+/** Returns the lines of a unified diff, and what it leaves out. */
+export function shownDiff(
+  before: KeyValue | undefined,
+  after: KeyValue | undefined,
+  options: TextOptions,
+): { readonly diff: readonly string[]; readonly notes: readonly string[] } {
+  const diff = valueDiff(
+    before && valueText(before, options),
+    after && valueText(after, { ...options, earlier: before?.value }),
+  );
+  if (diff.length > 0) {
+    const { lines, notes } = bounded(diff);
+    return { diff: lines, notes };
+  }
+  if (options.hidesBookkeeping)
+    return shownDiff(before, after, { ...options, hidesBookkeeping: false });
+  const isSame = before && after && before.value.equals(after.value);
+  return {
+    diff,
+    notes: [isSame ? 'The value is the same.' : 'The value changed in parts that are not shown.'],
+  };
+}

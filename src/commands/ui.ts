@@ -1,0 +1,226 @@
+import { once } from 'node:events';
+import { join, resolve } from 'node:path';
+import { argumentBytes } from '../base/argument-bytes.js';
+import { keyText } from '../base/bytes.js';
+import { valueFlag } from '../base/flags/declaration.js';
+import { prefixRange } from '../base/key-range.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import type { ParsedArguments } from '../cli/args/flag-set.js';
+import { sourceOptions } from '../cli/backup/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SourceCommand } from '../cli/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { callFailure, type Session } from '../cli/connection/session.js';
+import { plainEndpoint } from '../cli/connection/target-endpoints.js';
+import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
+import { badArguments } from '../cli/exit.js';
+import { connectionFlags } from '../cli/keys/undo-command.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import type { Progress } from '../cli/reading.js';
+import { abortedBySignals, ignoringSignals } from '../cli/terminal/interruption.js';
+import type { Health, Overview } from '../cli/ui/page/api.js';
+import type { TakeBackCommands } from '../cli/ui/take-back.js';
+import { CallError } from '../client/errors.js';
+import { type Source, withSource } from '../tools/open/open-source.js';
+import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import type { KeySource } from '../tools/sources/source.js';
+
+const MAX_PORT = 65_535n;
+
+const FLAGS = {
+  port: valueFlag('uint', '0', 'port on 127.0.0.1 to listen on (default: a free one)'),
+  prefix: valueFlag('string', '', 'read only the keys with this prefix'),
+  separator: valueFlag('string', '/', 'separator between the parts of a key'),
+  ...DECODE_FLAGS,
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+};
+
+/** Flags with paths that a command needs to read the same files. */
+const FILE_FLAGS = [
+  'wal-dir',
+  'identity',
+  'passphrase-file',
+  'encryption-provider-config',
+] as const;
+
+type Input = ParsedArguments<typeof FLAGS>;
+
+/** `ui`, which only etcdkit has: serves a read-only page for a browser. */
+export default class Ui extends SourceCommand<typeof FLAGS> {
+  static override summary = 'Serves a read-only page with the changes, keys, space and health';
+  static override description =
+    'Prints the URL of a page for a browser, and serves it until it is interrupted. The page has a timeline of the changes with their differences and the commands that take them back, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. Reads the cluster, or the named snapshot, backups, data directory or endpoint, and changes nothing. It listens only on 127.0.0.1. Whoever has the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
+  static override usage = 'ui [options] [snapshot, backups, data dir or endpoint]';
+  static override examples = [
+    '<%= config.bin %> ui',
+    '<%= config.bin %> ui backup.db',
+    '# On a server, for ssh -L 8080:127.0.0.1:8080\n<%= config.bin %> ui --kubeadm --port 8080',
+  ];
+  static override section: Section = 'Cluster maintenance commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override readonly loggerName = undefined;
+
+  protected override async execute(input: Input): Promise<void> {
+    const { flags, positionals } = input;
+    const [name, surplus] = positionals;
+    if (surplus !== undefined) throw badArguments('ui shows one source at a time');
+    if (flags.port > MAX_PORT) throw badArguments(`--port must be at most ${MAX_PORT}`);
+    if (name !== undefined && (await isEndpoint(nodeFs, name))) plainEndpoint(name);
+    const format = this.requireFormat('simple', 'json');
+    const options = sourceOptions({
+      terminal: this.terminal,
+      flags,
+      format,
+      state: chosenState(flags),
+    });
+    const notices: string[] = [];
+    await this.withSession(async (session) => {
+      const request = {
+        ...options,
+        location: name ?? { name: session.endpoints.join(), client: await session.client() },
+        connect: (endpoint: string) => session.client([endpoint]),
+        callOptions: () => session.deadline(),
+        onNotice: (line: string) => {
+          notices.push(line);
+          options.onNotice?.(line);
+        },
+      };
+      await withSource(request, (opened) => this.#serve(input, session, opened, notices));
+    });
+  }
+
+  async #serve(input: Input, session: Session, opened: Source, notices: readonly string[]) {
+    const { flags, positionals } = input;
+    const { servePage } = await import('../cli/ui/page-server.js');
+    const { failureOf, ReadProgress, routesOf } = await import('../cli/ui/routes.js');
+    const { ShownSource } = await import('../cli/ui/shown-source.js');
+    const prefix = argumentBytes(flags.prefix);
+    const progress = new ReadProgress();
+    const keys = await this.reading('opening', () =>
+      opened.keys({ scope: prefixRange(prefix), onProgress: progress.update }),
+    );
+    const source = new ShownSource({
+      keys,
+      prefix: keyText(prefix),
+      separator: keyText(argumentBytes(flags.separator)),
+      decoding: await decodeOptions(flags),
+    });
+    const kind = await kindOf(opened, keys);
+    const endpoints =
+      kind !== 'cluster' ? [] : positionals.length > 0 ? positionals : session.endpoints;
+    await source
+      .revisions()
+      .catch((error: unknown) => this.#requireMember(session, endpoints, error));
+    const describe = (error: unknown) => failureOf(opened.named(error), session);
+    const routes = routesOf({
+      source,
+      opened,
+      kind,
+      notices,
+      progress,
+      takeBack: await this.#takeBack(input, session, kind),
+      examine: () => this.#examine(input, session, { kind, opened, endpoints }, progress.update),
+      failureOf: describe,
+    });
+    const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
+    try {
+      const stopped = once(abortedBySignals(), 'abort');
+      const { url } = server;
+      await this.write(`${this.format === 'json' ? JSON.stringify({ url }) : url}\n`);
+      this.terminal.error(`Open this URL to see ${opened.name}, read-only. Ctrl-C ends it.\n`);
+      // As the only listener left, that of a temporary directory would end the process at once.
+      await ignoringSignals(() => stopped);
+    } finally {
+      await server.close();
+    }
+  }
+
+  /** A cluster without a leader serves no keys, but the page can still say what is wrong with it. */
+  async #requireMember(session: Session, endpoints: readonly string[], error: unknown) {
+    if (endpoints.length === 0 || !(error instanceof CallError)) throw error;
+    const client = await session.client(endpoints);
+    await client.maintenance.status(session.deadline()).catch(() => Promise.reject(error));
+    this.terminal.error(`Warning: the keys cannot be read now: ${callFailure(error).message}\n`);
+  }
+
+  async #takeBack(
+    { flags, given, positionals: [name] }: Input,
+    session: Session,
+    kind: Overview['kind'],
+  ): Promise<TakeBackCommands> {
+    const { fromFile, inCluster } = await import('../cli/ui/take-back.js');
+    const files = FILE_FLAGS.filter((flag) => given.has(flag)).map(
+      (flag) => `--${flag}=${resolve(flags[flag])}`,
+    );
+    const isCluster = kind === 'cluster';
+    const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
+    // The command may be pasted into a shell that lacks the variable. A flag conflicts with it.
+    const hasVariable = Boolean(this.terminal.environment.ETCDCTL_ENDPOINTS);
+    const named = new Set(
+      isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
+    );
+    const target = {
+      program: [...(hasVariable ? ['env', `ETCDCTL_ENDPOINTS=${endpoints}`] : []), 'etcdkit'],
+      connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
+    };
+    if (isCluster || name === undefined)
+      return inCluster(
+        target,
+        files.filter((flag) => flag.startsWith('--encryption')),
+      );
+    return fromFile(target, [`--from=${name.includes('://') ? name : resolve(name)}`, ...files]);
+  }
+
+  async #examine(
+    { flags, given }: Input,
+    session: Session,
+    { kind, opened, endpoints }: Examined,
+    onProgress: Progress,
+  ): Promise<Health> {
+    const { healthOfFacts, healthOfFile } = await import('../cli/ui/health.js');
+    const path = kind === 'cluster' ? undefined : await opened.path();
+    if (path !== undefined && kind !== 'directory') return healthOfFile(path, onProgress);
+    const { examine } = await import('../tools/doctor/collect/examine.js');
+    const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
+    const place = { dataDirectory: path ?? '', walDirectory: flags['wal-dir'] };
+    const directories =
+      path === undefined ? [] : [await examineDirectory(nodeFs, place, onProgress)];
+    const others = new Set([...given].filter((name) => name !== 'endpoints'));
+    // The clients of one examination are closed after it.
+    const own = session.another();
+    try {
+      const facts = await examine({
+        endpoints,
+        directories,
+        connectionFlags: connectionFlags({ flags: session.values, given: others }),
+        access: {
+          connect: (endpoint) => own.client([endpoint]),
+          callOptions: () => own.deadline(),
+          connectMillis: Math.max(own.flags['dial-timeout'], own.flags['command-timeout']),
+          tls: own.tls,
+          environment: this.terminal.environment,
+        },
+      });
+      return healthOfFacts(facts);
+    } finally {
+      own.close();
+    }
+  }
+}
+
+interface Examined {
+  readonly kind: Overview['kind'];
+  readonly opened: Source;
+  readonly endpoints: readonly string[];
+}
+
+async function kindOf(opened: Source, keys: KeySource): Promise<Overview['kind']> {
+  if (keys.kind === 'cluster') return 'cluster';
+  if (opened.backup?.manifest !== undefined) return 'backup';
+  const path = await opened.path();
+  const isDirectory = (await nodeFs.stat(path))?.isDirectory === true;
+  return isDirectory && (await nodeFs.stat(join(path, 'member'))) ? 'directory' : 'file';
+}
