@@ -11,22 +11,33 @@ import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { diffTrouble } from '../cli/files/diff-exit.js';
+import { wantedState } from '../cli/history/chosen-time.js';
+import { pastRevision } from '../cli/history/past-revision.js';
 import {
   keyFields,
   RECORD_FORMATS,
   type RecordFormat,
   recordText,
 } from '../cli/keys/key-records.js';
+import {
+  findSelectedKeys,
+  OBJECT_FLAGS,
+  requireDecided,
+  requireKnownKinds,
+  selectionOf,
+  selectionScope,
+} from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { mapped, writeOutput } from '../cli/printers/output.js';
 import { keyProgress } from '../cli/reading.js';
+import { matchesContent } from '../tools/kubernetes/content-match.js';
+import type { Selection } from '../tools/kubernetes/object-selector.js';
 import { compilePattern } from '../tools/monitor/bounded-pattern.js';
 import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/monitor/search-keys.js';
 import type { SourceOptions } from '../tools/open/open-source.js';
-import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import { needsUnpacking } from '../tools/open/source-kind.js';
 import type { HistorySources } from '../tools/open/stored-history.js';
-import { prefixRange } from '../tools/sources/source.js';
-import { stateOf } from '../tools/sources/source-diff.js';
+import { type KeySource, prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'search only keys with this prefix', { mayBeEmpty: true }),
@@ -36,6 +47,9 @@ const FLAGS = {
   'values-only': boolFlag('search only the values, not the keys'),
   list: boolFlag('print only the keys, not the matching lines', { short: 'l' }),
   history: boolFlag('also search earlier versions and deleted keys'),
+  ...OBJECT_FLAGS,
+  // As in grep, -l lists.
+  selector: valueFlag('string', '', OBJECT_FLAGS.selector.description ?? ''),
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
@@ -79,7 +93,11 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const unsearched = { secret: 0, encrypted: 0 };
-    const range = prefixRange(argumentBytes(flags.prefix));
+    const selection = selectionOf(flags);
+    if (selection !== undefined && flags.prefix !== '') {
+      throw badArguments('a selection of Kubernetes objects excludes --prefix');
+    }
+    const range = selection ? selectionScope(selection) : prefixRange(argumentBytes(flags.prefix));
     const decoding = await decodeOptions(flags);
     const search: SearchOptions = {
       pattern,
@@ -93,7 +111,8 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     };
     // Refuse an invalid pattern before a backup is fetched.
     compilePattern(search);
-    const state = chosenState(flags);
+    const wanted = await wantedState(name, chosenState(flags));
+    const { state } = wanted;
     const options = sourceOptions({ terminal, flags, format, state, readsRevisions: true });
     const { parts, problems } = await partsOf(name, flags.history, options);
     const textOf = (match: SearchMatch): string =>
@@ -102,12 +121,16 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     for (const { source: request, from, to } of parts) {
       await this.withKeys([request], range, async ([source]) => {
         if (source === undefined) return;
-        // A part of a row of backups may end before its own compaction.
-        if (to !== undefined && parts.length === 1) await stateOf(source, to);
-        const history = flags.history ? { from } : undefined;
-        for await (const matches of searchKeys(source, { ...search, revision: to, history })) {
-          count += matches.length;
-          await writeOutput(this.terminal, mapped(matches, textOf));
+        const context = { ...selection, terminal, decoding };
+        // In a row of backups, each part says where it ends.
+        const isPart = request !== undefined && typeof request.location !== 'string';
+        const revision = isPart ? to : await pastRevision(source, wanted, context);
+        const whole = { ...search, revision, history: flags.history ? { from } : undefined };
+        for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
+          for await (const matches of searchKeys(source, each)) {
+            count += matches.length;
+            await writeOutput(this.terminal, mapped(matches, textOf));
+          }
         }
         await this.tellDamage(source);
       });
@@ -123,6 +146,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     }
     if (problems.length > 0) throw new CommandFailure(ExitCode.Error, problems.join('\n'));
     requireDecrypted(decoding);
+    if (selection !== undefined) requireDecided(selection);
     return count;
   }
 }
@@ -133,15 +157,35 @@ async function partsOf(
   isHistory: boolean,
   options: SourceOptions,
 ): Promise<HistorySources> {
-  const { revision: to, timeMillis } = options.state ?? {};
-  if (name === undefined) requireNoBackups('the cluster', { timeMillis });
-  else if (isHistory && (await needsUnpacking(name))) {
+  if (name !== undefined && isHistory && (await needsUnpacking(name))) {
     const { storedHistory } = await import('../tools/open/stored-history.js');
     const stored = await storedHistory(name, 0, options);
     if (stored !== undefined) return stored;
   }
   const source = name === undefined ? undefined : { ...options, location: name };
-  return { parts: [{ source, from: 0, to }], problems: [] };
+  return { parts: [{ source, from: 0, to: undefined }], problems: [] };
+}
+
+/** Narrows a search to some Kubernetes objects. */
+async function searchesOf(
+  source: KeySource,
+  selection: Selection,
+  whole: SearchOptions,
+): Promise<SearchOptions[]> {
+  const { revision, history, decoding = {} } = whole;
+  const keys = await findSelectedKeys(
+    [{ source, revision: history ? undefined : revision }],
+    selection,
+    decoding,
+  );
+  requireKnownKinds(keys);
+  const { selector } = keys;
+  const isWanted: SearchOptions['isWanted'] = (keyValue) =>
+    selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
+  // The objects of a history may lie in directories that are empty now.
+  const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
+  const pinned = revision ?? (await source.revisions()).current;
+  return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));
 }
 
 function linesOf({ keyValue, lines, moreLines }: SearchMatch, flags: Values): string {

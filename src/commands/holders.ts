@@ -7,15 +7,15 @@ import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
+import { wantedState } from '../cli/history/chosen-time.js';
+import { pastRevision } from '../cli/history/past-revision.js';
 import { recordFields } from '../cli/keys/key-records.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { columns } from '../cli/printers/columns.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { keyProgress } from '../cli/reading.js';
 import { type Contender, type Contest, findContests } from '../tools/monitor/holders.js';
-import { requireNoBackups } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
-import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   ...SOURCE_FLAGS,
@@ -55,8 +55,8 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     if (surplus !== undefined) throw badArguments('holders takes a prefix and an optional source');
     const { terminal } = this;
     const format = this.requireFormat('simple', 'json', 'jsonl');
-    const state = chosenState(flags);
-    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const wanted = await wantedState(name, chosenState(flags));
+    const { state } = wanted;
     const options = { terminal, flags, format, state, readsRevisions: true };
     const request = name === undefined ? undefined : namedSource(name, options);
     const prefix = argumentBytes(typed);
@@ -64,7 +64,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       if (source === undefined) return;
       // The prefix may reach into the keys of a name, all of which are needed.
       source.liftScope?.();
-      const revision = state.revision && (await stateOf(source, state.revision)).revision;
+      const revision = await pastRevision(source, wanted, { terminal });
       const onProgress = keyProgress(terminal, format);
       const contests = await findContests(source, { prefix, revision, onProgress });
       const isLive = source.kind === 'cluster' && revision === undefined;

@@ -10,6 +10,8 @@ import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
+import { wantedState } from '../cli/history/chosen-time.js';
+import { pastRevision } from '../cli/history/past-revision.js';
 import {
   keyFields,
   RECORD_FORMATS,
@@ -21,9 +23,7 @@ import { columns } from '../cli/printers/columns.js';
 import { leaseId } from '../cli/printers/go-text.js';
 import { keyProgress } from '../cli/reading.js';
 import { type LevelEntry, listLevel } from '../tools/monitor/list-level.js';
-import { requireNoBackups } from '../tools/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
-import { stateOf } from '../tools/sources/source-diff.js';
 
 const FLAGS = {
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
@@ -60,8 +60,8 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const state = chosenState(flags);
-    if (name === undefined) requireNoBackups('the cluster', { timeMillis: state.timeMillis });
+    const wanted = await wantedState(name, chosenState(flags));
+    const { state } = wanted;
     const options = { terminal, flags, format, state, readsRevisions: true };
     const request = name === undefined ? undefined : namedSource(name, options);
     const prefix = argumentBytes(typed);
@@ -73,7 +73,7 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     };
     await this.withKeys([request], prefixRange(prefix), async ([source]) => {
       if (source === undefined) return;
-      let revision = state.revision && (await stateOf(source, state.revision)).revision;
+      let revision = await pastRevision(source, wanted, { terminal });
       let left = Number(flags.limit) || Number.POSITIVE_INFINITY;
       let from: string | undefined;
       const sum = { entries: 0, keys: 0 };

@@ -120,6 +120,10 @@ describe('a context', () => {
       ...['undelete a/ --rev=3', 'conformance', 'check datascale', `batch ${join(HOME, 'lines')}`],
       ...[
         'member remove 1',
+        'revert --rev=4 --yes',
+        'cp a/k b',
+        'mv a/k b',
+        'edit a/k',
         'role add r',
         `make-mirror ${one.endpoint} --once --dest-prefix=b --prefix=a`,
       ],
@@ -129,7 +133,15 @@ describe('a context', () => {
     }
     expect(await one.revision()).toBe(4);
     for (const line of [
-      ...['history a/k', 'undelete a/ --rev=3 --dry-run', 'alarm list', 'endpoint health', 'ls'],
+      ...[
+        'history a/k',
+        'history --since=1h',
+        'revert --rev=4 --dry-run',
+        'undelete a/ --rev=3 --dry-run',
+        'alarm list',
+        'endpoint health',
+        'ls',
+      ],
       ...['lease timetolive 7', 'endpoint clients --interval=100ms', `snapshot save ${HOME}/db`],
     ]) {
       await output(`${line} --context=one`);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import Grep from '../../src/commands/grep.js';
 import Ls from '../../src/commands/ls.js';
@@ -9,6 +10,7 @@ import {
 } from '../support/aged/aged-directory.js';
 import { runCommand } from '../support/run-command.js';
 import { server } from '../tools/mirror/scene.js';
+import { stored } from './kubernetes/support.js';
 
 async function cluster(keys: Readonly<Record<string, string>>) {
   const etcd = await server();
@@ -78,6 +80,30 @@ describe('grep', () => {
     expect(hidden.stderr).toMatch(/^Secrets .*: 1 .*\nencrypted .*: 1 /);
     expect((await grep('hunter2', '--show-secrets')).stdout).toContain('data.password: hunter2');
     expect((await grep('(word ){30}')).exitCode).toBe(0);
+  });
+
+  it('searches only the selected objects, also those that were deleted', async () => {
+    const pod = (path: string, app: string) =>
+      stored('Pod', path, { spec: { nodeName: 'n1' } }, { labels: { app } });
+    const { grep, change } = await cluster({
+      '/registry/pods/a/web': pod('a/web', 'web'),
+      '/registry/pods/a/db': pod('a/db', 'db'),
+      '/registry/pods/b/web': pod('b/web', 'web'),
+    });
+    await change('/registry/pods/b/web');
+    expect((await grep('n1', '-l', '--selector=app=web')).stdout).toBe('/registry/pods/a/web\n');
+    expect((await grep('n1', '-l', '-n=b', '--history')).stdout).toBe('/registry/pods/b/web@4\n');
+  });
+
+  it('reads the keys of a time, as ls does', async () => {
+    const { grep, ls, change } = await cluster({ a: 'old' });
+    // A member knows times to a second.
+    await sleep(2100);
+    const time = `--time=${new Date().toISOString()}`;
+    await sleep(2100);
+    await change('a', 'b=new');
+    expect((await grep('.', '--values-only', time)).stdout).toBe('a: old\n');
+    expect((await ls(time)).stdout).toMatch(/ a\n$/);
   });
 
   it.each([

@@ -7,7 +7,7 @@ Back up from a script
 
 Debug a cluster
   etcdkit doctor                           why it is slow, full or down
-  etcdkit history / --prefix --since 10m   what changed; "revert" takes it back
+  etcdkit history --since 10m              what changed; "revert" takes it back
   etcdkit ls /app/                         what is there; "grep" searches it
   etcdkit batch                            a prompt that completes commands and keys
 

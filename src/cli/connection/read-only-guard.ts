@@ -3,6 +3,9 @@ import { ToolError } from '../../base/tool-error.js';
 import type { CallGuard } from '../../client/caller.js';
 import { CLIENTS_METHODS } from '../../protocol/proto/clients-methods.js';
 import { IS_READ, READS } from '../../protocol/proto/read-requests.js';
+import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
+
+const OWN_READS = [CLIENTS_METHODS.list.path, TIMES_METHODS.list.path];
 
 /** Refuses every call that is not known to be a read. */
 export class ReadOnlyGuard implements CallGuard {
@@ -14,7 +17,7 @@ export class ReadOnlyGuard implements CallGuard {
   }
 
   check(path: string, request: Uint8Array | undefined): void {
-    if (READS.has(path) || path === CLIENTS_METHODS.list.path) return;
+    if (READS.has(path) || OWN_READS.includes(path)) return;
     if (request === undefined || !IS_READ.get(path)?.(asBuffer(request))) throw this.refusal();
   }
 

@@ -22,6 +22,8 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
   /** Searches all versions that are left, written from the revision `from` up to `revision`. */
   readonly history?: { readonly from?: number | undefined } | undefined;
   readonly decoding?: DecodeOptions | undefined;
+  /** Limits the search to some keys or versions. */
+  readonly isWanted?: ((keyValue: KeyValue) => boolean) | undefined;
   /** Is told about each value whose contents could not be searched. */
   readonly onUnsearched?: ((reason: 'secret' | 'encrypted') => void) | undefined;
 }
@@ -34,7 +36,7 @@ export interface MatchedLine {
 }
 
 export interface SearchMatch {
-  /** Has the stored value, in which a Secret is not hidden. It is empty `within` keys. */
+  /** Has the stored value, in which a Secret is not hidden. It may be empty `within` keys. */
   readonly keyValue: KeyValue;
   readonly inKey: boolean;
   readonly lines: readonly MatchedLine[];
@@ -53,7 +55,7 @@ export async function* searchKeys(
   source: KeySource,
   options: SearchOptions,
 ): AsyncGenerator<SearchMatch[]> {
-  const { within = 'both', signal, onProgress } = options;
+  const { within = 'both', isWanted, signal, onProgress } = options;
   const pattern = compilePattern(options);
   const progress = { step: 'searching', done: 0, total: 0, isLast: false };
   const matchOf = ([keyValue, text]: readonly [KeyValue, string | undefined]):
@@ -69,7 +71,7 @@ export async function* searchKeys(
   try {
     for await (const { keyValues, total } of versionsOf(source, options)) {
       signal?.throwIfAborted();
-      const texts = keyValues.map(
+      const texts = (isWanted ? keyValues.filter(isWanted) : keyValues).map(
         (each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const,
       );
       const matches = matchAll(texts, matchOf, ([{ key }]) => shownKey(key));
@@ -85,7 +87,7 @@ export async function* searchKeys(
 
 async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGenerator<Batch> {
   const { range = ALL_KEYS, revision, history, within } = options;
-  const keysOnly = within === 'keys';
+  const keysOnly = within === 'keys' && options.isWanted === undefined;
   if (history === undefined) return yield* narrowPages(source, { range, revision, keysOnly });
   const { current, compacted } = await source.revisions();
   const [from, to] = [history.from ?? 0, Math.min(revision ?? current, current)];
