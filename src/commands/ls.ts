@@ -3,6 +3,7 @@ import { keyBytes, keyText } from '../base/bytes.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { humanizeBytes } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
+import { shellWord } from '../base/shell-word.js';
 import { shownKey } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource } from '../cli/backup/named-source.js';
@@ -97,6 +98,9 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
         await this.write(recordText({ summary: { ...sum, revision, more } }, recordFormat));
       } else if (sum.entries === 0) {
         terminal.error(`no key begins with ${shownKey(prefix)} at revision ${revision}\n`);
+        if (name === undefined && /\.(db|gz|etcd)\/?$|^context:|:\/\//.test(typed)) {
+          terminal.error(`a source is the second argument: etcdkit ls '' ${shellWord(typed)}\n`);
+        }
       }
       if (more) terminal.error(`these are the first ${sum.entries} entries; --limit 0 shows all\n`);
       await this.tellDamage(source);

@@ -38,6 +38,7 @@ describe('ls', () => {
     ]);
     expect((await ls('--limit=1')).stderr).toContain('--limit 0 shows all');
     expect((await ls('/c')).stderr).toBe('no key begins with /c at revision 5\n');
+    expect((await ls('backup.db')).stderr).toContain("etcdkit ls '' backup.db");
     expect(await ls('--rev=9')).toMatchObject({ exitCode: 1, stdout: '' });
   });
 });

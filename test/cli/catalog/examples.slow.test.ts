@@ -98,6 +98,14 @@ describe('the examples on the help pages', () => {
     expect(failed.stderr).not.toContain('Examples');
   });
 
+  it('of the program come first, under its four uses', async () => {
+    const [lead = ''] = (await runBinary('etcdkit', ['--help'])).stdout.toString().split('Usage:');
+    expect(lead.match(/^[A-Z]\w+/gm)).toEqual(['Back', 'Debug', 'Inspect', 'Test']);
+    for (const [, line = ''] of lead.matchAll(/^ {2}etcdkit (.*?) {2}/gm)) {
+      expect(await parse('etcdkit', line.split(' ')), line).toBeDefined();
+    }
+  });
+
   it.each(EXAMPLES)('can be parsed: $line', async (example) => {
     let last: string | undefined;
     for (const { argv } of calls(example)) last = await parse(example.program, argv);
