@@ -85,6 +85,10 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   mv: { 7: 'another client changed a key meanwhile, which is not deleted' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': { 1: 'none of the members can start with its data' },
+  revert: {
+    1: 'there is nothing to take back, the plan was not agreed to, or an error',
+    7: 'a part was not taken back, such as a key that has changed again',
+  },
   salvage: {
     0: 'the result is exact',
     1: 'there is no result: nothing is left, a server uses the directory, or the target cannot be written',

@@ -76,6 +76,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const scope = selection ? selectionScope(selection) : range;
     await this.withKeys([undefined], scope, async ([source], session) => {
       if (source === undefined) return;
+      if (!flags['dry-run']) session.requireWritable();
       let [start, end] = [first, last];
       if (!hasStart && selection) {
         const { lastUninstall } = await import('../tools/kubernetes/restore/last-uninstall.js');

@@ -25,8 +25,13 @@ const LEASE = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-c
 const BLOG_KEY = '/registry/deployments/shop/blog';
 const SCREEN_LINES = 24;
 
-const asDeployment = (name: string) =>
-  JSON.stringify({ apiVersion: 'apps/v1', kind: 'Deployment', ...deployment(name, 2) });
+/** Pods stay pending here, so a rolling update would never end. */
+function asDeployment(name: string): string {
+  const { metadata, spec } = deployment(name, 2) as Record<string, object>;
+  const recreating = { ...spec, strategy: { type: 'Recreate' } };
+  return JSON.stringify({ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec: recreating });
+}
+
 const CHART = {
   'Chart.yaml': 'apiVersion: v2\nname: web\nversion: 1.0.0\n',
   'templates/deployment.yaml': asDeployment('web'),

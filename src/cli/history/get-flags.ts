@@ -1,5 +1,5 @@
 import { timeFlag } from '../args/time-flags.js';
-import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
+import { OBJECT_FLAGS } from '../kubernetes/object-flags.js';
 
 /** The flags of `get` that `etcdctl` does not have. */
 export const OWN_GET_FLAGS = {

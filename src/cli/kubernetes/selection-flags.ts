@@ -1,4 +1,4 @@
-import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { FlagValues } from '../../base/flags/declaration.js';
 import { shownText } from '../../base/shown-key.js';
 import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import { parseLabelSelector } from '../../tools/kubernetes/label-selector.js';
@@ -7,55 +7,17 @@ import type { Resource } from '../../tools/kubernetes/resources.js';
 import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
 
 export {
   nothingSelected,
   requireKnownKinds,
 } from '../../tools/kubernetes/selection-matches.js';
 
-const NOT_EMPTY = { mayBeEmpty: false };
-
-/** The flags that select Kubernetes objects. */
-export const SELECTION_FLAGS = {
-  namespace: valueFlag('strings', '', 'only these Kubernetes namespaces and their objects', {
-    ...NOT_EMPTY,
-    short: 'n',
-  }),
-  kind: valueFlag(
-    'strings',
-    '',
-    'only Kubernetes objects of these kinds, spelled as for kubectl',
-    NOT_EMPTY,
-  ),
-  name: valueFlag('strings', '', 'only Kubernetes objects with these names', NOT_EMPTY),
-  'registry-prefix': valueFlag(
-    'string',
-    '',
-    "the API server's --etcd-prefix (default: /registry, or the one that has namespaces)",
-    NOT_EMPTY,
-  ),
-};
-
-const CONTENT_FLAGS = {
-  selector: valueFlag(
-    'string',
-    '',
-    'only Kubernetes objects with these labels, spelled as for kubectl: app=web,tier!=cache',
-    { ...NOT_EMPTY, short: 'l' },
-  ),
-  release: valueFlag(
-    'strings',
-    '',
-    'only the objects and records of these Helm releases; --namespace then names where they are installed',
-    NOT_EMPTY,
-  ),
-};
-
-/** For the commands that read the values of objects, and so can select by them too. */
-export const OBJECT_FLAGS = { ...SELECTION_FLAGS, ...CONTENT_FLAGS };
+export { OBJECT_FLAGS, SELECTION_FLAGS };
 
 export type SelectionValues = FlagValues<typeof SELECTION_FLAGS> &
-  Partial<FlagValues<typeof CONTENT_FLAGS>>;
+  Partial<FlagValues<typeof OBJECT_FLAGS>>;
 
 /** The selection of all objects. */
 export const ALL_OBJECTS: Selection = {

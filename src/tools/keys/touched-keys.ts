@@ -130,10 +130,9 @@ class Search {
       if (!isSelected(change)) return false;
       const { key, modRevision } = change.keyValue;
       const text = key.toString();
-      const isInRegistry =
-        registry !== undefined && (text.startsWith(registry) || !text.includes('/'));
       const isChosen = this.#runOf(modRevision) !== undefined;
-      if (isInRegistry && routineOfKey(key) !== undefined) this.#routineCount += Number(isChosen);
+      if (registry !== undefined && routineOfKey(key, registry))
+        this.#routineCount += Number(isChosen);
       else if (registry !== undefined && parseObjectKey(text, registry)) return true;
       else this.#see(change, { isObject: false, isRoutine: false, isWanted: true });
       return false;

@@ -1,14 +1,29 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type PlainObject, type PlainValue, plainObject } from '../../base/plain-value.js';
 import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
+import { directoryOf } from './object-key.js';
 
 /*
  * Tells what people and their tools change from what Kubernetes keeps changing by itself.
  */
 
-/** The keys of heartbeats and of the API server's own records. */
-const ROUTINE_KEY =
-  /(?:^|\/)(?:(leases|leasecandidates|events)\/[^/]+|(masterleases|peerserverleases|ranges|ipaddresses))\/[^/]+$/;
+/** The directories of heartbeats and of the API server's own records, and what they count as. */
+const ROUTINE_DIRECTORIES: ReadonlyMap<string, string> = new Map([
+  ['leases', 'leases'],
+  ['leasecandidates', 'leases'],
+  ['masterleases', 'leases'],
+  ['peerserverleases', 'leases'],
+  ['events', 'events'],
+  ['ranges', 'allocations'],
+  ['ipaddresses', 'allocations'],
+]);
+/** The commonest of them by their types, for a registry whose prefix is not known. */
+const ROUTINE_TYPES: ReadonlyMap<string, string> = new Map([
+  ['coordination.k8s.io/v1 Lease', 'leases'],
+  ['v1 Event', 'events'],
+  ['v1 RangeAllocation', 'allocations'],
+]);
+const USUAL_PREFIX = /^(?:.*?\/)?registry\//;
 const COMPACTION_KEY = 'compact_rev_key';
 /** The kinds that controllers make for their owners all the time, with their plurals. */
 const DERIVED_KINDS: ReadonlyMap<string, string> = new Map([
@@ -28,12 +43,17 @@ const ROUTINE_ANNOTATIONS = new Set([
 ]);
 const CONTROLLER_MANAGER = 'kube-controller-manager';
 
-/** Returns what a key of Kubernetes counts as, if all its changes are routine. */
-export function routineOfKey(key: Buffer): string | undefined {
-  const text = key.toString('latin1');
+/**
+ * Returns what a key of Kubernetes counts as, if all its changes are routine.
+ * @param registry the API server's prefix. Default: one that ends with `registry/`.
+ */
+export function routineOfKey(key: Buffer, registry?: string): string | undefined {
+  const text = key.toString();
   if (text === COMPACTION_KEY) return 'compactions';
-  const [, namespaced, other] = ROUTINE_KEY.exec(text) ?? [];
-  return namespaced ?? (other && (other.endsWith('leases') ? 'leases' : 'allocations'));
+  const prefix = registry ?? USUAL_PREFIX.exec(text)?.[0];
+  return prefix === undefined
+    ? undefined
+    : ROUTINE_DIRECTORIES.get(directoryOf(text, prefix) ?? '');
 }
 
 /**
@@ -45,10 +65,12 @@ export function routineOfChange(
   before: PlainObject | undefined,
   after: PlainObject | undefined,
 ): string | undefined {
+  const object = after ?? before;
+  const byType = ROUTINE_TYPES.get(`${textAt(object, 'apiVersion')} ${textAt(object, 'kind')}`);
+  if (byType !== undefined) return byType;
   if (before && after && isDeepStrictEqual(userContent(before), userContent(after)))
     return 'status updates';
   if (after && writerOf(before, after)?.manager.startsWith('kubectl')) return undefined;
-  const object = after ?? before;
   const [kind = '', name] = [textAt(object, 'kind'), textAt(object, 'metadata', 'name')];
   if (hasController(object)) return DERIVED_KINDS.get(kind);
   const managers = listAt(object, 'metadata', 'managedFields').map((one) => textAt(one, 'manager'));

@@ -71,9 +71,7 @@ export function describeChange(change: OriginalChange, options: DescribeOptions)
         differences = [...changedFields(before.object.status, after.object.status, 'status')];
     }
   } else {
-    // Other programs have directories such as `events`, too.
-    const isInRegistry = key.includes('/registry/') || !key.includes('/');
-    routine = isInRegistry ? routineOfKey(key) : undefined;
+    routine = routineOfKey(key);
     if (isUpdate) differences = valueDifferences(previous, keyValue);
     if (isUpdate && differences.length === 0) routine ??= 'puts of the same value';
   }

@@ -86,6 +86,14 @@ export const TABLE: readonly Row[] = [
   cluster('diff', `${EARLIER} --prefix=/ -w=jsonl`, { success: 1 }),
   cluster('undelete', `/gone/ --at=${EARLIER}`, { changes: '/gone/' }),
   cluster('undelete', '/gone/ --from=IN/snapshot.db', { changes: '/gone/' }),
+  cluster('undelete', '/gone/ --since=1h -w=json', {
+    changes: '/gone/',
+    result: json(({ complete }) => complete),
+  }),
+  cluster('revert', `/app/ --start-rev=${EARLIER} --yes -w=json`, {
+    changes: '/app/',
+    result: json(({ complete }) => complete),
+  }),
   cluster('import', 'IN/gone.jsonl --overwrite', { changes: '/gone/' }),
   cluster('batch', 'IN/puts.txt', { changes: '/new/' }),
   cluster('del', '/app/ --prefix --save-to=OUT/app.jsonl', {

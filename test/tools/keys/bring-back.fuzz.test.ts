@@ -7,6 +7,7 @@ import Cp from '../../../src/commands/cp.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
 import Mv from '../../../src/commands/mv.js';
+import Revert from '../../../src/commands/revert.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { type Client, operation } from '../../../src/index.js';
@@ -318,6 +319,86 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
     const random = seededRandom(seed);
     const cluster = await clusterOf(random);
     for (const command of [Cp, Mv, Cp, Mv, Mv, Mv]) await checkCopy(random, cluster, command);
+  },
+  240_000,
+);
+
+const contentOf = (stored: Stored | undefined): string =>
+  stored === undefined ? 'absent' : `${stored.value}@${stored.lease}`;
+
+/** Takes back a random span of a random history, and then undoes that. */
+async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
+  const { client } = cluster;
+  const states: { revision: number; state: State }[] = [];
+  await cluster.live(10);
+  for (let step = 0; step < 20; step++) {
+    await cluster.live(1, false);
+    states.push({ revision: await cluster.revision(), state: await stateOf(client) });
+  }
+  const start = random.integer(15);
+  const end = start + 1 + random.integer(states.length - start - 1);
+  const [from, to, now] = [start, end, -1].map((at) => states.at(at) as (typeof states)[number]);
+  if (!from || !to || !now || from.revision === to.revision) return;
+  const span = states.slice(start, end + 1);
+  const touched = span
+    .flatMap(({ state }, at) => changedKeys(span[at - 1]?.state ?? state, state))
+    .filter((key) => key.startsWith(PREFIX));
+  const flags = ['--overwrite', '--without-leases'].filter(() => random.integer(2) === 0);
+  const patient = [cluster.flag, '--command-timeout=60s', '--yes'];
+  const chosen = `--rev=${from.revision + 1}..${to.revision}`;
+  const run: Run = (more) => runCommand(Revert, [...patient, PREFIX, chosen, ...flags, ...more]);
+  const leases = (await client.lease.list()).leases.map(({ ID }) => ID);
+  const dry = await run(['--dry-run']);
+  expect(await stateOf(client)).toEqual(now.state);
+
+  const contested = random.integer(3) === 0 ? [0, 1, 2].map(() => pick(random, KEYS)) : [];
+  const { result, written } = await withWriter(client, contested, run([]));
+  const after = await stateOf(client);
+  const story = `${chosen} ${flags.join(' ')}: ${JSON.stringify(result)}`;
+  const named = listed(result, '!');
+  for (const key of KEYS) {
+    const [was, is, tell] = [now.state.get(key), after.get(key), `${key} ${story}`];
+    if (written.has(key) && (is?.value === written.get(key) || flags.includes('--overwrite')))
+      continue;
+    expect(written.has(key), tell).toBe(false);
+    const wanted = from.state.get(key);
+    const isGone = wanted !== undefined && wanted.lease !== 0n && !leases.includes(wanted.lease);
+    const isConflict =
+      contentOf(was) !== contentOf(to.state.get(key)) && !flags.includes('--overwrite');
+    const target = isGone && flags.includes('--without-leases') ? { ...wanted, lease: 0n } : wanted;
+    const isWanted = touched.includes(key) && contentOf(was) !== contentOf(target);
+    const isLeft = isWanted && (isConflict || (isGone && target === wanted));
+    if (isWanted && !isLeft) expect(contentOf(is), tell).toBe(contentOf(target));
+    else expect(is, tell).toEqual(was);
+    expect(named.has(key), tell).toBe(isLeft);
+  }
+  expect(result.exitCode, story).toBe(touched.length === 0 ? 1 : named.size === 0 ? 0 : 7);
+  if (contested.length > 0) return;
+
+  const changed = changedKeys(now.state, after);
+  expect(
+    changed.filter((key) => !listed(dry, '+~-').has(key)),
+    story,
+  ).toEqual([]);
+  await run([]);
+  expect(await stateOf(client), story).toEqual(after);
+  const undo = /to undo this: etcdkit revert (--rev=\S+)/.exec(result.stdout)?.[1];
+  expect(undo !== undefined, story).toBe(changed.length > 0);
+  if (undo !== undefined)
+    expect((await runCommand(Revert, [...patient, undo])).exitCode, story).toBe(0);
+  const undone = await stateOf(client);
+  expect(
+    KEYS.map((key) => contentOf(undone.get(key))),
+    story,
+  ).toEqual(KEYS.map((key) => contentOf(now.state.get(key))));
+}
+
+it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+  'revert takes back a span of revisions, names each key that it leaves, and can be undone (seed %i)',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const cluster = await clusterOf(random);
+    for (let round = 0; round < 4; round++) await checkRevert(random, cluster);
   },
   240_000,
 );

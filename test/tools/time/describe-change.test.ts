@@ -66,5 +66,11 @@ it('marks heartbeats and statuses as routine, and not the events of other progra
   const pod = (phase: string) => object('Pod', [], { status: { phase } });
   expect(described(pod('Pending'), pod('Running')).routine).toBe('status updates');
   expect(described('alive', 'alive').routine).toBe('puts of the same value');
-  expect(described('1', '2', '/app/events/a/b').routine).toBeUndefined();
+  for (const key of [
+    '/app/events/a/b',
+    '/registry/configmaps/ranges/a',
+    '/registry/a.io/leases/a/b',
+  ])
+    expect(described('1', '2', key).routine).toBeUndefined();
+  expect(described('1', '2', '/registry/masterleases/10.0.0.1').routine).toBe('leases');
 });
