@@ -22,7 +22,7 @@ const REVISIONS_MILLIS = 500;
 /** A view waits this long for times. Without them it is drawn, and drawn again when they arrive. */
 const TIMES_MILLIS = 100;
 /** A cluster's times are read during at most this fraction of the time. */
-const TIMES_SHARE = 0.2;
+const TIMES_SHARE = 0.05;
 /** What the first view reads of a cluster. The newest revisions tell how large the others are. */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
 

@@ -106,6 +106,8 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await page.mouse.up();
     await textOf(page, '#list-title').toBe('Changes in revisions 2 to 3');
     await textOf(page, '.rows .key').toBe(`${DEPLOYMENT}\n/app/gone`);
+    await page.getByRole('link', { name: 'Keys after' }).click();
+    await textOf(page, '.tree .key').toBe('/app/\n/registry/');
   });
 
   it('shows a deleted key with its last value, and the tree before the deletion', async () => {

@@ -91,8 +91,6 @@ export function ChangesView({ overview, query }: ViewProps) {
         <section class="card" aria-labelledby="list-title">
           <div class="bar">
             <h2 id="list-title">{selected ? `Changes in ${spanText(selected)}` : 'Changes'}</h2>
-            {selected && <a href={windowLink(selected)}>Zoom in</a>}
-            {selected && <a href={linkWith(NO_SELECTION)}>Clear</a>}
             <Check
               isOn={routine === '1'}
               onChange={(isOn) => navigate({ routine: isOn ? '1' : undefined, before: undefined })}
@@ -100,6 +98,16 @@ export function ChangesView({ overview, query }: ViewProps) {
               Heartbeats
             </Check>
           </div>
+          {selected && (
+            <p class="facts folded">
+              <a href={windowLink(selected)}>Zoom in</a>
+              <a href={linkTo('keys', { open: prefix, at: String(selected.from - 1) })}>
+                Keys before
+              </a>
+              <a href={linkTo('keys', { open: prefix, at: String(selected.to) })}>Keys after</a>
+              <a href={linkWith(NO_SELECTION)}>Clear</a>
+            </p>
+          )}
           {activity.failure && !selected && !activity.data ? undefined : (
             <Loaded answer={list}>{(data) => <List list={data} query={query} />}</Loaded>
           )}
