@@ -1,9 +1,10 @@
 import { execa } from 'execa';
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
-import { isErrno } from '../../base/platform/errno.js';
+import { errnoError, isErrno } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { HAS_PROCESS_GROUPS, ProcessGroup } from '../../base/platform/process/process-group.js';
+import { isKnownMissing } from '../../base/platform/process/program-search.js';
 import { forwardEndingSignals } from '../../base/platform/process/signals.js';
 import { ExitCode } from '../exit.js';
 
@@ -46,6 +47,8 @@ export async function runProgram(
   environment: NodeJS.ProcessEnv,
   { stdin = 'ignore', passesTermination = false, stop }: RunOptions = {},
 ): Promise<ProgramFailure | undefined> {
+  if (isKnownMissing(program, environment))
+    return startFailure(program, errnoError('ENOENT', 'spawn', program));
   const child = execa(program, rest, {
     env: environment,
     extendEnv: false,
@@ -89,10 +92,14 @@ function failureOf(program: string, ending: Ending): ProgramFailure {
     const message = `signal: ${SIGNAL_WORDS[signal] ?? signal}`;
     return { message, exitCode: EXIT_BY_SIGNAL, signal };
   }
-  const isMissing = program === '' || (isErrno(ending, 'ENOENT') && !program.includes('/'));
+  return startFailure(program, ending);
+}
+
+function startFailure(program: string, error: unknown): ProgramFailure {
+  const isMissing = program === '' || (isErrno(error, 'ENOENT') && !program.includes('/'));
   const message = isMissing
     ? `exec: ${quoteGo(argumentBytes(program))}: executable file not found in $PATH`
-    : fileErrorText('fork/exec', program, ending);
+    : fileErrorText('fork/exec', program, error);
   return { message, exitCode: ExitCode.Error, isMissing: true };
 }
 
