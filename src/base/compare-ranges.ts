@@ -25,10 +25,27 @@ export function compareRanges(
 /** Like {@link compareRanges}, for `bytes[start, end)` and all of `other`. */
 export function compareWith(bytes: Buffer, start: number, end: number, other: Buffer): number {
   const shared = Math.min(end - start, other.length);
-  if (shared > LOOKED_AT_BYTES) return bytes.compare(other, 0, other.length, start, end);
+  if (shared > LOOKED_AT_BYTES) return compareAcross(bytes, start, end, other, 0, other.length);
   for (let index = 0; index < shared; index++) {
     const difference = (bytes[start + index] as number) - (other[index] as number);
     if (difference !== 0) return difference;
   }
   return end - start - other.length;
+}
+
+/**
+ * Like {@link compareRanges}, for ranges of two buffers, in native code. The longer buffer is asked,
+ * because Deno checks the ends of both ranges against its length.
+ */
+export function compareAcross(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  other: Buffer,
+  otherStart: number,
+  otherEnd: number,
+): number {
+  return otherEnd <= bytes.length
+    ? bytes.compare(other, otherStart, otherEnd, start, end)
+    : 0 - other.compare(bytes, start, end, otherStart, otherEnd);
 }

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { compareAcross } from '../../base/compare-ranges.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { FileHandle } from '../../base/platform/files/fs.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
@@ -111,7 +112,7 @@ export class SegmentWindow {
       }
       const at = offset - this.#start;
       const length = Math.min(PAGE_BYTES, this.#chunk.length - at);
-      if (ZEROS.compare(this.#chunk, at, at + length, 0, length) !== 0) {
+      if (compareAcross(this.#chunk, at, at + length, ZEROS, 0, length) !== 0) {
         isZero = false;
         for (let skip = 0; skip < length; skip += LENGTH_FIELD_BYTES) {
           if (this.#fits(offset + skip)) return { offset: offset + skip, isZero };

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { compareAcross } from '../../../base/compare-ranges.js';
 import { NumberTable } from '../../../base/number-table.js';
 import { valueBytesOf, withoutValue } from '../../../protocol/proto/hot/key-value.js';
 
@@ -73,12 +74,13 @@ export class RowTable {
   /** Compares the values of two rows as bytes. */
   compareValues(a: number, b: number): number {
     const places = this.#places;
-    return this.#blockOf(a).compare(
+    return compareAcross(
+      this.#blockOf(a),
+      places.get(a, VALUE_START),
+      places.get(a, VALUE_END),
       this.#blockOf(b),
       places.get(b, VALUE_START),
       places.get(b, VALUE_END),
-      places.get(a, VALUE_START),
-      places.get(a, VALUE_END),
     );
   }
 

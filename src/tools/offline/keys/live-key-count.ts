@@ -1,3 +1,5 @@
+import { compareAcross } from '../../../base/compare-ranges.js';
+
 const FIRST_CAPACITY = 1024;
 /** The table doubles in size when its load factor exceeds this value. */
 const MAX_LOAD = 0.7;
@@ -175,7 +177,7 @@ class KeyTable {
 
   #isAt(at: number, bytes: Buffer, start: number, end: number): boolean {
     if (this.#words[at / 4 - 2] !== end - start) return false;
-    return this.entries.compare(bytes, start, end, at, at + end - start) === 0;
+    return compareAcross(this.entries, at, at + end - start, bytes, start, end) === 0;
   }
 
   /** Returns the offset of the key. */
