@@ -30,7 +30,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TOUR = join(ROOT, 'test/tour/tour.mjs');
 const NEWEST_NODE = 26;
 /** Only for a tour that hangs. Emulators are slow. */
-const TIMEOUT_MILLIS = 20 * 60 * 1000;
+const TIMEOUT_MILLIS = 30 * 60 * 1000;
 const ARM_LIBRARIES = '/usr/aarch64-linux-gnu';
 const WINE_SETTINGS = {
   WINEDEBUG: '-all',

@@ -27,7 +27,7 @@ const { values, positionals } = parseArgs({
 const project = resolve(positionals[0] ?? '.');
 const runtime = positionals.length > 1 ? positionals.slice(1) : [process.execPath];
 /** Only for a step that hangs. Emulators on busy machines are slow. */
-const STEP_MILLIS = 300_000;
+const STEP_MILLIS = 600_000;
 const TIMEOUTS = ['--dial-timeout=60s', '--command-timeout=120s'];
 
 const work = fs.mkdtempSync(join(tmpdir(), 'etcdkit tour ü-'));
@@ -159,15 +159,17 @@ await step('startEtcd keeps a key through a kill, and ends a lease by its clock'
     await etcd.restart();
   });
   await withClient({ endpoints: [etcd.endpoint] }, async (client) => {
-    await client.put('leased', '', { lease: (await client.lease.grant({ TTL: 600 })).ID });
-    await etcd.clock.advance('610s');
+    await client.put('leased', '', { lease: (await client.lease.grant({ TTL: 120 })).ID });
+    await etcd.clock.advance('125s');
     assert.equal(await valueOfKey(client, 'kept'), 'yes');
     assert.equal(await valueOfKey(client, 'leased'), undefined);
   });
   await etcd.stop();
 });
 await step('startCluster goes on without its leader', async () => {
-  const cluster = await startCluster({ members: 3 });
+  // In an emulator, members answer too late for the usual timing.
+  const flags = ['--heartbeat-interval=500', '--election-timeout=5000'];
+  const cluster = await startCluster({ members: 3, flags });
   await until(() => cluster.leader !== undefined);
   const first = cluster.leader;
   await withClient({ endpoints: [first.endpoint] }, (client) => client.put('a', '1'));
@@ -224,9 +226,14 @@ await step('cluster init writes units for Linux, and certificates that connect',
   const put = [`--endpoints=${secure.members[0].url}`, ...TIMEOUTS, 'put', 'a', 'b'];
   const own = [`--cert=${file('admin/admin.crt')}`, `--key=${file('admin/admin.key')}`];
   assert.equal(await etcdkit(...put, ...own, `--cacert=${file('admin/ca.crt')}`), 'OK\n');
-  const untrusted = start('etcdkit', ...put, ...own, '--dial-timeout=10s', '--command-timeout=10s');
-  assert.notEqual(await untrusted.code, 0);
-  assert.match(untrusted.output(), /unknown authority/);
+  // The client tries until its time is up, which may be before a slow machine's first handshake.
+  for (let seconds = 2; ; seconds *= 2) {
+    const timeouts = [`--dial-timeout=${seconds}s`, `--command-timeout=${seconds}s`];
+    const untrusted = start('etcdkit', ...put, ...own, ...timeouts);
+    assert.notEqual(await untrusted.code, 0);
+    if (untrusted.output().includes('unknown authority')) break;
+    assert.ok(seconds < 60, untrusted.output());
+  }
   await secure.stop();
 });
 
