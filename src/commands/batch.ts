@@ -2,7 +2,7 @@ import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
 import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { BaseCommand, type BatchContext } from '../cli/bases/base-command.js';
-import { BatchTerminal, KeptOutput, outputFields } from '../cli/batch/batch-terminal.js';
+import { BatchTerminal, KeptOutput, resultLine } from '../cli/batch/batch-terminal.js';
 import { checkedLines } from '../cli/batch/checked-lines.js';
 import { commandWordsOf, lineCheck } from '../cli/batch/line-check.js';
 import { LineError } from '../cli/batch/split-line.js';
@@ -11,6 +11,7 @@ import { programTree } from '../cli/catalog/program-tree.js';
 import type { Section } from '../cli/catalog/programs.js';
 import { SharedClients } from '../cli/connection/shared-clients.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { writeOutput } from '../cli/printers/output.js';
 import { askSecret } from '../cli/terminal/prompt.js';
 import type { Terminal } from '../cli/terminal/terminal.js';
 
@@ -158,9 +159,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
 
   async #print({ output, ...outcome }: Outcome, asResult: boolean): Promise<void> {
     if (output !== undefined && asResult) {
-      const { stdout, stderr } = output;
-      const fields = { ...outputFields('stdout', stdout), ...outputFields('stderr', stderr) };
-      this.terminal.out(`${JSON.stringify({ ...outcome, ...fields })}\n`);
+      await writeOutput(this.terminal, resultLine(outcome, output));
     } else if (output !== undefined) {
       if (output.stdout.length > 0) this.terminal.out(Buffer.concat(output.stdout));
       if (output.stderr.length > 0) this.terminal.error(Buffer.concat(output.stderr));

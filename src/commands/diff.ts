@@ -32,6 +32,7 @@ import {
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
 import { leaseId } from '../cli/printers/go-text.js';
+import { mapped, writeOutput } from '../cli/printers/output.js';
 import { shownKey } from '../cli/printers/shown-value.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
@@ -141,12 +142,12 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       const compared = { prefix, selection, decoding, comparesRevisions: flags.revisions };
       for await (const batch of diffStates(before, after, compared)) {
         for (const difference of batch) counts[difference.kind]++;
-        const lines = batch.map((each) =>
+        const lines = mapped(batch, (each) =>
           format === undefined
             ? textOf(each, flags.summary, decoding, colours)
             : differenceRecord(each, format, decoding),
         );
-        await this.write(lines.join(''));
+        await writeOutput(this.terminal, lines);
       }
       await this.tellDamage(first);
       await this.tellDamage(second);

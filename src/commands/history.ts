@@ -23,6 +23,7 @@ import {
 } from '../cli/kubernetes/selection-flags.js';
 import { keyRange } from '../cli/kv/key-range.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { mapped, writeOutput } from '../cli/printers/output.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
 import type { HistoryReader } from '../tools/keys/history.js';
 import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
@@ -148,7 +149,11 @@ export default class History extends SourceCommand<typeof FLAGS> {
         const wanted = (await view?.narrow(source, part, part === all[0])) ?? part;
         for await (const changes of reader.changes(source, wanted)) {
           const entries = view?.entries(changes) ?? changes.map((change) => () => lineOf(change));
-          if (limit === 0) await this.write(entries.map((text) => text()).join(''));
+          if (limit === 0)
+            await writeOutput(
+              this.terminal,
+              mapped(entries, (text) => text()),
+            );
           else latest = [...latest, ...entries].slice(-limit);
         }
         if (part === parts.at(-1)) {

@@ -1,11 +1,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { isUtf8 } from 'node:buffer';
 import type { Readable } from 'node:stream';
+import { StringDecoder } from 'node:string_decoder';
 import { CommandFailure, ExitCode } from '../exit.js';
+import type { Output } from '../printers/output.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
 const MAX_KEPT_BYTES = 256 * 1024 * 1024;
+/** Number of bytes of such output that are encoded at once. */
+const PART_BYTES = 1024 * 1024;
 
 /** The output of a command. */
 export class KeptOutput {
@@ -82,9 +86,21 @@ export class BatchTerminal implements Terminal {
   };
 }
 
-/** Returns the JSON fields for a command's stdout or stderr. Binary output is encoded in base64. */
-export function outputFields(name: 'stdout' | 'stderr', parts: readonly Buffer[]): object {
-  const bytes = Buffer.concat(parts);
-  if (isUtf8(bytes)) return { [name]: bytes.toString() };
-  return { [name]: bytes.toString('base64'), [`${name}Encoding`]: 'base64' };
+/**
+ * Yields a line of JSON with the outcome and the output of a command. Binary output is encoded in
+ * base64. With its escapes, the line may be longer than a string can be.
+ */
+export function* resultLine(outcome: object, output: KeptOutput): Output {
+  yield JSON.stringify(outcome).slice(0, -1);
+  for (const name of ['stdout', 'stderr'] as const) {
+    const bytes = Buffer.concat(output[name]);
+    const isText = isUtf8(bytes);
+    const decoder = new StringDecoder(isText ? 'utf8' : 'base64');
+    yield `,"${name}":"`;
+    for (let at = 0; at < bytes.length; at += PART_BYTES) {
+      yield JSON.stringify(decoder.write(bytes.subarray(at, at + PART_BYTES))).slice(1, -1);
+    }
+    yield `${decoder.end()}"${isText ? '' : `,"${name}Encoding":"base64"`}`;
+  }
+  yield '}\n';
 }
