@@ -1,6 +1,7 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../client/client.js';
-import { EtcdError } from '../../../protocol/proto/errors.js';
+import { isUnanswered } from '../../../client/unanswered.js';
+import { RpcError } from '../../../protocol/proto/errors.js';
 import { ClusterSource } from '../../sources/cluster-source.js';
 import { nameOf } from '../advice.js';
 import type { DirectoryFacts, Facts } from '../facts.js';
@@ -36,7 +37,8 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   const omissions = new Omissions();
   const { examined, ...cluster } = await examineCluster(endpoints, access, former, omissions);
   const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
-  const terminating = client && (await readNamespaces(client, access, omissions));
+  const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
+  const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
   const facts: Facts = {
     ...(terminating?.length && { terminating }),
     atMillis: nodeClock.wallMillis(),
@@ -77,7 +79,8 @@ async function readNamespaces(
     return await terminatingNamespaces(source);
   } catch (error) {
     // Most members that refuse to show these keys, to this user or to all, have no Kubernetes.
-    if (!(error instanceof EtcdError)) omissions.addError('Kubernetes namespaces', error);
+    const isRefusal = error instanceof RpcError && !isUnanswered(error);
+    if (!isRefusal) omissions.addError('Kubernetes namespaces', error);
     return undefined;
   }
 }
