@@ -125,6 +125,7 @@ function writeImage(root, packages) {
 function install(home, packages, start) {
   const own = ['package.json', ...PACKAGE.files.filter((path) => !path.startsWith('!'))];
   for (const path of [...own, ...packages]) copy(join(ROOT, path), join(home, path));
+  run(process.execPath, [join(ROOT, 'scripts/optional-packages.js'), home]);
   copy(process.execPath, join(home, 'node/node'));
   copy(nodeLicense(), join(home, 'node/LICENSE'));
   return readdirSync(join(home, 'bin')).flatMap((file) => {

@@ -3,9 +3,11 @@ import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { makeTempDir, type TempDir } from './temp-dir.js';
 
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/;
+const CLOUD_VARIABLE =
+  /^(AWS|AZURE|MSAL|MSI|IDENTITY|IMDS|GOOGLE|GCE|CLOUDSDK|STORAGE_EMULATOR)_|^APPDATA$|_proxy$/i;
 
 /**
- * Runs each test of the file with an empty home directory and without the AWS and proxy variables
+ * Runs each test of the file with an empty home directory and without the cloud and proxy variables
  * of this machine. A connection to any host but this one fails before its name is looked up, and
  * fails the test.
  */
@@ -17,7 +19,7 @@ export function isolateFromAws(variables: Readonly<Record<string, string>> = {})
   beforeEach(async () => {
     home = await makeTempDir();
     for (const name of Object.keys(process.env)) {
-      if (/^AWS_|_proxy$/i.test(name)) vi.stubEnv(name, undefined);
+      if (CLOUD_VARIABLE.test(name)) vi.stubEnv(name, undefined);
     }
     setVariables({ HOME: home.path, ...variables });
     strays = [];

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
 import { hasChromium } from './browser.js';
+import { hasGcsServer } from './cloud-servers.js';
 import { canRunContainers } from './container-tools.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { missingMinors } from './real-programs.js';
@@ -66,6 +67,7 @@ function missingServers(): string[] {
   }
   if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
+  if (!hasGcsServer) notes.push('tests with fake-gcs-server: there is no Go 1.26 or later');
   return notes;
 }
 

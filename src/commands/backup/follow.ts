@@ -26,7 +26,11 @@ import type { FollowerEvent } from '../../tools/backup/segments/follower-options
 import type { BackupStore } from '../../tools/backup/store.js';
 
 const FLAGS = {
-  to: valueFlag('string', '', 'where to store the changes: a directory or s3://BUCKET/PREFIX'),
+  to: valueFlag(
+    'string',
+    '',
+    'where to store the changes: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME or gs://BUCKET/PREFIX',
+  ),
   interval: valueFlag(
     'duration',
     '10s',
@@ -60,7 +64,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
     'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup if there is none, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
-  static override usage = 'backup follow --to <directory or s3://bucket/prefix>';
+  static override usage = 'backup follow --to <directory or bucket URL>';
   static override examples = ['<%= config.bin %> backup follow --to backups --keep 1d:14'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

@@ -27,7 +27,7 @@ export default class BackupList extends OfflineCommand<NoFlags> {
   static override summary = 'Lists backups with their age, size and last check';
   static override description =
     'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored the changes since a backup, also shows until when. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
-  static override usage = 'backup list <directory or s3://bucket/prefix>';
+  static override usage = 'backup list <directory or bucket URL>';
   static override examples = ['<%= config.bin %> backup list backups'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

@@ -29,7 +29,7 @@ const FLAGS = {
   to: valueFlag(
     'string',
     '',
-    'where to store the backup: a directory, s3://BUCKET/PREFIX, or - for standard output',
+    'where to store the backup: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX, or - for standard output',
   ),
   ...COMPRESSION_FLAG,
   ...KEEP_FLAG,
@@ -62,7 +62,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a compressed backup of a cluster, once or on a schedule';
   static override description =
     'Fetches a snapshot of a member, checks it completely, and stores it compressed, with a manifest beside it. Of several endpoints, uses the first one that is up to date. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, makes up for a backup that was missed, and repeats one that failed. With --to=- the compressed snapshot goes to standard output, without a manifest.';
-  static override usage = 'backup run --to <directory or s3://bucket/prefix>';
+  static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
     '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
     '# Faster\n<%= config.bin %> backup run --to backups --compression zstd',

@@ -3,7 +3,7 @@ import type { Settings } from './settings.js';
 
 /** Settings for the backups that the leader makes. etcd does not have this feature. */
 export interface BackupConfig {
-  /** A directory or `s3://BUCKET/PREFIX`. */
+  /** A directory or the URL of a bucket. */
   readonly to: string;
   /** When to make a backup, as in a crontab. */
   readonly schedule: string;

@@ -210,7 +210,7 @@ export const FEATURES = {
   'backup-to': valueFlag(
     'string',
     '',
-    'Where the leader stores backups: a directory or s3://BUCKET/PREFIX. If not set: no backups.',
+    'Where the leader stores backups: a directory, or an s3://, az:// or gs:// URL. If not set: no backups.',
   ),
   'backup-schedule': valueFlag(
     'string',

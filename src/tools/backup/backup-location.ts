@@ -9,7 +9,7 @@ import { isBucket, isUrl, openStore } from './open-store.js';
 import { type BackupStore, StoreError } from './store.js';
 
 /** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
-const NAME_IN_BUCKET = /^(s3:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
+const NAME_IN_BUCKET = /^(\w+:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
 /** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
 const FILE_EXTENSION = /\.(?:db|gz|zst|age|json)$/i;
 /** Number of files that the message about a place without backups names. */
@@ -36,7 +36,7 @@ export interface BackupTarget {
  * @throws ToolError if there are no backups; StoreError
  */
 export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {
-  const object = objectAt(location);
+  const object = isBucket(location) ? objectAt(location) : undefined;
   const file = isBucket(location) ? undefined : await fileAt(location);
   if (file !== undefined) return [await fileTarget(file)];
   if (object !== undefined && FILE_EXTENSION.test(object.file)) return [await fileTarget(object)];

@@ -34,7 +34,7 @@ export async function noBackups(location: string, store: BackupStore): Promise<N
     ...(files.length === 0 ? [] : [`it has other files: ${some(files)}`]),
     ...(others.length === 0 ? [] : [`nearby: ${some(sorted)}`]),
   ];
-  const isPrefix = /^s3:\/\/[^/]+\//.test(place);
+  const isPrefix = isBucket(place) && /:\/\/[^/]+\//.test(place);
   return { message: parts.join('; '), isUnused: parts.length === 1 && !isPrefix };
 }
 

@@ -6,21 +6,33 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
+import type { BucketOptions } from './bucket/bucket.js';
 import { ABANDONED_MILLIS } from './claims.js';
 import { DirectoryStore } from './directory-store.js';
 import { type BackupStore, StoreLocationError } from './store.js';
 
 const URL_SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
-const S3_URL = /^s3:\/\//i;
+
+type OpenBucket = (location: string, options: BucketOptions) => Promise<BackupStore>;
+
+/** The clouds, by the schemes of their URLs. The code of each is loaded only when it is needed. */
+const CLOUDS = new Map<string, () => Promise<OpenBucket>>([
+  ['s3://', async () => (await import('./s3/open-s3-store.js')).openS3Store],
+  ['az://', async () => (await import('./azure/open-azure-store.js')).openAzureStore],
+  ['gs://', async () => (await import('./google/open-google-store.js')).openGoogleStore],
+]);
 
 /**
- * Returns the store at a location: a directory, or `s3://BUCKET/PREFIX?OPTION=VALUE&...`.
+ * Returns the store at a location: a directory, or `SCHEME://BUCKET/PREFIX?OPTION=VALUE&...`.
  * @throws StoreLocationError if the location is invalid; StoreError if there are no credentials
  */
 export async function openStore(location: string): Promise<BackupStore> {
-  if (isBucket(location)) return openBucket(location);
+  const load = cloudOf(location);
+  if (load !== undefined) return (await load())(location, bucketOptions());
   if (isUrl(location)) {
-    const message = `backups are kept in a directory or at s3://BUCKET/PREFIX, not at ${location.replace(/\/\/.*@/, '//***@')}`;
+    // The query of another tool's URL may be a signature.
+    const shown = location.replace(/\/\/.*@/, '//***@').replace(/\?.*/s, '');
+    const message = `backups are kept in a directory or at s3://BUCKET/PREFIX, az://CONTAINER/PREFIX or gs://BUCKET/PREFIX, not at ${shown}`;
     throw new StoreLocationError(message);
   }
   return new DirectoryStore({ fs: nodeFs, clock: nodeClock, random: nodeRandom, path: location });
@@ -31,7 +43,11 @@ export function isUrl(location: string): boolean {
 }
 
 export function isBucket(location: string): boolean {
-  return S3_URL.test(location);
+  return cloudOf(location) !== undefined;
+}
+
+function cloudOf(location: string): (() => Promise<OpenBucket>) | undefined {
+  return CLOUDS.get(URL_SCHEME.exec(location)?.[0].toLowerCase() ?? '');
 }
 
 /** Matches the name of a snapshot in the temporary directory. `SnapshotFile` adds the `.part`. */
@@ -57,17 +73,15 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
   return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
 }
 
-/** Opens a bucket. The code for buckets is loaded only when it is needed. */
-async function openBucket(location: string): Promise<BackupStore> {
-  const { openS3Store } = await import('./s3/open-s3-store.js');
-  return openS3Store(location, {
+function bucketOptions(): BucketOptions {
+  return {
     environment: nodeEnvironment,
     homeDirectory: homedir(),
     temporaryDirectory: tmpdir(),
     readText,
     clock: nodeClock,
     random: nodeRandom,
-  });
+  };
 }
 
 async function readText(path: string): Promise<string | undefined> {

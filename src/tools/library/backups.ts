@@ -30,7 +30,7 @@ export interface Backup {
 
 /**
  * Backs up the first endpoint that is up to date. A failure leaves nothing behind.
- * @param to a directory, or `s3://BUCKET/PREFIX`
+ * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError
  */
 export async function makeBackup(

@@ -15,4 +15,3 @@ export {
   loadSharedConfigFiles,
   parseKnownFiles,
 } from '@smithy/core/config';
-export { NodeHttpHandler } from '@smithy/node-http-handler';

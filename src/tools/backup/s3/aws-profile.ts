@@ -1,21 +1,13 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../../base/errors.js';
+import type { Environment } from '../../../client/proxy.js';
+import type { BucketOptions } from '../bucket/bucket.js';
 import { StoreError } from '../store.js';
 import { loadSdk } from './aws-sdk.js';
-import type { Environment, ProfileDefaults } from './s3-location.js';
+import type { ProfileDefaults } from './s3-location.js';
 
 /** The settings of a profile. A nested setting has a name such as `s3.addressing_style`. */
 export type Profile = Environment;
-
-/** Returns the text of a file, or undefined if the file does not exist. */
-type ReadText = (path: string) => Promise<string | undefined>;
-
-export interface AwsFileOptions {
-  readonly environment: Environment;
-  /** Contains `.aws/credentials` and `.aws/config`. */
-  readonly homeDirectory: string;
-  readonly readText: ReadText;
-}
 
 /** The contents of the user's AWS files. */
 export interface AwsProfiles {
@@ -30,6 +22,7 @@ export interface AwsProfiles {
 }
 
 const SECTION = /^[ \t]*\[[ \t]*(.*?)[ \t]*\].*$/gm;
+const OPTION = /^([ \t]*\w+)[ \t]*[=:]/gm;
 const SOURCE_PROFILE = /^([ \t]*source_profile[ \t]*=[ \t]*)(.*?)(?:[ \t]+[;#].*|[ \t]*)$/gm;
 
 /**
@@ -37,7 +30,7 @@ const SOURCE_PROFILE = /^([ \t]*source_profile[ \t]*=[ \t]*)(.*?)(?:[ \t]+[;#].*
  * once and only as UTF-8, and takes an unreadable file for an empty one.
  * @throws StoreError if a file cannot be read
  */
-export async function readProfiles(options: AwsFileOptions): Promise<AwsProfiles> {
+export async function readProfiles(options: BucketOptions): Promise<AwsProfiles> {
   const { environment, homeDirectory, readText } = options;
   const sdk = loadSdk();
   const load = async (given: string | undefined, name: string): Promise<string> => {
@@ -63,8 +56,9 @@ export async function readProfiles(options: AwsFileOptions): Promise<AwsProfiles
 }
 
 /**
- * Rewrites the names of profiles that the SDK would skip: names with spaces or unusual characters,
- * and names in the configuration file without the word `profile`.
+ * Rewrites what Amazon's command line reads and the SDK would skip: names of profiles with spaces or
+ * unusual characters, those in the configuration file without the word `profile`, and names of
+ * options with capital letters or with a colon behind them.
  */
 function withPlainNames(text: string, isConfig: boolean): string {
   return text
@@ -74,6 +68,7 @@ function withPlainNames(text: string, isConfig: boolean): string {
         /^(profile|services|sso-session)\s+["']?(.*?)["']?$/.exec(title) ?? [];
       return `[${kind} ${kind === 'profile' ? plainName(name) : name}]`;
     })
+    .replace(OPTION, (_start, name: string) => `${name.toLowerCase()} =`)
     .replace(SOURCE_PROFILE, (_line, start: string, name: string) => start + plainName(name));
 }
 
@@ -93,5 +88,7 @@ export function profileDefaults({ name, sections, region }: AwsProfiles): Profil
     missingServices: services === undefined ? profile.services : undefined,
     ignoresEndpoints: profile.ignore_configured_endpoint_urls,
     addressingStyle: profile['s3.addressing_style'],
+    usesFips: profile.use_fips_endpoint,
+    usesDualStack: profile['s3.use_dualstack_endpoint'] ?? profile.use_dualstack_endpoint,
   };
 }

@@ -9,12 +9,7 @@ type Sdk = typeof awsPackages;
 
 /** The build of `aws-packages.ts`, within the output folder. */
 const BUNDLE = 'aws-sdk.cjs';
-const PACKAGES = [
-  '@aws-sdk/client-s3',
-  '@aws-sdk/credential-providers',
-  '@smithy/core/config',
-  '@smithy/node-http-handler',
-];
+const PACKAGES = ['@aws-sdk/client-s3', '@aws-sdk/credential-providers', '@smithy/core/config'];
 
 let loaded: Sdk | undefined;
 

@@ -1,10 +1,13 @@
 import type { fromIni } from '@aws-sdk/credential-providers';
+import type { Environment } from '../../../client/proxy.js';
+import type { HttpTransport } from '../../../client/transport/http-transport.js';
+import type { CredentialSource } from '../bucket/renewed-credentials.js';
 import { StoreError } from '../store.js';
 import type { AwsProfiles, Profile } from './aws-profile.js';
 import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
 import type { S3Credentials } from './s3-errors.js';
-import type { Environment, S3Location } from './s3-location.js';
-import type { S3Transport } from './s3-transport.js';
+import type { S3Location } from './s3-location.js';
+import { requestHandler } from './s3-transport.js';
 
 /** A profile with one of these settings is meant to supply the credentials. */
 const CREDENTIAL_SETTINGS = [
@@ -23,17 +26,10 @@ export interface SourceOptions {
   readonly environment: Environment;
   readonly location: S3Location;
   /** Carries the requests to STS and to the single sign-on services. */
-  readonly transport: S3Transport;
+  readonly transport: HttpTransport;
 }
 
-/** A place from which credentials come. */
-export interface CredentialSource {
-  /** Names the source in messages. */
-  readonly title: string;
-  fetch(): Promise<S3Credentials>;
-}
-
-const providers = () => loadSdk();
+type Source = CredentialSource<S3Credentials>;
 
 /**
  * Returns the first source that is configured, without asking any service. This replaces the SDK's
@@ -41,7 +37,7 @@ const providers = () => loadSdk();
  * source fails.
  * @throws StoreError if there is none
  */
-export function credentialSource(profiles: AwsProfiles, options: SourceOptions): CredentialSource {
+export function credentialSource(profiles: AwsProfiles, options: SourceOptions): Source {
   const { environment, location } = options;
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
   if (accessKeyId && secretAccessKey) {
@@ -63,7 +59,7 @@ export function credentialSource(profiles: AwsProfiles, options: SourceOptions):
   throw noKeys(location, `set ${variables}; on EC2, add instance-role=true to the bucket's URL`);
 }
 
-function profileSource(profiles: AwsProfiles, options: SourceOptions): CredentialSource {
+function profileSource(profiles: AwsProfiles, options: SourceOptions): Source {
   const { environment, location } = options;
   const title = `the profile ${environment.AWS_PROFILE || 'default'}`;
   if (leadsToInstanceRole(profiles)) {
@@ -80,7 +76,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Credentia
     ignoreCache: true,
     // For a web identity in a profile, the SDK would make a client without our settings.
     roleAssumerWithWebIdentity: async ({ RoleArn, RoleSessionName, WebIdentityToken }) =>
-      providers().fromWebToken({
+      loadSdk().fromWebToken({
         ...settings,
         roleArn: RoleArn,
         roleSessionName: RoleSessionName,
@@ -89,7 +85,7 @@ function profileSource(profiles: AwsProfiles, options: SourceOptions): Credentia
   };
   // A client without a region would ask the metadata service for one.
   const callerClientConfig = { region: async () => location.region };
-  return { title, fetch: async () => providers().fromIni(init)({ callerClientConfig }) };
+  return { title, fetch: async () => loadSdk().fromIni(init)({ callerClientConfig }) };
 }
 
 /** Whether the profile, or one that it takes its credentials from, names the metadata service. */
@@ -103,7 +99,7 @@ function leadsToInstanceRole({ name, sections }: AwsProfiles): boolean {
   return false;
 }
 
-function webIdentitySource(options: SourceOptions): CredentialSource | undefined {
+function webIdentitySource(options: SourceOptions): Source | undefined {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: roleArn } = options.environment;
   if (!file) return undefined;
   if (!roleArn) throw noKeys(options.location, 'AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
@@ -115,11 +111,11 @@ function webIdentitySource(options: SourceOptions): CredentialSource | undefined
   };
   return {
     title: `the web identity in ${file}`,
-    fetch: async () => providers().fromTokenFile(init)(),
+    fetch: async () => loadSdk().fromTokenFile(init)(),
   };
 }
 
-function containerSource(environment: Environment): CredentialSource | undefined {
+function containerSource(environment: Environment): Source | undefined {
   const init = {
     ...LOCAL_SERVICE,
     logger: SDK_SETTINGS.logger,
@@ -133,16 +129,16 @@ function containerSource(environment: Environment): CredentialSource | undefined
   }
   return {
     title: 'the role of this container',
-    fetch: async () => providers().fromHttp(init)(),
+    fetch: async () => loadSdk().fromHttp(init)(),
   };
 }
 
-function instanceSource(options: SourceOptions): CredentialSource {
+function instanceSource(options: SourceOptions): Source {
   requireMetadataService(options);
   const init = { ...LOCAL_SERVICE, logger: SDK_SETTINGS.logger };
   return {
     title: 'the role of this machine',
-    fetch: async () => providers().fromInstanceMetadata(init)(),
+    fetch: async () => loadSdk().fromInstanceMetadata(init)(),
   };
 }
 
@@ -155,7 +151,7 @@ function requireMetadataService({ environment, location }: SourceOptions): void 
 function serviceSettings({ location, transport }: SourceOptions) {
   return {
     logger: SDK_SETTINGS.logger,
-    clientConfig: { ...SDK_SETTINGS, requestHandler: transport },
+    clientConfig: { ...SDK_SETTINGS, requestHandler: requestHandler(transport) },
     // In `clientConfig`, the region would replace the one of single sign-on.
     parentClientConfig: { region: location.region },
   };

@@ -1,37 +1,29 @@
-import { parseGoDuration } from '../../../base/go-format.js';
+import { errorMessage } from '../../../base/errors.js';
+import type { Environment } from '../../../client/proxy.js';
+import {
+  type BucketLocation,
+  type BucketUrlRules,
+  booleanOf,
+  endpointOf,
+  parseBucketUrl,
+} from '../bucket/bucket-url.js';
 import { StoreLocationError } from '../store.js';
+import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
 
-const SCHEME = 's3:';
-/**
- * Valid bucket names. Other characters cannot work, because the name is used in host names and
- * paths.
- */
-const BUCKET = /^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$/i;
-const OPTIONS = [
-  'endpoint',
-  'region',
-  'path-style',
-  'sse',
-  'sse-kms-key-id',
-  'instance-role',
-  'timeout',
-];
+const RULES: BucketUrlRules = {
+  scheme: 's3',
+  noun: 'bucket',
+  names: /^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$/i,
+  options: ['region', 'path-style', 'sse', 'sse-kms-key-id'],
+};
 const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
 const IP_ADDRESS = /^[\d.]+$|^\[/;
 const DEFAULT_REGION = 'us-east-1';
 /** A region at Amazon becomes part of a host name. */
 const AMAZON_REGION = /^[a-z0-9-]+$/i;
-const DEFAULT_TIMEOUT_MILLIS = 20_000;
-const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
-
-/** Environment variables. */
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The bucket and the prefix of a store, and how to reach the service that has them. */
-export interface S3Location {
-  readonly bucket: string;
-  /** Empty, or ends with a slash. */
-  readonly prefix: string;
+export interface S3Location extends BucketLocation {
   readonly region: string;
   /** URL of the bucket, without a slash at its end. */
   readonly bucketUrl: string;
@@ -40,10 +32,6 @@ export interface S3Location {
     readonly ServerSideEncryption?: (typeof ENCRYPTIONS)[number];
     readonly SSEKMSKeyId?: string;
   };
-  /** Whether the metadata service of the machine may be asked for credentials. */
-  readonly usesInstanceRole: boolean;
-  /** How long a connection may carry no data. */
-  readonly timeoutMillis: number;
 }
 
 /** What an AWS profile says about the service. The URL and the environment take precedence. */
@@ -56,6 +44,9 @@ export interface ProfileDefaults {
   readonly ignoresEndpoints?: string | undefined;
   /** `path`, `virtual` or `auto`. */
   readonly addressingStyle?: string | undefined;
+  /** The settings `use_fips_endpoint` and `use_dualstack_endpoint`. */
+  readonly usesFips?: string | undefined;
+  readonly usesDualStack?: string | undefined;
 }
 
 /**
@@ -68,40 +59,23 @@ export function parseS3Location(
   environment: Environment,
   profile: ProfileDefaults = {},
 ): S3Location {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol !== SCHEME || url.host === '' || url.hash !== '') {
-    throw new StoreLocationError('a bucket is given as s3://BUCKET/PREFIX?OPTION=VALUE&...');
-  }
-  if (url.username !== '' || url.password !== '') {
-    throw new StoreLocationError('access keys belong in the environment, not in the bucket URL');
-  }
-  const bucket = url.host;
-  if (!BUCKET.test(bucket))
-    throw new StoreLocationError(`"${bucket}" cannot be the name of a bucket`);
-  const options = optionsOf(url);
+  const { location, options } = parseBucketUrl(text, RULES);
+  const { bucket } = location;
   const region =
     options.get('region') ||
     environment.AWS_REGION ||
     environment.AWS_DEFAULT_REGION ||
     profile.region ||
     DEFAULT_REGION;
-  const prefix = prefixOf(url);
-  const endpoint = options.get('endpoint') || configuredEndpoint(environment, profile);
-  // An unset variable in the URL must not send the backups to Amazon.
-  if (endpoint === undefined && options.has('endpoint')) {
-    throw new StoreLocationError('the endpoint is empty; leave it out for a bucket at Amazon');
-  }
-  const service = serviceUrl(endpoint, region);
+  const endpoint = endpointOf(options, () => configuredEndpoint(environment, profile), 'Amazon');
+  const service = endpoint ?? amazonEndpoint(region, environment, profile);
   const style = booleanOf(options, 'path-style');
   const usesPath = pathStyle(style, profile, endpoint !== undefined, bucket, service);
   return {
-    bucket,
-    prefix,
+    ...location,
     region,
     bucketUrl: bucketUrl(service, bucket, usesPath),
     encryption: encryptionOf(options),
-    usesInstanceRole: booleanOf(options, 'instance-role') ?? false,
-    timeoutMillis: timeoutOf(options.get('timeout')),
   };
 }
 
@@ -116,61 +90,21 @@ function configuredEndpoint(
   throw new StoreLocationError(`the AWS configuration has no [services ${missingServices}]`);
 }
 
-function booleanOf(options: ReadonlyMap<string, string>, name: string): boolean | undefined {
-  const text = options.get(name);
-  if (text === undefined) return undefined;
-  if (text === 'true' || text === 'false') return text === 'true';
-  throw new StoreLocationError(`${name} is true or false, not "${text}"`);
-}
-
-function timeoutOf(text: string | undefined): number {
-  if (text === undefined) return DEFAULT_TIMEOUT_MILLIS;
-  const message = `timeout is a duration such as 30s, at most 1h, not "${text}"`;
-  let millis: number;
+/** Asks the SDK, which knows the domain of each region. This sends no request. */
+function amazonEndpoint(region: string, environment: Environment, profile: ProfileDefaults): URL {
+  if (!AMAZON_REGION.test(region)) throw new StoreLocationError(`"${region}" is not a region`);
+  const isOn = (setting: string | undefined): boolean => setting?.toLowerCase() === 'true';
+  const { endpointProvider } = new (loadSdk().S3)({ ...SDK_SETTINGS, region }).config;
   try {
-    millis = Math.ceil(parseGoDuration(text) / 1e6);
+    return endpointProvider({
+      Region: region,
+      UseFIPS: isOn(environment.AWS_USE_FIPS_ENDPOINT || profile.usesFips),
+      UseDualStack: isOn(environment.AWS_USE_DUALSTACK_ENDPOINT || profile.usesDualStack),
+    }).url;
   } catch (error) {
+    const message = `Amazon has no endpoint for the region ${region}: ${errorMessage(error)}`;
     throw new StoreLocationError(message, { cause: error });
   }
-  if (millis <= 0 || millis > MAX_TIMEOUT_MILLIS) throw new StoreLocationError(message);
-  return millis;
-}
-
-function optionsOf({ searchParams }: URL): ReadonlyMap<string, string> {
-  for (const name of searchParams.keys()) {
-    if (OPTIONS.includes(name)) continue;
-    const known = OPTIONS.join(', ');
-    throw new StoreLocationError(`"${name}" is not an option of s3:// URLs, only ${known}`);
-  }
-  return new Map(searchParams);
-}
-
-function prefixOf({ pathname }: URL): string {
-  let decoded: string;
-  try {
-    decoded = decodeURIComponent(pathname);
-  } catch {
-    throw new StoreLocationError(`the path ${pathname} has a wrong escape sequence`);
-  }
-  const trimmed = decoded.replace(/^\/+|\/+$/g, '');
-  return trimmed === '' ? '' : `${trimmed}/`;
-}
-
-function serviceUrl(endpoint: string | undefined, region: string): URL {
-  if (endpoint === undefined) {
-    if (!AMAZON_REGION.test(region)) throw new StoreLocationError(`"${region}" is not a region`);
-    const domain = region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com';
-    return new URL(`https://s3.${region}.${domain}`);
-  }
-  const text = endpoint.includes('://') ? endpoint : `https://${endpoint}`;
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url !== undefined && url.username + url.password !== '') {
-    throw new StoreLocationError('the endpoint must not contain a user name or a password');
-  }
-  if (url === undefined || !/^https?:$/.test(url.protocol)) {
-    throw new StoreLocationError(`the endpoint "${endpoint}" is not an http or https URL`);
-  }
-  return url;
 }
 
 /**

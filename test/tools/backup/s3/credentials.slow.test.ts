@@ -168,6 +168,17 @@ const SOURCES: readonly (readonly [string, string, () => Promise<unknown>])[] = 
     },
   ],
   [
+    'files with names of options in any letter case',
+    'Mixed',
+    async () => {
+      await save(
+        'credentials',
+        '[Base]\r\nAWS_ACCESS_KEY_ID=Mixed\r\nAws_Secret_Access_Key: s\r\n',
+      );
+      setVariables({ AWS_PROFILE: 'Base' });
+    },
+  ],
+  [
     'a program',
     'process',
     async () => {

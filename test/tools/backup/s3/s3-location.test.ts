@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { parseS3Location } from '../../../../src/tools/backup/s3/s3-location.js';
+import { isolateFromAws } from '../../../support/aws-isolation.js';
+
+isolateFromAws();
 
 const urlOf = (text: string, environment = {}) => parseS3Location(text, environment).bucketUrl;
 
@@ -7,6 +10,14 @@ describe('parseS3Location', () => {
   it.each([
     ['s3://b-1/p', {}, 'https://b-1.s3.us-east-1.amazonaws.com'],
     ['s3://b-1?region=cn-north-1', {}, 'https://b-1.s3.cn-north-1.amazonaws.com.cn'],
+    ['s3://b-1?region=eusc-de-east-1', {}, 'https://b-1.s3.eusc-de-east-1.amazonaws.eu'],
+    ['s3://b-1?region=us-iso-east-1', {}, 'https://b-1.s3.us-iso-east-1.c2s.ic.gov'],
+    ['s3://b-1', { AWS_USE_FIPS_ENDPOINT: 'true' }, 'https://b-1.s3-fips.us-east-1.amazonaws.com'],
+    [
+      's3://b-1',
+      { AWS_USE_DUALSTACK_ENDPOINT: 'true' },
+      'https://b-1.s3.dualstack.us-east-1.amazonaws.com',
+    ],
     ['s3://a.b.c', { AWS_REGION: 'eu-west-1' }, 'https://s3.eu-west-1.amazonaws.com/a.b.c'],
     ['s3://b-1?endpoint=minio:9000', {}, 'https://minio:9000/b-1'],
     ['s3://b-1', { AWS_ENDPOINT_URL: 'http://minio:9000/s3/' }, 'http://minio:9000/s3/b-1'],

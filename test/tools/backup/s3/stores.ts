@@ -2,17 +2,20 @@ import { tmpdir } from 'node:os';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import {
-  type OpenS3StoreOptions,
-  openS3Store,
-} from '../../../../src/tools/backup/s3/open-s3-store.js';
+import type { BucketOptions } from '../../../../src/tools/backup/bucket/bucket.js';
+import { openS3Store } from '../../../../src/tools/backup/s3/open-s3-store.js';
 import type { BackupStore } from '../../../../src/tools/backup/store.js';
 import { S3_KEYS } from '../../../support/s3-server.js';
 
 /** Opens a bucket with the keys of the test server and without AWS files. */
-export function open(location: string, options: Partial<OpenS3StoreOptions> = {}) {
-  return openS3Store(location, {
-    environment: S3_KEYS,
+export function open(location: string, options: Partial<BucketOptions> = {}) {
+  return openS3Store(location, bucketOptions({ environment: S3_KEYS, ...options }));
+}
+
+/** Returns the options of a machine without variables and without files. */
+export function bucketOptions(options: Partial<BucketOptions>): BucketOptions {
+  return {
+    environment: {},
     homeDirectory: '/nonexistent',
     temporaryDirectory: tmpdir(),
     readText: async () => undefined,
@@ -20,7 +23,7 @@ export function open(location: string, options: Partial<OpenS3StoreOptions> = {}
     random: nodeRandom,
     uploadRetryMillis: 5000,
     ...options,
-  });
+  };
 }
 
 /** Returns a clock that gains three seconds whenever it is read, so that retries soon end. */

@@ -1,8 +1,7 @@
 import { errorMessage } from '../../../base/errors.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { StoreError } from '../store.js';
-import type { CredentialSource } from './credential-sources.js';
-import { oneLine, type S3Credentials } from './s3-errors.js';
+import { oneLine } from './answers.js';
 
 /** Credentials are renewed this long before they expire. */
 const EARLY_MILLIS = 5 * 60 * 1000;
@@ -11,29 +10,41 @@ const UNDATED_MILLIS = 5 * 60 * 1000;
 /** While the credentials are valid, their source is asked at most once in this time. */
 const MIN_INTERVAL_MILLIS = 30_000;
 
-export interface RenewedCredentialsOptions {
+export interface Expiring {
+  readonly expiration?: Date | undefined;
+}
+
+/** A place from which credentials come. */
+export interface CredentialSource<Credentials> {
+  /** Names the source in messages. */
+  readonly title: string;
+  fetch(): Promise<Credentials>;
+}
+
+export interface RenewedCredentialsOptions<Credentials> {
   /** Reads the settings again and returns the source that they name. */
-  readonly findSource: () => Promise<CredentialSource>;
-  readonly bucket: string;
+  readonly findSource: () => Promise<CredentialSource<Credentials>>;
+  /** Names the credentials in messages, such as `access keys for s3://BUCKET`. */
+  readonly subject: string;
   readonly clock: Clock;
   /** How long a source may take. */
   readonly limitMillis: number;
 }
 
 /** Keeps the credentials of a store, and renews them when they expire or are refused. */
-export class RenewedCredentials {
-  readonly #options: RenewedCredentialsOptions;
-  #held: S3Credentials | undefined;
+export class RenewedCredentials<Credentials extends Expiring> {
+  readonly #options: RenewedCredentialsOptions<Credentials>;
+  #held: Credentials | undefined;
   /** Wall time of the next renewal. */
   #dueMillis = 0;
-  #fetching: Promise<S3Credentials> | undefined;
+  #fetching: Promise<Credentials> | undefined;
 
-  constructor(options: RenewedCredentialsOptions) {
+  constructor(options: RenewedCredentialsOptions<Credentials>) {
     this.#options = options;
   }
 
   /** @throws StoreError */
-  async current(): Promise<S3Credentials> {
+  async current(): Promise<Credentials> {
     const { clock } = this.#options;
     const held = this.#held;
     if (held === undefined || clock.wallMillis() >= expiryOf(held)) return this.#renew();
@@ -50,24 +61,22 @@ export class RenewedCredentials {
    * Asks the source again after the service refused credentials. Returns whether there are others.
    * @throws StoreError
    */
-  async replace(refused: S3Credentials): Promise<boolean> {
+  async replace(refused: Credentials): Promise<boolean> {
     const next = this.#held !== refused ? await this.current() : await this.#renew();
-    return (['accessKeyId', 'secretAccessKey', 'sessionToken'] as const).some(
-      (part) => next[part] !== refused[part],
-    );
+    return secretsOf(next) !== secretsOf(refused);
   }
 
-  #renew(): Promise<S3Credentials> {
+  #renew(): Promise<Credentials> {
     this.#fetching ??= this.#fetch().finally(() => {
       this.#fetching = undefined;
     });
     return this.#fetching;
   }
 
-  async #fetch(): Promise<S3Credentials> {
-    const { findSource, bucket, clock, limitMillis } = this.#options;
+  async #fetch(): Promise<Credentials> {
+    const { findSource, subject, clock, limitMillis } = this.#options;
     const source = await findSource();
-    const credentials = await new Promise<S3Credentials>((resolve, reject) => {
+    const credentials = await new Promise<Credentials>((resolve, reject) => {
       const timer = clock.setTimer(limitMillis, () => reject(new Error('timeout')));
       source
         .fetch()
@@ -75,10 +84,7 @@ export class RenewedCredentials {
         .finally(() => timer.cancel());
     }).catch((error: unknown) => {
       const reason = oneLine(errorMessage(error)).trim();
-      throw new StoreError(
-        `no access keys for s3://${bucket} from ${source.title}: ${reason}`,
-        error,
-      );
+      throw new StoreError(`no ${subject} from ${source.title}: ${reason}`, error);
     });
     const now = clock.wallMillis();
     const expiry = expiryOf(credentials);
@@ -89,6 +95,10 @@ export class RenewedCredentials {
   }
 }
 
-function expiryOf({ expiration }: S3Credentials): number {
+function secretsOf(credentials: Expiring): string {
+  return JSON.stringify({ ...credentials, expiration: undefined });
+}
+
+function expiryOf({ expiration }: Expiring): number {
   return expiration?.getTime() ?? Number.POSITIVE_INFINITY;
 }

@@ -1,0 +1,94 @@
+import type { ContainerClient, HttpOperationResponse, IHttpClient } from '@azure/storage-blob';
+import type { HttpTransport } from '../../../client/transport/http-transport.js';
+import {
+  type Answer,
+  bareXml,
+  type Explanation,
+  elementText,
+  isWholeElement,
+  limitedText,
+  noResult,
+  oneLine,
+  Refusal,
+  TEMPORARY_STATUS,
+  withMessage,
+} from '../bucket/answers.js';
+import { rootOf } from '../bucket/bucket-url.js';
+import { loadOptionalSdk } from '../bucket/optional-sdk.js';
+import type { AzureCredentials } from './azure-credentials.js';
+import type { AzureLocation } from './azure-location.js';
+
+/** Returns a client of Azure's SDK that makes one attempt for each call, and checks the answer. */
+export function azureClient(
+  { endpoint, bucket }: AzureLocation,
+  { key, signature, token }: AzureCredentials,
+  transport: HttpTransport,
+): ContainerClient {
+  const sdk = loadOptionalSdk('@azure/storage-blob');
+  const url = `${rootOf(endpoint)}/${bucket}${signature ? `?${signature}` : ''}`;
+  const options = { httpClient: httpClient(transport, token), retryOptions: { maxTries: 1 } };
+  return new sdk.ContainerClient(url, key ?? new sdk.AnonymousCredential(), options);
+}
+
+function httpClient(transport: HttpTransport, token: string | undefined): IHttpClient {
+  return {
+    async sendRequest(request) {
+      const url = new URL(request.url);
+      const { status, headers, body } = await transport({
+        url,
+        method: request.method,
+        headers: {
+          ...request.headers.toJson(),
+          ...(token && { authorization: `Bearer ${token}` }),
+        },
+        body: request.body,
+        signal: request.abortSignal as AbortSignal | undefined,
+      });
+      const fields = { toJson: () => headers } as HttpOperationResponse['headers'];
+      const response = { request, status, headers: fields };
+      if (request.streamResponseStatusCodes?.has(status)) {
+        return { ...response, readableStreamBody: body };
+      }
+      const text = bareXml(await limitedText(body));
+      if (status >= 300) throw new Refusal({ status, headers, body: text });
+      // The SDK takes anything else for an empty listing.
+      const isListing = text.startsWith('<EnumerationResults') && isWholeElement(text);
+      if (url.searchParams.get('comp') === 'list' && !isListing) throw noResult(status);
+      return { ...response, bodyAsText: text };
+    },
+  };
+}
+
+export function explainAzure(
+  location: AzureLocation,
+  answer: Answer,
+  credentials: AzureCredentials,
+): Explanation {
+  const { status, headers, body } = answer;
+  const code = headers['x-ms-error-code'] ?? elementText(body, 'Code');
+  return {
+    code,
+    reason: reason(code, location, answer, credentials),
+    isMissing: code === 'BlobNotFound',
+    isTemporary: TEMPORARY_STATUS.includes(status),
+    concernsCredentials: status === 401 || status === 403,
+  };
+}
+
+function reason(
+  code: string,
+  { bucket }: AzureLocation,
+  { status, body }: Answer,
+  { title }: AzureCredentials,
+): string {
+  if (code === 'ContainerNotFound') return `there is no container ${bucket}`;
+  if (code === 'BlobNotFound') return 'no such file';
+  if (code === 'BlobArchived') return 'the file is archived; restore it from the archive first';
+  // The other lines have the id and the time of the request.
+  const [message = ''] = elementText(body, 'Message').split('\n');
+  const details = `${message} ${elementText(body, 'AuthenticationErrorDetail')}`;
+  const answer = code === '' ? `the HTTP status ${status}` : oneLine(code);
+  const isDenial = status === 401 || status === 403;
+  const words = isDenial ? `refuses the credentials from ${title}` : 'answered';
+  return withMessage(`the service ${words} with ${answer}`, details);
+}

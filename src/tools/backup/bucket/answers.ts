@@ -1,0 +1,171 @@
+import type { Readable } from 'node:stream';
+import { errorMessage, isError } from '../../../base/errors.js';
+import { StoreError } from '../store.js';
+
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: '&',
+  lt: '<',
+  gt: '>',
+  quot: '"',
+  apos: "'",
+};
+
+/** Error messages from the service are truncated to this length. */
+const MAX_MESSAGE = 1000;
+/** Size limit of a response body. A listing of 1000 objects fits within it. */
+const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
+
+/** The statuses after which another attempt may succeed. */
+export const TEMPORARY_STATUS = [408, 429, 500, 502, 503, 504];
+
+/** An error response. */
+export interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly body: string;
+}
+
+/** An attempt got an error response. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal';
+  readonly answer: Answer;
+
+  constructor(answer: Answer) {
+    super(`HTTP status ${answer.status}`);
+    this.answer = answer;
+  }
+}
+
+/** An attempt got a success status, but not the result that belongs to it. */
+export class IncompleteAnswer extends Error {
+  override readonly name = 'IncompleteAnswer';
+}
+
+export function noResult(status: number): IncompleteAnswer {
+  return new IncompleteAnswer(`the service answered with the status ${status}, but no result`);
+}
+
+/** What an error response means. */
+export interface Explanation {
+  /** The code of the error, such as `NoSuchKey`; empty if the service names none. */
+  readonly code: string;
+  /** For users. */
+  readonly reason: string;
+  /** Whether the object does not exist. */
+  readonly isMissing: boolean;
+  /** Whether another attempt may succeed. */
+  readonly isTemporary: boolean;
+  /** Whether the request may succeed with other credentials. */
+  readonly concernsCredentials: boolean;
+}
+
+/** A service refused a request. */
+export class ServiceError extends StoreError {
+  readonly status: number;
+  readonly code: string;
+  readonly isTemporary: boolean;
+  readonly concernsCredentials: boolean;
+
+  /** @param place URL of the object or of the bucket, as shown to users */
+  constructor(place: string, status: number, explanation: Explanation) {
+    super(`${place}: ${explanation.reason}`, undefined, explanation.isMissing);
+    this.status = status;
+    this.code = explanation.code;
+    this.isTemporary = explanation.isTemporary;
+    this.concernsCredentials = explanation.concernsCredentials;
+  }
+}
+
+/** Returns undefined if the error says that an object does not exist, and throws it otherwise. */
+export function unlessMissing(error: unknown): undefined {
+  if (error instanceof ServiceError && error.isMissing) return undefined;
+  throw error;
+}
+
+/** For a cleanup, whose failure must not prevent a backup. The next backup tries again. */
+export function unlessRefused(error: unknown): undefined {
+  if (error instanceof StoreError) return undefined;
+  throw error;
+}
+
+/** Adds what the service says to our words. Often only the service knows what is missing. */
+export function withMessage(reason: string, message: string): string {
+  const text = oneLine(message).trim();
+  return text === '' ? reason : `${reason}: ${text}`;
+}
+
+/**
+ * Describes why an attempt failed. The SDKs wrap the errors that they get from us.
+ * @param host the host of the service
+ */
+export function storeErrorOf(
+  error: unknown,
+  { place, host }: { readonly place: string; readonly host: string },
+  explain: (answer: Answer) => Explanation,
+): StoreError {
+  let at = error;
+  while (isError(at) && isError(at.cause)) at = at.cause;
+  if (at instanceof Refusal) return new ServiceError(place, at.answer.status, explain(at.answer));
+  if (at instanceof IncompleteAnswer) return new StoreError(`${place}: ${at.message}`, at);
+  // If a host name has several addresses, there is one error for each.
+  if (at instanceof AggregateError) at = at.errors[0];
+  const code = isError(at) ? String('code' in at ? at.code : at.name) : '';
+  // This is how the SDKs of Amazon and of Azure mark the errors of their parsers.
+  if (isError(at) && ('$response' in at || code === 'PARSE_ERROR')) {
+    const [problem = ''] = at.message.split('\n');
+    return new StoreError(`${place}: the service's answer is invalid: ${oneLine(problem)}`, at);
+  }
+  const text = CONNECTION_TEXTS[code] ?? oneLine(errorMessage(at));
+  return new StoreError(`${place}: no connection to ${host}: ${text}`, at);
+}
+
+const CONNECTION_TEXTS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'connection reset',
+  EHOSTUNREACH: 'no route to host',
+  ENETUNREACH: 'network is unreachable',
+  ENOTFOUND: 'no such host',
+  EAI_AGAIN: 'the name cannot be resolved now',
+  ETIMEDOUT: 'timeout',
+  EPIPE: 'the connection was lost',
+};
+
+/**
+ * Removes control characters, so that a service cannot control the terminal. Truncates long text.
+ */
+export function oneLine(text: string): string {
+  return text.replace(/[^\x20-\x7e]+/g, ' ').slice(0, MAX_MESSAGE);
+}
+
+/** Returns the text of the first element of this name, or an empty string if there is none. */
+export function elementText(xml: string, name: string): string {
+  const [, content = ''] = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml) ?? [];
+  return content.replace(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (entity, decimal, hex, word) => {
+    const code = decimal === undefined ? Number.parseInt(hex ?? '', 16) : Number(decimal);
+    if (Number.isNaN(code)) return ENTITIES[word] ?? entity;
+    return code <= 0x10ffff ? String.fromCodePoint(code) : entity;
+  });
+}
+
+/** Returns an XML document without its declaration and the blanks around it. */
+export function bareXml(text: string): string {
+  return text.replace(/^\s*<\?xml[^>]*>/, '').trim();
+}
+
+export function isWholeElement(xml: string): boolean {
+  const name = /^<([\w:]+)/.exec(xml)?.[1];
+  return xml.endsWith(`</${name}>`) || /^<[^<>]*\/>$/.test(xml);
+}
+
+/** @throws IncompleteAnswer if the body is longer than any result */
+export async function limitedText(body: Readable | Uint8Array): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body instanceof Uint8Array ? [body] : body) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > MAX_ANSWER_BYTES)
+      throw new IncompleteAnswer('the answer of the service is too long');
+  }
+  return Buffer.concat(chunks).toString();
+}

@@ -1,0 +1,176 @@
+import { join } from 'node:path';
+import {
+  ABANDONED_MILLIS,
+  type ClaimFiles,
+  Claims,
+  publishedFiles,
+  type StoreEntry,
+} from '../claims.js';
+import {
+  type BackupStore,
+  type Claim,
+  type StoredFile,
+  StoreError,
+  type UnpublishedFile,
+} from '../store.js';
+import type { Bucket, BucketOptions, Page } from './bucket.js';
+import { BucketUpload } from './bucket-upload.js';
+import type { BucketLocation } from './bucket-url.js';
+
+const PAGE_SIZE = 1000;
+/** How many levels {@link BucketStore.nearby} goes up. */
+const MAX_PARENTS = 4;
+/** A read fails after this many consecutive attempts to resume it have received no data. */
+const MAX_RESUMES = 3;
+/** Matches the file names of backups and of their segments. */
+const BACKUP_FILE = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.[^/]+$/;
+
+/** Stores backups in a bucket of any cloud. Several processes can use it at the same time. */
+export class BucketStore implements BackupStore, ClaimFiles {
+  readonly #bucket: Bucket;
+  readonly #location: BucketLocation;
+  readonly #options: BucketOptions;
+  readonly #claims: Claims;
+
+  constructor(bucket: Bucket, location: BucketLocation, options: BucketOptions) {
+    this.#bucket = bucket;
+    this.#location = location;
+    this.#options = options;
+    this.#claims = new Claims(this, options.abandonedMillis);
+  }
+
+  async prepare(): Promise<void> {
+    const { prefix } = this.#location;
+    const { abandonedMillis = ABANDONED_MILLIS } = this.#options;
+    await this.#claims.removeAbandoned(await this.entries());
+    await this.#bucket.removeUploads?.(
+      prefix,
+      (key, ageMillis) =>
+        BACKUP_FILE.test(key.slice(prefix.length)) && ageMillis >= abandonedMillis,
+    );
+  }
+
+  claim(backup: string): Promise<Claim | undefined> {
+    return this.#claims.claim(backup);
+  }
+
+  removeBackup(backup: string): Promise<void> {
+    return this.#claims.removeBackup(backup);
+  }
+
+  async list(): Promise<readonly StoredFile[]> {
+    return publishedFiles(await this.entries());
+  }
+
+  /** Resumes after a lost or stalled connection. */
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    const key = this.#key(name);
+    const lost = (cause: unknown) =>
+      new StoreError(`${this.locate(name)}: the connection was lost`, cause);
+    let answer = await this.#bucket.download(key);
+    const { version, bytes } = answer;
+    let at = 0;
+    for (let failures = 0; ; failures++) {
+      let problem: unknown;
+      try {
+        for await (const chunk of answer.body) {
+          at += chunk.length;
+          failures = 0;
+          yield chunk;
+        }
+      } catch (error) {
+        problem = error;
+      }
+      // Without a length, an answer that was cut off can look complete.
+      const size = bytes ?? (await this.#bucket.sizeOf({ key }));
+      if (size !== undefined && at >= size && (problem === undefined || size > 0)) return;
+      if (version === undefined || failures === MAX_RESUMES) throw lost(problem);
+      await this.#bucket.pause(failures);
+      answer = await this.#bucket.download(key, { version, from: at });
+      if (at > 0 && !answer.range?.startsWith(`bytes ${at}-`)) {
+        answer.body.destroy();
+        throw lost(problem);
+      }
+    }
+  }
+
+  /** Returns the URLs of the prefixes in this prefix, or else in the closest parent that has some. */
+  async nearby(): Promise<readonly string[]> {
+    const { title, prefix } = this.#location;
+    for (let parent = prefix, level = 0; level <= MAX_PARENTS; level++) {
+      const { prefixes } = await this.#page(parent, undefined);
+      const others = prefixes.filter((other) => other !== prefix);
+      if (others.length > 0 || parent === '') {
+        return others.map((other) => `${title}/${other.slice(0, -1)}`);
+      }
+      parent = parent.replace(/[^/]*\/$/, '');
+    }
+    return [];
+  }
+
+  async create(name: string, signal?: AbortSignal): Promise<UnpublishedFile> {
+    const request = { key: this.#key(name), retryMillis: this.#options.uploadRetryMillis, signal };
+    return new BucketUpload(this.#bucket, request, this.locate(name));
+  }
+
+  /** Makes a server-side copy. Some services refuse to copy objects larger than 5 GB. */
+  async duplicate({ name }: { readonly name: string }, to: string): Promise<boolean> {
+    const source = this.#key(name);
+    const key = this.#key(to);
+    try {
+      const bytes = await this.#bucket.sizeOf({ key: source });
+      if (bytes === undefined) return false;
+      await this.#bucket.copy(source, key);
+      return (await this.#bucket.sizeOf({ key })) === bytes;
+    } catch (error) {
+      if (error instanceof StoreError) return false;
+      throw error;
+    }
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#bucket.remove(this.#key(name));
+  }
+
+  locate(name: string): string {
+    return `${this.#location.title}/${this.#key(name)}`;
+  }
+
+  temporaryPath(name: string): string {
+    const { temporaryDirectory, random } = this.#options;
+    return join(temporaryDirectory, `etcdkit-backup-${name}-${random.bytes(8).toString('hex')}`);
+  }
+
+  /** @throws StoreError, also if the listing is incomplete */
+  async entries(): Promise<readonly StoreEntry[]> {
+    const { prefix } = this.#location;
+    const entries: StoreEntry[] = [];
+    const tokens = new Set<string>();
+    for (let token: string | undefined; ; ) {
+      const page = await this.#page(prefix, token);
+      for (const { key, bytes, ageMillis } of page.objects) {
+        const name = key.slice(prefix.length);
+        if (name !== '' && !name.includes('/')) entries.push({ name, bytes, ageMillis });
+      }
+      token = page.next || undefined;
+      if (token === undefined && page.isTruncated !== true) return entries;
+      if (token === undefined || tokens.has(token)) {
+        const reason = 'the service lists only some of the files, and not how to get the others';
+        throw new StoreError(`${this.locate('')}: ${reason}`, undefined);
+      }
+      tokens.add(token);
+    }
+  }
+
+  createExclusively(name: string): Promise<boolean> {
+    return this.#bucket.createExclusively(this.#key(name));
+  }
+
+  #page(prefix: string, token: string | undefined): Promise<Page> {
+    return this.#bucket.listPage({ prefix, token, size: this.#options.pageSize ?? PAGE_SIZE });
+  }
+
+  #key(name: string): string {
+    return this.#location.prefix + name;
+  }
+}

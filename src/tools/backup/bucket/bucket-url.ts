@@ -1,0 +1,149 @@
+import { parseGoDuration } from '../../../base/go-format.js';
+import { StoreLocationError } from '../store.js';
+
+const COMMON_OPTIONS = ['instance-role', 'timeout'];
+const DEFAULT_TIMEOUT_MILLIS = 20_000;
+const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
+const LOOPBACK = /^(127(\.\d+){3}|\[::1\]|localhost)$/;
+
+/** How the URLs of one cloud look. */
+export interface BucketUrlRules {
+  readonly scheme: string;
+  /** What the cloud calls a bucket. */
+  readonly noun: 'bucket' | 'container';
+  /** Valid names. Other characters cannot work, because the name is used in hosts and paths. */
+  readonly names: RegExp;
+  /** The options besides those of all clouds. */
+  readonly options: readonly string[];
+}
+
+/** What the URLs of all clouds say. */
+export interface BucketLocation {
+  readonly bucket: string;
+  /** `SCHEME://BUCKET`, as shown to users. */
+  readonly title: string;
+  /** Empty, or ends with a slash. */
+  readonly prefix: string;
+  /** Whether the metadata service of the machine may be asked for credentials. */
+  readonly usesInstanceRole: boolean;
+  /** How long a connection may carry no data. */
+  readonly timeoutMillis: number;
+}
+
+type UrlOptions = ReadonlyMap<string, string>;
+
+/**
+ * Parses `SCHEME://BUCKET/PREFIX?OPTION=VALUE&...`.
+ * @throws StoreLocationError
+ */
+export function parseBucketUrl(
+  text: string,
+  rules: BucketUrlRules,
+): { readonly location: BucketLocation; readonly options: UrlOptions } {
+  const { scheme, noun } = rules;
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol !== `${scheme}:` || url.host === '' || url.hash !== '') {
+    const form = `${scheme}://${noun.toUpperCase()}/PREFIX?OPTION=VALUE&...`;
+    throw new StoreLocationError(`a ${noun} is given as ${form}`);
+  }
+  if (url.username !== '' || url.password !== '') {
+    throw new StoreLocationError(`access keys belong in the environment, not in the ${noun} URL`);
+  }
+  const bucket = url.host;
+  if (!rules.names.test(bucket)) {
+    throw new StoreLocationError(`"${bucket}" cannot be the name of a ${noun}`);
+  }
+  const options = optionsOf(url, rules);
+  const location = {
+    bucket,
+    title: `${scheme}://${bucket}`,
+    prefix: prefixOf(url),
+    usesInstanceRole: booleanOf(options, 'instance-role') ?? false,
+    timeoutMillis: timeoutOf(options.get('timeout')),
+  };
+  return { location, options };
+}
+
+export function booleanOf(options: UrlOptions, name: string): boolean | undefined {
+  const text = options.get(name);
+  if (text === undefined) return undefined;
+  if (text === 'true' || text === 'false') return text === 'true';
+  throw new StoreLocationError(`${name} is true or false, not "${text}"`);
+}
+
+/**
+ * Returns the endpoint in the URL, or else the configured one; undefined for the cloud's own.
+ * @param cloud the name of the cloud, for messages
+ * @throws StoreLocationError
+ */
+export function endpointOf(
+  options: UrlOptions,
+  configured: () => string | undefined,
+  cloud: string,
+): URL | undefined {
+  const endpoint = options.get('endpoint') || configured();
+  if (!endpoint) {
+    if (!options.has('endpoint')) return undefined;
+    // An unset variable in the URL must not send the backups to the cloud.
+    throw new StoreLocationError(`the endpoint is empty; leave it out for a bucket at ${cloud}`);
+  }
+  const text = endpoint.includes('://') ? endpoint : `https://${endpoint}`;
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url !== undefined && url.username + url.password !== '') {
+    throw new StoreLocationError('the endpoint must not contain a user name or a password');
+  }
+  if (url === undefined || !/^https?:$/.test(url.protocol)) {
+    // The query may be a signature.
+    const shown = endpoint.replace(/\?.*/s, '');
+    throw new StoreLocationError(`the endpoint "${shown}" is not an http or https URL`);
+  }
+  return url;
+}
+
+/** Returns a service's URL without a query, and without a slash at its end. */
+export function rootOf({ origin, pathname }: URL): string {
+  return origin + pathname.replace(/\/+$/, '');
+}
+
+/**
+ * Whoever reads a bearer token can use it, unlike a signature.
+ * @throws StoreLocationError if the token would cross the network in the clear
+ */
+export function requireSafeForTokens({ protocol, hostname }: URL): void {
+  if (protocol === 'https:' || LOOPBACK.test(hostname)) return;
+  throw new StoreLocationError(`an access token is sent to ${hostname} only with https`);
+}
+
+function timeoutOf(text: string | undefined): number {
+  if (text === undefined) return DEFAULT_TIMEOUT_MILLIS;
+  const message = `timeout is a duration such as 30s, at most 1h, not "${text}"`;
+  let millis: number;
+  try {
+    millis = Math.ceil(parseGoDuration(text) / 1e6);
+  } catch (error) {
+    throw new StoreLocationError(message, { cause: error });
+  }
+  if (millis <= 0 || millis > MAX_TIMEOUT_MILLIS) throw new StoreLocationError(message);
+  return millis;
+}
+
+function optionsOf({ searchParams }: URL, { scheme, options }: BucketUrlRules): UrlOptions {
+  const known = ['endpoint', ...options, ...COMMON_OPTIONS];
+  for (const name of searchParams.keys()) {
+    if (known.includes(name)) continue;
+    const only = known.join(', ');
+    throw new StoreLocationError(`"${name}" is not an option of ${scheme}:// URLs, only ${only}`);
+  }
+  return new Map(searchParams);
+}
+
+function prefixOf({ pathname }: URL): string {
+  let decoded: string;
+  try {
+    decoded = decodeURIComponent(pathname);
+  } catch {
+    throw new StoreLocationError(`the path ${pathname} has a wrong escape sequence`);
+  }
+  const trimmed = decoded.replace(/^\/+|\/+$/g, '');
+  return trimmed === '' ? '' : `${trimmed}/`;
+}

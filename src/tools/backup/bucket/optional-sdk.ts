@@ -1,0 +1,37 @@
+import { createRequire } from 'node:module';
+import { errorMessage } from '../../../base/errors.js';
+import { StoreError } from '../store.js';
+
+interface Sdks {
+  '@azure/identity': typeof import('@azure/identity');
+  '@azure/storage-blob': typeof import('@azure/storage-blob');
+  '@googleapis/storage': typeof import('@googleapis/storage');
+}
+
+/** The tested releases, as in package.json. Later ones of Azure's do not run on Node.js 20. */
+export const SDK_VERSIONS: Readonly<Record<keyof Sdks, string>> = {
+  '@azure/identity': '4.13.1',
+  '@azure/storage-blob': '12.32.0',
+  '@googleapis/storage': '21.2.0',
+};
+
+/**
+ * Loads an SDK that users install beside etcdkit. `import` would put it into our bundles.
+ * @throws StoreError if it is not installed, or cannot be loaded
+ */
+export function loadOptionalSdk<Name extends keyof Sdks>(name: Name): Sdks[Name] {
+  try {
+    return createRequire(import.meta.url)(name);
+  } catch (error) {
+    const [maker = ''] = name.split('/');
+    const packages = Object.entries(SDK_VERSIONS)
+      .filter(([each]) => each.startsWith(maker))
+      .map((each) => each.join('@'));
+    const [reason = ''] = errorMessage(error).split('\n');
+    const problem = reason.includes(`'${name}'`)
+      ? 'is not installed'
+      : `cannot be loaded (${reason})`;
+    const advice = `run "npm install -g ${packages.join(' ')}", without -g if etcdkit is installed in a project`;
+    throw new StoreError(`the optional package ${name} ${problem}: ${advice}`, error);
+  }
+}

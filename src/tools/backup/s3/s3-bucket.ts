@@ -1,0 +1,181 @@
+import type { Readable } from 'node:stream';
+import type { S3 } from '@aws-sdk/client-s3';
+import { IncompleteAnswer, ServiceError, unlessRefused } from '../bucket/answers.js';
+import {
+  type Bucket,
+  checksumOf,
+  type Download,
+  type ObjectRequest,
+  type Page,
+  type PageRequest,
+  type PartUpload,
+  type Remainder,
+} from '../bucket/bucket.js';
+import type { Requests } from '../bucket/requests.js';
+import type { S3Credentials } from './s3-errors.js';
+import type { S3Location } from './s3-location.js';
+import { encoded } from './s3-transport.js';
+
+/** The statuses with which services say that a file exists, or that someone else is creating it. */
+const TAKEN_STATUS = [409, 412];
+/** The statuses with which services refuse a condition that they do not support. */
+const UNSUPPORTED_STATUS = [400, 405, 501];
+
+/** A bucket in Amazon S3 or in a compatible service. */
+export class S3Bucket implements Bucket {
+  readonly #requests: Requests<S3Credentials, S3>;
+  readonly #location: S3Location;
+
+  constructor(requests: Requests<S3Credentials, S3>, location: S3Location) {
+    this.#requests = requests;
+    this.#location = location;
+  }
+
+  async listPage({ prefix: Prefix, size: MaxKeys, token }: PageRequest): Promise<Page> {
+    const Bucket = this.#location.bucket;
+    const input = { Bucket, Prefix, MaxKeys, Delimiter: '/', ContinuationToken: token };
+    const page = await this.#requests.run({}, (sdk) => sdk.listObjectsV2(input));
+    return {
+      objects: (page.Contents ?? []).map(({ Key = '', Size = 0, LastModified }) => ({
+        key: Key,
+        bytes: Size,
+        ageMillis: this.#requests.ageMillis(LastModified),
+      })),
+      prefixes: (page.CommonPrefixes ?? []).flatMap((each) => each.Prefix ?? []),
+      next: page.NextContinuationToken,
+      isTruncated: page.IsTruncated,
+    };
+  }
+
+  async sizeOf(request: ObjectRequest): Promise<number | undefined> {
+    const input = this.#object(request.key);
+    try {
+      return (await this.#requests.run(request, (sdk) => sdk.headObject(input))).ContentLength ?? 0;
+    } catch (error) {
+      if (!(error instanceof ServiceError && error.concernsCredentials)) return unlessAbsent(error);
+      // The answer to HEAD has no body. The same refusal of GET has the reason.
+      const reason = await this.download(request.key).then(
+        ({ body }) => void body.destroy(),
+        (refusal: unknown) => refusal,
+      );
+      throw reason instanceof ServiceError && reason.status === error.status ? reason : error;
+    }
+  }
+
+  async download(key: string, remainder?: Remainder): Promise<Download> {
+    const input = {
+      ...this.#object(key),
+      IfMatch: remainder?.version,
+      Range: remainder?.from ? `bytes=${remainder.from}-` : undefined,
+    };
+    const answer = await this.#requests.run({ key }, (sdk) => sdk.getObject(input));
+    const { Body, ContentLength: bytes, ETag: version, ContentRange: range } = answer;
+    return { body: Body as Readable, bytes, version, range };
+  }
+
+  /**
+   * Creates the file with a conditional request, which Amazon and most other services support. Some
+   * services ignore the condition, so this first checks whether the file exists.
+   */
+  async createExclusively(key: string): Promise<boolean> {
+    if ((await this.sizeOf({ key })) !== undefined) return false;
+    const input = { ...this.#newObject(key), ...bodyOf(Buffer.alloc(0)) };
+    try {
+      await this.#requests.run({ key }, (sdk) => sdk.putObject({ ...input, IfNoneMatch: '*' }));
+    } catch (error) {
+      if (!(error instanceof ServiceError)) throw error;
+      const { status, code } = error;
+      if (TAKEN_STATUS.includes(status)) return false;
+      // If the refusal has another cause, the plain request reports it.
+      if (!UNSUPPORTED_STATUS.includes(status) && code !== 'NotImplemented') throw error;
+      await this.#requests.run({ key }, (sdk) => sdk.putObject(input));
+    }
+    return true;
+  }
+
+  async put(request: ObjectRequest, content: Uint8Array): Promise<boolean> {
+    const input = { ...this.#newObject(request.key), ...bodyOf(content) };
+    return Boolean((await this.#requests.run(request, (sdk) => sdk.putObject(input))).ETag);
+  }
+
+  async beginUpload(request: ObjectRequest): Promise<PartUpload> {
+    const { key, signal } = request;
+    const { UploadId } = await this.#requests.run(request, (sdk) =>
+      sdk.createMultipartUpload(this.#newObject(key)),
+    );
+    const upload = { ...this.#object(key), UploadId };
+    const Parts: { ETag: string; PartNumber: number }[] = [];
+    const send = async (part: Uint8Array): Promise<void> => {
+      const PartNumber = Parts.length + 1;
+      const input = { ...upload, PartNumber, ...bodyOf(part) };
+      await this.#requests.run(request, async (sdk) => {
+        const { ETag } = await sdk.uploadPart(input, signal && { abortSignal: signal });
+        if (!ETag) throw new IncompleteAnswer(`the service did not confirm part ${PartNumber}`);
+        Parts.push({ ETag, PartNumber });
+      });
+    };
+    return {
+      send,
+      finish: async (lastPart) => {
+        await send(lastPart);
+        const input = { ...upload, MultipartUpload: { Parts } };
+        await this.#requests.run(request, (sdk) => sdk.completeMultipartUpload(input));
+      },
+      abort: async () => {
+        await this.#requests.run({ key }, (sdk) => sdk.abortMultipartUpload(upload));
+      },
+    };
+  }
+
+  async copy(from: string, to: string): Promise<void> {
+    const CopySource = `/${this.#location.bucket}/${from.split('/').map(encoded).join('/')}`;
+    const input = { ...this.#newObject(to), CopySource };
+    await this.#requests.run({ key: to }, (sdk) => sdk.copyObject(input));
+  }
+
+  async remove(key: string): Promise<void> {
+    const input = this.#object(key);
+    await this.#requests.run({ key }, (sdk) => sdk.deleteObject(input)).catch(unlessAbsent);
+  }
+
+  /** Does nothing if the service cannot list uploads, or if the access key may not list them. */
+  async removeUploads(
+    Prefix: string,
+    isAbandoned: (key: string, ageMillis: number) => boolean,
+  ): Promise<void> {
+    const Bucket = this.#location.bucket;
+    const answer = await this.#requests
+      .run({ retryMillis: 0 }, (sdk) => sdk.listMultipartUploads({ Bucket, Prefix }))
+      .catch(unlessRefused);
+    for (const { Key = '', UploadId, Initiated } of answer?.Uploads ?? []) {
+      if (!isAbandoned(Key, this.#requests.ageMillis(Initiated) ?? 0)) continue;
+      await this.#requests
+        .run({ key: Key }, (sdk) => sdk.abortMultipartUpload({ Bucket, Key, UploadId }))
+        .catch(unlessRefused);
+    }
+  }
+
+  pause(failures: number): Promise<void> {
+    return this.#requests.pause(failures);
+  }
+
+  #object(Key: string) {
+    return { Bucket: this.#location.bucket, Key };
+  }
+
+  #newObject(key: string) {
+    return { ...this.#object(key), ...this.#location.encryption };
+  }
+}
+
+/** Compatible services have their own codes for an object that does not exist. */
+function unlessAbsent(error: unknown): undefined {
+  const isNotFound = error instanceof ServiceError && error.status === 404;
+  if (isNotFound && error.code !== 'NoSuchBucket') return undefined;
+  throw error;
+}
+
+/** Returns the parameters for content. A bucket with Object Lock requires the checksum. */
+function bodyOf(Body: Uint8Array) {
+  return { Body, ContentMD5: checksumOf(Body)?.toString('base64') };
+}

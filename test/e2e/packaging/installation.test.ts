@@ -1,0 +1,163 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { startEtcd } from '../../../src/testing.js';
+import { binaryPath } from '../../support/binary.js';
+import { LOOPBACK_ONLY } from '../../support/cloud-servers.js';
+import { S3_KEYS } from '../../support/s3-server.js';
+import { stablePort } from '../../support/stable-port.js';
+import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { TraceCollector } from '../../support/trace-collector.js';
+import { until } from '../../support/until.js';
+import { mockBucket, mockService } from '../../tools/backup/s3/mock-bucket.js';
+
+/** npm installs from the registry, and the program is built once more. */
+const PATIENCE_MILLIS = 15 * 60 * 1000;
+const MAX_MEGABYTES = 80;
+const ROOT = join(import.meta.dirname, '../../..');
+const NOT_IN_CLONE = /^(\.git|node_modules|dist|test|bench|coverage|oclif\.manifest\.json)$/;
+
+let directory: TempDir;
+let prefix: string;
+let home: string;
+
+/** Runs npm with the test's directory as the place of global packages. */
+function npm(...argv: string[]) {
+  const own = Object.entries(process.env).filter(([name]) => !/^npm_.*(prefix|global)/i.test(name));
+  const env = { ...Object.fromEntries(own), npm_config_prefix: prefix };
+  return execa('npm', [...argv, '--prefer-offline'], {
+    cwd: directory.path,
+    env,
+    extendEnv: false,
+  });
+}
+
+function etcdkit(argv: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+  const env = { ...variables, HOME: directory.path, NODE_OPTIONS: LOOPBACK_ONLY };
+  const program = join(prefix, 'bin/etcdkit');
+  return execa(process.execPath, [program, ...argv], { env, extendEnv: false, reject: false });
+}
+
+async function megabytes(...paths: string[]): Promise<number> {
+  const { stdout } = await execa('du', ['-sck', ...paths]);
+  return Number(/(\d+)\s+total$/.exec(stdout)?.[1]) / 1024;
+}
+
+/** Returns functions that list an empty bucket of each cloud, with a token that its SDK fetches. */
+async function emptyBuckets() {
+  const { url } = await mockService(({ url: { pathname } }, response) => {
+    if (pathname.endsWith('/token')) {
+      return response.end('{"access_token":"t","expires_in":3600,"expires_on":4000000000}');
+    }
+    if (pathname.startsWith('/storage/')) return response.end('{"kind":"storage#objects"}');
+    response.setHeader('content-type', 'application/xml');
+    return response.end('<EnumerationResults><Blobs></Blobs></EnumerationResults>');
+  });
+  const login = join(await tempDir(), 'login.json');
+  const user = { type: 'authorized_user', client_id: 'c', client_secret: 's', refresh_token: 'r' };
+  writeFileSync(login, JSON.stringify({ ...user, token_uri: `${url}/token` }));
+  const variables = {
+    AZURE_POD_IDENTITY_AUTHORITY_HOST: url,
+    GOOGLE_APPLICATION_CREDENTIALS: login,
+  };
+  return [`az://box?endpoint=${url}/account&instance-role=true`, `gs://box?endpoint=${url}`].map(
+    (location) => () => etcdkit(['backup', 'list', location], variables),
+  );
+}
+
+const LISTED = { stderr: expect.stringMatching(/^Warning: there are no backups in/), exitCode: 0 };
+
+describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
+  beforeAll(async () => {
+    binaryPath('etcdkit');
+    directory = await makeTempDir();
+    prefix = join(directory.path, 'prefix');
+    home = join(prefix, 'lib/node_modules/etcdkit');
+    const clone = join(directory.path, 'clone');
+    mkdirSync(clone);
+    for (const name of readdirSync(ROOT).filter((each) => !NOT_IN_CLONE.test(each))) {
+      cpSync(join(ROOT, name), join(clone, name), { recursive: true });
+    }
+    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.invalid'];
+    for (const argv of [['init'], ['add', '.'], ['commit', '--no-gpg-sign', '-m', 'all']]) {
+      await execa('git', [...author, ...argv], { cwd: clone });
+    }
+    await npm('install', '-g', `git+file://${clone}`);
+  }, PATIENCE_MILLIS);
+  afterAll(() => directory?.remove(), PATIENCE_MILLIS);
+
+  it(`takes at most ${MAX_MEGABYTES} MB, with the licences of what is bundled`, async () => {
+    // A global installation from git has no declarations, and has filled its compile caches.
+    const types = [join(ROOT, 'dist/commonjs/types')].filter((path) => existsSync(path));
+    const caches = readdirSync(join(home, 'dist'), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.cache'))
+      .map((name) => join(home, 'dist', name));
+    for (const cache of caches) rmSync(cache);
+    expect(await megabytes(home, ...types)).toBeLessThanOrEqual(MAX_MEGABYTES);
+    const notices = readFileSync(join(home, 'dist/LICENSES.txt'), 'utf8');
+    expect(notices).toMatch(/^@aws-sdk\/client-s3@.*Apache License.*^yaml@/ms);
+  });
+
+  it('serves from disk, with passwords, grpc-js and tracing', async () => {
+    const collector = await TraceCollector.start();
+    onTestFinished(() => collector.stop());
+    const url = `http://127.0.0.1:${await stablePort()}`;
+    const server = etcdkit([
+      'serve',
+      `--data-dir=${await tempDir()}/data`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=http://127.0.0.1:${await stablePort()}`,
+      '--grpc-transport=grpc-js',
+      '--enable-distributed-tracing',
+      '--distributed-tracing-sampling-rate=1000000',
+      `--distributed-tracing-address=${collector.address}`,
+    ]);
+    try {
+      await until('the server is ready', async () => (await fetch(`${url}/readyz`)).ok);
+      const patient = [`--endpoints=${url}`, '--dial-timeout=60s', '--command-timeout=60s'];
+      expect(await etcdkit([...patient, 'user', 'add', 'a:b'])).toMatchObject({ exitCode: 0 });
+      await until('a span has arrived', () => collector.spans.length > 0);
+    } finally {
+      server.kill();
+      await server;
+    }
+  });
+
+  it('makes a backup in S3 at once', async () => {
+    const [bucket, etcd] = await Promise.all([mockBucket(), startEtcd()]);
+    onTestFinished(() => etcd.stop());
+    const flags = [`--endpoints=${etcd.endpoint}`, '--dial-timeout=60s', `--to=${bucket.location}`];
+    expect(await etcdkit(['backup', 'run', ...flags], S3_KEYS)).toMatchObject({ exitCode: 0 });
+    expect([...bucket.objects.keys()].filter((name) => name.endsWith('.json'))).toHaveLength(1);
+  });
+
+  it('reaches Azure and Google with the packages of the archive', async () => {
+    await execa(process.execPath, [join(ROOT, 'scripts/optional-packages.js'), home]);
+    onTestFinished(() => {
+      for (const scope of ['@azure', '@googleapis']) {
+        rmSync(join(home, 'node_modules', scope), { recursive: true });
+      }
+    });
+    for (const list of await emptyBuckets()) expect(await list()).toMatchObject(LISTED);
+  });
+
+  it('says what to install for Azure and Google, and then reaches them', async () => {
+    for (const list of await emptyBuckets()) {
+      const { stderr, exitCode } = await list();
+      expect([stderr, exitCode]).toEqual([expect.stringContaining('is not installed'), 6]);
+      const [, command = ''] = /"npm ([^"]+)"/.exec(stderr) ?? [];
+      await npm(...command.split(' '));
+      expect(await list()).toMatchObject(LISTED);
+    }
+  });
+});
