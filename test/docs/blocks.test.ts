@@ -20,7 +20,7 @@ function problemOf(page: string, block: Block): string | undefined {
     if (page === 'docs/reference/commands.md' || SYNOPSIS.test(text)) return undefined;
     return COMMAND_LINE.test(text) ? 'commands belong into a sh or console block' : undefined;
   }
-  // test/e2e/recipes.test.ts finds its blocks on any page.
+  // test/e2e/recipes/recipes.test.ts finds its blocks on any page.
   if (mark === undefined || mark.kind === 'recipe') return undefined;
   if (mark.kind === 'needs') return NEEDS.test(mark.text) ? undefined : `the mark lacks ${NEEDS}`;
   const test = existsSync(`${ROOT}/${mark.text}`) ? readDocument(mark.text) : '';
