@@ -83,7 +83,8 @@ export class TimeRecorder implements ApplyListener {
     const [first, last] = [this.#revision + 1, store.currentRevision];
     const [entry, isCopied] = [this.#entry, this.#wasFollowing || following.isActive];
     this.#revision = last;
-    this.#entry = undefined;
+    // A large entry makes its revision some batches after it has begun.
+    if (last >= first) this.#entry = undefined;
     this.#wasFollowing = following.isActive;
     if (last < first || isCopied) return;
     const now = Math.ceil(clock.wallMillis());

@@ -59,6 +59,15 @@ describe('a member', () => {
     ]);
   });
 
+  it('knows when a large entry was sent, which takes several batches', async () => {
+    const { clock, store, recorder, apply, spans } = await member();
+    apply(0, 1, 0);
+    clock.advance(20);
+    store.currentRevision++;
+    recorder.afterBatch();
+    expect(spans()).toEqual([[2, 2, 0, 20]]);
+  });
+
   it('takes from a peer what that knows better, unless its clock is wrong', async () => {
     const { clock, recorder, apply, spans } = await member();
     clock.advance(60_000);
