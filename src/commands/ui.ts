@@ -13,19 +13,20 @@ import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { callFailure, type Session } from '../cli/connection/session.js';
 import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
-import { badArguments } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { connectionFlags } from '../cli/keys/undo-command.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
 import { abortedBySignals, ignoringSignals } from '../cli/terminal/interruption.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
 import type { TakeBackCommands } from '../cli/ui/take-back.js';
-import { CallError } from '../client/errors.js';
+import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import { type Source, withSource } from '../tools/open/open-source.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import type { KeySource } from '../tools/sources/source.js';
 
 const MAX_PORT = 65_535n;
+const UNANSWERED: readonly number[] = [GrpcCode.DeadlineExceeded, GrpcCode.Unavailable];
 
 const FLAGS = {
   port: valueFlag('uint', '0', 'port on 127.0.0.1 to listen on (default: a free one)'),
@@ -140,7 +141,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
 
   /** A cluster without a leader serves no keys, but the page can still say what is wrong with it. */
   async #requireMember(session: Session, endpoints: readonly string[], error: unknown) {
-    if (endpoints.length === 0 || !(error instanceof CallError)) throw error;
+    if (isEtcdError(error, 'PermissionDenied')) {
+      const hint = '--prefix names the keys that this user may read';
+      throw new CommandFailure(ExitCode.Error, callFailure(error).message, { hint });
+    }
+    if (!(error instanceof RpcError && UNANSWERED.includes(error.code))) throw error;
     const client = await session.client(endpoints);
     await client.maintenance.status(session.deadline()).catch(() => Promise.reject(error));
     this.terminal.error(`Warning: the keys cannot be read now: ${callFailure(error).message}\n`);

@@ -15,7 +15,7 @@ export interface IndexedChange {
   readonly isDelete: boolean;
 }
 
-export interface IndexedSpan extends Span {
+interface IndexedSpan extends Span {
   /** In the order in which they happened. */
   readonly changes: readonly IndexedChange[];
   /** Whether older changes were dropped. The first revision may then be incomplete. */

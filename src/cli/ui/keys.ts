@@ -95,5 +95,6 @@ export async function keyState(source: ShownSource, query: Query): Promise<KeySt
   const { version, createRevision, modRevision } = found;
   const lease = found.lease === 0n ? undefined : leaseId(found.lease);
   const facts = { bytes: found.value.length, version, createRevision, modRevision, lease };
-  return { value: { ...shownValue(found, source.decoding), ...facts } };
+  const options = { ...source.decoding, hidesBookkeeping: query.routine === undefined };
+  return { value: { ...shownValue(found, options), ...facts } };
 }

@@ -52,7 +52,7 @@ export type Routes = {
   readonly [Path in keyof Answers]: (query: Query, signal: AbortSignal) => Promise<Answers[Path]>;
 };
 
-export interface PageOptions {
+interface PageOptions {
   /** 0 chooses a free one. */
   readonly port: number;
   readonly routes: Routes;
@@ -60,7 +60,7 @@ export interface PageOptions {
   readonly failureOf: (error: unknown) => Promise<Failure>;
 }
 
-export interface PageServer {
+interface PageServer {
   /** Contains the token. */
   readonly url: string;
   close(): Promise<void>;

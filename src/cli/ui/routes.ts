@@ -98,7 +98,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     notices: [
       ...notices,
       ...(source.timeline?.notes ?? []),
-      ...[source.timesFailure, decoding.decryption?.firstFailure].filter(
+      ...[source.timesFailure, source.originsFailure, decoding.decryption?.firstFailure].filter(
         (text) => text !== undefined,
       ),
     ],

@@ -26,7 +26,7 @@ const TIMES_SHARE = 0.05;
 /** What the first view reads of a cluster. The newest revisions tell how large the others are. */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
 
-export interface ShownSourceOptions {
+interface ShownSourceOptions {
   readonly keys: KeySource;
   /** Only the keys with this prefix are read. */
   readonly prefix: KeyText;
@@ -45,6 +45,7 @@ export class ShownSource {
   timeline: Timeline | undefined;
   timesVersion = 0;
   timesFailure: string | undefined;
+  originsFailure: string | undefined;
   #current = 0;
   /** How far the cluster's clock is ahead of this machine's, in ms. */
   #clockOffset = 0;
@@ -122,7 +123,12 @@ export class ShownSource {
 
   /** Returns who made each revision, if the source has a log. */
   async origins(): Promise<ReadonlyMap<number, RequestOrigin> | undefined> {
-    this.#origins ??= this.keys.origins?.(prefixRange(keyBytes(this.prefix)));
+    this.#origins ??= this.keys
+      .origins?.(prefixRange(keyBytes(this.prefix)))
+      .catch((error: unknown) => {
+        this.originsFailure = `Users are missing, because the log cannot be read: ${errorMessage(error)}`;
+        return new Map();
+      });
     return this.#origins;
   }
 

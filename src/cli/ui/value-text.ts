@@ -79,11 +79,17 @@ function bounded(lines: readonly string[]): { lines: string[]; notes: string[] }
 /** Returns the text of a value, and what the reader must know about it. */
 export function shownValue(
   keyValue: KeyValue,
-  decoding: DecodeOptions,
-): { readonly text: string; readonly notes: readonly string[] } {
-  if (keyValue.value.length === 0) return { text: '', notes: ['The value is empty.'] };
-  const { lines, notes } = bounded(valueText(keyValue, decoding).split('\n'));
-  return { text: lines.join('\n'), notes };
+  options: TextOptions,
+): { readonly text: string; readonly notes: readonly string[]; readonly hasBookkeeping: boolean } {
+  const { key, value } = keyValue;
+  const { metadata } = decodeValue(key, value, options)?.object ?? {};
+  const hasBookkeeping = isPlainObject(metadata) && 'managedFields' in metadata;
+  const hidesBookkeeping = hasBookkeeping && options.hidesBookkeeping === true;
+  const { lines, notes } = bounded(
+    valueText(keyValue, { ...options, hidesBookkeeping }).split('\n'),
+  );
+  if (value.length === 0) notes.push('The value is empty.');
+  return { text: lines.join('\n'), notes, hasBookkeeping };
 }
 
 /** Returns the lines of a unified diff, and what it leaves out. */

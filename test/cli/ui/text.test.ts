@@ -4,7 +4,7 @@ import { formatQuery, parseQuery } from '../../../src/cli/ui/page/query.js';
 import { shownKey, timeText, toBytes, withZone } from '../../../src/cli/ui/page/text.js';
 import { shownDiff, shownValue } from '../../../src/cli/ui/value-text.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
-import { kubernetesObjects } from '../../support/kubernetes-objects.js';
+import { jsonObject, kubernetesObjects } from '../../support/kubernetes-objects.js';
 
 const anyKey = fc
   .uint8Array({ minLength: 1 })
@@ -51,6 +51,15 @@ describe('a value', () => {
       const shown = shownValue(stored(Buffer.from(value, 'base64')), { showSecrets: true });
       if (shown.notes.length === 0) expect(shown.text, kind).toBe(yaml);
     }
+  });
+
+  it('has its managedFields only on request', () => {
+    const object = stored(jsonObject('v1', 'Pod', { metadata: { name: 'a', managedFields: [] } }));
+    expect(shownValue(object, {}).text).toContain('managedFields');
+    expect(shownValue(object, { hidesBookkeeping: true })).toMatchObject({
+      text: 'apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\n',
+      hasBookkeeping: true,
+    });
   });
 
   it('is cut with a note if it is huge', () => {

@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import axe from 'axe-core';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasChromium, startBrowser } from '../../support/browser.js';
@@ -14,7 +13,6 @@ import {
   startScene,
 } from './scene.js';
 
-const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 /** Runs in the page. Returns the rules that it breaks, and where. */
 const VIOLATIONS = `axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations
   .filter(({ impact }) => impact === 'serious' || impact === 'critical')
@@ -121,7 +119,7 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await textOf(page, '.tree').toMatch(/gone\d+ B/);
     await page.goBack();
     await textOf(page, '.detail').toContain('The key does not exist now');
-    expect(await page.getByLabel('At', { exact: true }).inputValue()).toBe('');
+    await expect.poll(() => page.getByLabel('At', { exact: true }).inputValue()).toBe('');
   });
 
   it('searches values, also those of the past, and explains a bad pattern', async () => {
@@ -190,7 +188,7 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
   ])('#/%s has no serious fault of accessibility, in light and dark', async (view, parts) => {
     const page = await open(`#/${view}`);
     for (const part of parts) await page.locator(part).first().waitFor();
-    await page.evaluate(AXE);
+    await page.evaluate(axe.source);
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
       expect(await page.evaluate(VIOLATIONS), colorScheme).toEqual([]);

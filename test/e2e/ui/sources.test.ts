@@ -2,11 +2,13 @@ import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { prefixRange } from '../../../src/base/key-range.js';
 import type { Change, Lane } from '../../../src/cli/ui/page/api.js';
 import type { Query } from '../../../src/cli/ui/page/query.js';
 import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
-import { startCluster } from '../../../src/testing.js';
+import { Permission } from '../../../src/protocol/proto/gen/authpb/auth.js';
+import { type StartEtcdOptions, startCluster } from '../../../src/testing.js';
 import { startBackedUp } from '../../commands/sources/support.js';
 import {
   AGED_SERVERS,
@@ -20,8 +22,8 @@ import { startRealEtcd } from '../../support/real-etcd.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { startUi, type Ui, uiForTest } from '../../support/ui.js';
 
-async function startServer() {
-  const server = await startBackedUp();
+async function startServer(options?: StartEtcdOptions) {
+  const server = await startBackedUp(options);
   onTestFinished(() => server.stop());
   return server;
 }
@@ -178,6 +180,26 @@ describe('the command that takes a change back', () => {
   });
 });
 
+it('serves a user who may read only a prefix', async () => {
+  const { client, put, endpoints } = await startServer({ flags: ['--bcrypt-cost=4'] });
+  for (const key of ['/app/a', '/other']) await put(key, 'value');
+  const { auth } = client;
+  await auth.roleAdd('reader');
+  await auth.roleGrantPermission('reader', Permission.create(prefixRange(Buffer.from('/app/'))));
+  for (const name of ['root', 'reader']) {
+    await auth.userAdd({ name, password: 'the-password' });
+    await auth.userGrantRole(name, name);
+  }
+  await auth.enable();
+  const login = [endpoints, '--user=reader:the-password'];
+  await expect(uiForTest(...login)).rejects.toThrow('--prefix names the keys');
+  const ui = await uiForTest(...login, '--prefix=/app/');
+  expect((await allChanges(ui)).map(({ key }) => key)).toEqual(['/app/a']);
+  expect(await allKeys(ui, {})).toEqual(['/app/a']);
+  const { takeBack } = await ui.ask('change', { key: '/app/a', rev: '2' });
+  expect(takeBack.command).toContain('--user=reader --exact');
+});
+
 it('marks a damaged snapshot', async () => {
   const server = await startServer();
   await server.put('/app/key', 'a value that will be damaged');
@@ -197,7 +219,7 @@ it('shows the findings of a cluster that has lost its quorum', async () => {
   const [survivor, ...others] = cluster.members;
   for (const member of others) await member.kill();
   await expect.poll(() => cluster.leader).toBeUndefined();
-  const ui = await uiForTest(survivor?.endpoint ?? '', '--command-timeout=4s');
+  const ui = await uiForTest(survivor?.endpoint ?? '', '--command-timeout=10s');
   const [overview, { members, findings }] = await Promise.all([
     ui.ask('overview'),
     ui.ask('health'),

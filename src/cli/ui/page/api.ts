@@ -171,6 +171,8 @@ export interface KeyState {
     | {
         readonly text: string;
         readonly notes: readonly string[];
+        /** Whether it has `managedFields`, which the text includes only on request. */
+        readonly hasBookkeeping: boolean;
         readonly bytes: number;
         readonly version: number;
         readonly createRevision: number;

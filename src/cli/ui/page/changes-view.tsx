@@ -165,7 +165,7 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
           ? 'Reading the times…'
           : evidence.length === 0
             ? 'This source has no times. Backups, members that run etcdkit and Kubernetes’ Leases have some.'
-            : `Times are ${isEstimate ? 'estimated ' : ''}from ${evidence.join(' and ')}, in ${zone}.`}
+            : `Times are ${isEstimate ? 'estimated ' : ''}from ${[...new Set(evidence)].join(' and ')}, in ${zone}.`}
       </span>
     </p>
   );

@@ -10,12 +10,14 @@ interface KeyDetailProps {
   readonly at: string | undefined;
   /** The revision of the change whose difference is shown. */
   readonly opened: string | undefined;
+  /** Set to show the bookkeeping of Kubernetes. */
+  readonly routine: string | undefined;
   readonly timesVersion: number;
 }
 
 /** A key's value and history. */
-export function KeyDetail({ name: key, at, opened, timesVersion }: KeyDetailProps) {
-  const state = useAnswer('value', { key, rev: at });
+export function KeyDetail({ name: key, at, opened, routine, timesVersion }: KeyDetailProps) {
+  const state = useAnswer('value', { key, rev: at, routine });
   const history = useAnswer('history', { key }, timesVersion > 0);
   // Of a deleted key, the last value is what people look for.
   const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));
@@ -38,6 +40,11 @@ export function KeyDetail({ name: key, at, opened, timesVersion }: KeyDetailProp
                 {value.version > 0 && <span>created in revision {value.createRevision}</span>}
                 <span>written in revision {value.modRevision}</span>
                 {value.lease && <span>lease {value.lease}</span>}
+                {value.hasBookkeeping && (
+                  <a href={linkWith({ routine: routine ? undefined : '1' })}>
+                    {routine ? 'Hide' : 'Show'} managedFields
+                  </a>
+                )}
               </p>
               {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must scroll it */}
               <pre class="code value" tabIndex={0}>
@@ -67,7 +74,7 @@ export function KeyDetail({ name: key, at, opened, timesVersion }: KeyDetailProp
                     </a>
                     {isOpen && (
                       <div class="opened">
-                        <ChangeBody query={{ key, rev }} />
+                        <ChangeBody query={{ key, rev, routine }} />
                       </div>
                     )}
                   </li>

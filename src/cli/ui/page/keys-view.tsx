@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Point } from './api.js';
 import { KeyDetail } from './key-detail.js';
 import { KeyTree } from './key-tree.js';
@@ -17,7 +17,7 @@ export function KeysView({ overview, query }: ViewProps) {
   const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, reads);
   const form = useRef<HTMLFormElement>(null);
   // The fields follow the URL, for example after the browser's Back.
-  useEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
+  useLayoutEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
   const submit = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault();
     const typed = new FormData(event.currentTarget);
@@ -52,6 +52,7 @@ export function KeysView({ overview, query }: ViewProps) {
             name={key}
             at={(q && query.version) || rev}
             opened={query.rev}
+            routine={query.routine}
             timesVersion={overview.timesVersion}
           />
         )}
