@@ -17,6 +17,8 @@ import { Damage, readFields, type WireFields } from './wire-fields.js';
 /** The first bytes of a value that is stored as protobuf. */
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
 const OPENING_BRACE = 0x7b;
+/** They rule out most other values cheaply. An encrypted value begins like protobuf. */
+const FIRST_BYTES = [PROTOBUF_MAGIC[0], CBOR_MAGIC[0], OPENING_BRACE];
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
 const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
 
@@ -64,6 +66,7 @@ export function decodeValue(
   value: Buffer,
   options: DecodeOptions = {},
 ): DecodedValue | undefined {
+  if (!FIRST_BYTES.includes(value[0])) return undefined;
   const hasSecretKey = SECRET_KEY.test(Buffer.from(key).toString('latin1'));
   const encryption = encryptionOf(value);
   const decoded =

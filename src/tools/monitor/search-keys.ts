@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { OperationOptions } from '../../base/operation.js';
 import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
@@ -69,7 +70,7 @@ export async function* searchKeys(
   };
   signal?.throwIfAborted();
   try {
-    for await (const { keyValues, total } of versionsOf(source, options)) {
+    for await (const { keyValues, total } of readAhead(versionsOf(source, options))) {
       signal?.throwIfAborted();
       const texts = (isWanted ? keyValues.filter(isWanted) : keyValues).map(
         (each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const,
@@ -82,6 +83,24 @@ export async function* searchKeys(
     }
   } finally {
     onProgress?.({ ...progress, isLast: true });
+  }
+}
+
+/** Asks for the next batch before it yields one, so that a server works during the matching. */
+async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch> {
+  try {
+    for (let next = batches.next(); ; ) {
+      const { done, value } = await next;
+      if (done) return;
+      next = batches.next();
+      // The next round awaits it. If there is none, the batch is not needed.
+      next.catch(() => {});
+      // Let the request leave before the matching takes the thread.
+      await setImmediate();
+      yield value;
+    }
+  } finally {
+    await batches.return(undefined);
   }
 }
 

@@ -17,7 +17,7 @@ import {
  */
 
 const FIRST_PAGE_KEYS = 20;
-const MAX_PAGE_KEYS = 2_000;
+const MAX_PAGE_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** A rest of at most this many keys, or of at most four pages, is not cut. */
 const UNCUT_KEYS = 4_000;
