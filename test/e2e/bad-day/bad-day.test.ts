@@ -133,9 +133,13 @@ async function attempt(row: Row, trouble?: RelayOptions | 'refusal'): Promise<Ou
   const cluster = await startSeeded({ isGuarded });
   const bucket = isRefused ? endpoints.refusingBucket : endpoints.bucket;
   const follower = row.follower && (await startFollowerOf(cluster, row.follower, isGuarded));
-  const target = { cluster: (follower ?? cluster).endpoint, bucket, tls: endpoints.tls, files: '' }[
-    row.peer
-  ];
+  const target = {
+    cluster: (follower ?? cluster).endpoint,
+    bucket,
+    tls: endpoints.tls,
+    files: '',
+    none: '',
+  }[row.peer];
   const relay = await startRelay(target, isRefused ? {} : trouble);
   try {
     const places = await placeholders();
@@ -210,7 +214,7 @@ function runUnprivileged(argv: readonly string[]): Promise<CommandResult> {
   });
 }
 
-const ROWS = TABLE.filter(({ peer }) => peer !== 'bucket' || hasS3Server).map(
+const ROWS = TABLE.filter(({ peer }) => peer !== 'none' && (peer !== 'bucket' || hasS3Server)).map(
   (row) => [`${row.command} ${row.line}`, row] as const,
 );
 

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { lstat, readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { EARLIER, output, type Ran } from './scene.js';
 
@@ -11,8 +12,9 @@ import { EARLIER, output, type Ran } from './scene.js';
 export interface Row {
   readonly command: string;
   readonly line: string;
-  /** What is behind the link that fails. `files`: there is no link. */
-  readonly peer: 'cluster' | 'bucket' | 'tls' | 'files';
+  /** What is behind the link that fails. `files`: there is no link, and the inputs may not be
+   * read. `none`: the row is only for the troubles of a command that writes. */
+  readonly peer: 'cluster' | 'bucket' | 'tls' | 'files' | 'none';
   /** Puts a cluster that follows `/app/` behind the link, in this phase. */
   readonly follower?: 'following' | 'promoted';
   /** The exit code of success. Default: 0. */
@@ -21,6 +23,8 @@ export interface Row {
   readonly isEndless?: boolean;
   /** What the command is asked to change: a prefix of keys, or `history`. */
   readonly changes?: string;
+  /** The file or directory that it writes. With this or `changes`, writers.test.ts runs the row. */
+  readonly writes?: Written;
   /**
    * What a successful run delivers, without times and addresses. Default: its output.
    * @param place fills in the placeholders, with the link left out
@@ -30,6 +34,15 @@ export interface Row {
   readonly keepsValues?: boolean;
   /** Returns the keys that the command has saved before it deleted them. */
   readonly saved?: (place: (text: string) => string) => Promise<string>;
+}
+
+interface Written {
+  /** A path below `OUT`. */
+  readonly path: string;
+  /** What is there before: the result of an `earlier run`, a copy of a path below `IN`, or nothing. */
+  readonly old?: string | undefined;
+  /** Returns the same for all good results, and for the old one. May throw for a bad one. */
+  readonly read: (path: string) => Promise<unknown>;
 }
 
 const nothing = (): undefined => undefined;
@@ -56,6 +69,25 @@ const restored: Row['result'] = async (_, place) =>
 
 const steps = json(({ result }) => [result.done.length > 0, result.remaining]);
 
+const wholeSnapshot = async (path: string) => isWhole(await readFile(path));
+const keysOf = async (path: string) => (await output('snapshot status', path)).split(', ')[2];
+const soundDatabase = async (path: string) => (await output('db verify', path)) && keysOf(path);
+const soundMember = async (path: string) => (await output('verify', path)) && soundDatabase(path);
+const soundStore = async (path: string) => (await output('backup verify', path)) && keysOf(path);
+const fieldsOf = async (path: string) => Object.keys(JSON.parse(await readFile(path, 'utf8')));
+const lineCount = async (path: string) => (await readFile(path, 'utf8')).split('\n').length;
+
+/** The names of the files in a directory, each with whether it has ended properly. */
+async function wholeFiles(directory: string): Promise<unknown> {
+  const found: [string, boolean][] = [];
+  for (const name of (await readdir(directory, { recursive: true })).sort()) {
+    const path = join(directory, name);
+    if (/\.(old|part)$/.test(name) || (await lstat(path)).isDirectory()) continue;
+    found.push([name, (await readFile(path, 'utf8')).endsWith('\n')]);
+  }
+  return found;
+}
+
 const cluster = (command: string, line: string, more: Partial<Row> = {}): Row => ({
   command,
   line,
@@ -65,9 +97,20 @@ const cluster = (command: string, line: string, more: Partial<Row> = {}): Row =>
 const bucket = (command: string, line: string, more: Partial<Row> = {}): Row =>
   cluster(command, line, { peer: 'bucket', ...more });
 const files = (command: string, line: string): Row => cluster(command, line, { peer: 'files' });
+/** @param path what the command writes; see {@link Written} */
+const writer = (
+  command: string,
+  line: string,
+  path: string,
+  read: Written['read'],
+  old?: string,
+): Row => cluster(command, line, { peer: 'none', writes: { path, read, old } });
 
 export const TABLE: readonly Row[] = [
-  cluster('backup run', '--to=OUT/backups --keep=1d:1', { result: storedIn('OUT/backups') }),
+  cluster('backup run', '--to=OUT/backups --keep=1d:1', {
+    result: storedIn('OUT/backups'),
+    writes: { path: 'OUT/backups', read: soundStore, old: 'earlier run' },
+  }),
   cluster('backup run', '--to=-', { result: ({ bytes }) => isWhole(gunzipSync(bytes)) }),
   cluster('snapshot save', '-', { result: ({ bytes }) => isWhole(bytes) }),
   cluster('backup follow', '--to=OUT/backups --give-up-after=1s', { isEndless: true }),
@@ -76,6 +119,7 @@ export const TABLE: readonly Row[] = [
   cluster('history', '/app/ --prefix --from=2'),
   cluster('manifests', '--namespace=shop --to=OUT/shop -w=json', {
     result: json(({ written }) => written),
+    writes: { path: 'OUT/shop', read: wholeFiles },
   }),
   cluster('maintain recover-space', '--yes -w=json', { changes: 'history', result: steps }),
   cluster('maintain defrag', '--min-free=0% --yes -w=json', { result: steps }),
@@ -99,6 +143,7 @@ export const TABLE: readonly Row[] = [
   cluster('del', '/app/ --prefix --save-to=OUT/app.jsonl', {
     changes: '/app/',
     saved: (place) => readFile(place('OUT/app.jsonl'), 'utf8'),
+    writes: { path: 'OUT/app.jsonl', read: lineCount },
   }),
   cluster('del', '/app/ --prefix --dry-run'),
   cluster('get', '/app/ --prefix -w=jsonl'),
@@ -119,6 +164,7 @@ export const TABLE: readonly Row[] = [
   }),
   // Only root may list the clients. Other users get their verdict, and are told what it lacks.
   cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json', {
+    writes: { path: 'OUT/bundle.json', read: fieldsOf, old: 'earlier run' },
     result: json(({ omissions, ...rest }) => [
       rest,
       omissions.filter((text: string) => text !== 'clients of LINK: etcdserver: permission denied'),
@@ -156,6 +202,54 @@ export const TABLE: readonly Row[] = [
   bucket('data du', 'BUCKET -w=json'),
   bucket('db verify', 'BUCKET', { result: nothing }),
   bucket('exec', '--seed=BUCKET true'),
+
+  cluster('put', '/new/a 1', { peer: 'none', changes: '/new/' }),
+  cluster('make-mirror', 'LINK --once --prefix=/app/ --dest-prefix=/copy/', {
+    peer: 'none',
+    changes: '/copy/',
+  }),
+  writer('snapshot save', 'OUT/s.db', 'OUT/s.db', wholeSnapshot, 'earlier run'),
+  writer('snapshot restore', 'IN/snapshot.db --data-dir=OUT/data', 'OUT/data', soundMember),
+  writer('backup restore', 'IN/backups --data-dir=OUT/data', 'OUT/data', soundMember),
+  writer(
+    'backup run',
+    '--to=OUT/backups --metrics-file=OUT/m.prom',
+    'OUT/m.prom',
+    lineCount,
+    'earlier run',
+  ),
+  writer('backup verify', 'OUT/backups', 'OUT/backups', soundStore, 'IN/backups'),
+  writer('export', 'IN/data OUT/etcd', 'OUT/etcd', soundMember),
+  writer('salvage', 'IN/data --to=OUT/data', 'OUT/data', soundMember),
+  writer('salvage', 'IN/data --to=OUT/s.db', 'OUT/s.db', wholeSnapshot),
+  writer('defrag', '--data-dir=OUT/data', 'OUT/data', soundMember, 'IN/data'),
+  writer('defrag', '--data-dir=OUT/etcd', 'OUT/etcd', soundMember, 'IN/etcd'),
+  writer(
+    'migrate',
+    '--data-dir=OUT/etcd --target-version=3.6 --force',
+    'OUT/etcd',
+    soundMember,
+    'IN/etcd',
+  ),
+  writer('bbolt compact', 'IN/snapshot.db -o=OUT/db', 'OUT/db', soundDatabase),
+  writer(
+    'bbolt surgery freelist abandon',
+    'IN/etcd/member/snap/db --output=OUT/db',
+    'OUT/db',
+    soundDatabase,
+  ),
+  writer('cluster init', 'a=127.0.0.1 --to=OUT/cluster', 'OUT/cluster', wholeFiles),
+  writer('cert renew', 'OUT/cluster', 'OUT/cluster', wholeFiles, 'IN/cluster'),
+  {
+    ...writer(
+      'conformance',
+      '--area=keys --junit=OUT/r.xml',
+      'OUT/r.xml',
+      lineCount,
+      'earlier run',
+    ),
+    changes: '/etcdkit-conformance/',
+  },
 
   files('backup list', 'IN/backups'),
   files('backup verify', 'IN/backups'),
