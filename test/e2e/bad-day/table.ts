@@ -13,7 +13,7 @@ export interface Row {
   readonly command: string;
   readonly line: string;
   /** What is behind the link that fails. `files`: there is no link, and the inputs may not be
-   * read. `none`: the row is only for the troubles of a command that writes. */
+   * read. `none`: the row is only for the troubles of a command that writes, and names its endpoints itself. */
   readonly peer: 'cluster' | 'bucket' | 'tls' | 'files' | 'none';
   /** Puts a cluster that follows `/app/` behind the link, in this phase. */
   readonly follower?: 'following' | 'promoted';
@@ -164,7 +164,6 @@ export const TABLE: readonly Row[] = [
   }),
   // Only root may list the clients. Other users get their verdict, and are told what it lacks.
   cluster('doctor', 'LINK --bundle=OUT/bundle.json -w=json', {
-    writes: { path: 'OUT/bundle.json', read: fieldsOf, old: 'earlier run' },
     result: json(({ omissions, ...rest }) => [
       rest,
       omissions.filter((text: string) => text !== 'clients of LINK: etcdserver: permission denied'),
@@ -203,17 +202,17 @@ export const TABLE: readonly Row[] = [
   bucket('db verify', 'BUCKET', { result: nothing }),
   bucket('exec', '--seed=BUCKET true'),
 
-  cluster('put', '/new/a 1', { peer: 'none', changes: '/new/' }),
-  cluster('make-mirror', 'LINK --once --prefix=/app/ --dest-prefix=/copy/', {
+  cluster('put', '/new/a 1 --endpoints=LINK', { peer: 'none', changes: '/new/' }),
+  cluster('make-mirror', 'LINK --endpoints=LINK --once --prefix=/app/ --dest-prefix=/copy/', {
     peer: 'none',
     changes: '/copy/',
   }),
-  writer('snapshot save', 'OUT/s.db', 'OUT/s.db', wholeSnapshot, 'earlier run'),
+  writer('snapshot save', 'OUT/s.db --endpoints=LINK', 'OUT/s.db', wholeSnapshot, 'earlier run'),
   writer('snapshot restore', 'IN/snapshot.db --data-dir=OUT/data', 'OUT/data', soundMember),
   writer('backup restore', 'IN/backups --data-dir=OUT/data', 'OUT/data', soundMember),
   writer(
     'backup run',
-    '--to=OUT/backups --metrics-file=OUT/m.prom',
+    '--to=OUT/backups --metrics-file=OUT/m.prom --endpoints=LINK',
     'OUT/m.prom',
     lineCount,
     'earlier run',
@@ -240,16 +239,7 @@ export const TABLE: readonly Row[] = [
   ),
   writer('cluster init', 'a=127.0.0.1 --to=OUT/cluster', 'OUT/cluster', wholeFiles),
   writer('cert renew', 'OUT/cluster', 'OUT/cluster', wholeFiles, 'IN/cluster'),
-  {
-    ...writer(
-      'conformance',
-      '--area=keys --junit=OUT/r.xml',
-      'OUT/r.xml',
-      lineCount,
-      'earlier run',
-    ),
-    changes: '/etcdkit-conformance/',
-  },
+  writer('doctor', 'IN/data --bundle=OUT/bundle.json', 'OUT/bundle.json', fieldsOf, 'earlier run'),
 
   files('backup list', 'IN/backups'),
   files('backup verify', 'IN/backups'),

@@ -1,6 +1,9 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { closeSync, openSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { binaryPath } from '../../support/binary.js';
 
@@ -49,6 +52,16 @@ if (isMainThread) {
 
 const CAPABILITIES = '-dac_override,-dac_read_search,-chown,-fowner';
 
+function pipeWithoutReader(): number {
+  const path = join(tmpdir(), `bad-day-pipe-${randomUUID()}`);
+  execFileSync('mkfifo', [path]);
+  const reader = openSync(path, 'r+');
+  const writer = openSync(path, 'w');
+  closeSync(reader);
+  rmSync(path);
+  return writer;
+}
+
 /** Runs the built program. */
 export async function runTroubled(argv: readonly string[], trouble: Trouble = {}): Promise<Ended> {
   const { maxFileBytes, output, killAt, isUnprivileged } = trouble;
@@ -62,13 +75,12 @@ export async function runTroubled(argv: readonly string[], trouble: Trouble = {}
     binaryPath('etcdkit'),
     ...argv,
   ];
-  const full = output === 'full' ? openSync('/dev/full', 'w') : undefined;
+  const broken = output && (output === 'full' ? openSync('/dev/full', 'w') : pipeWithoutReader());
   const child = spawn(program, rest, {
     env: { PATH: process.env.PATH, KILL_AT: String(killAt) },
-    stdio: ['ignore', full ?? 'pipe', 'pipe', 'pipe'],
+    stdio: ['ignore', broken ?? 'pipe', 'pipe', 'pipe'],
   });
-  if (full !== undefined) closeSync(full);
-  if (output === 'closed') child.stdout?.destroy();
+  if (broken !== undefined) closeSync(broken);
   const texts = [1, 2, 3].map((descriptor) => {
     const chunks: Buffer[] = [];
     (child.stdio[descriptor] as Readable | null)?.on('data', (chunk) => chunks.push(chunk));

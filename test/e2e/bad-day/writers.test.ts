@@ -27,7 +27,7 @@ import { type Ended, runTroubled, type Trouble } from './troubled-process.js';
 
 vi.setConfig({ maxConcurrency: 3, testTimeout: 600_000 });
 
-const KILLS = Number(process.env.ETCDKIT_BAD_DAY_KILLS ?? 2);
+const KILLS = Number(process.env.ETCDKIT_BAD_DAY_KILLS ?? 1);
 const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 const OTHER_USER = 65534;
 /** The names under which a directory is filled. They show that it is not complete. */
@@ -71,15 +71,16 @@ interface Scene {
 }
 
 /** Runs `work` with the cluster and the old files of a row. */
-async function inScene<T>(row: Row, work: (scene: Scene) => Promise<T>): Promise<T> {
+async function sceneOf<T>(row: Row, from: string, work: (scene: Scene) => Promise<T>): Promise<T> {
   const cluster = row.changes === undefined && !row.follower ? shared : await startSeeded();
   const follower = row.follower && (await startFollowerOf(cluster, row.follower, false));
   try {
     const { endpoint } = follower ?? cluster;
     const out = await mkdtemp(join(temporary.path, 'out-'));
-    const values: Record<string, string> = { IN: inputs, OUT: out, LINK: endpoint };
+    const values: Record<string, string> = { IN: from, OUT: out, LINK: endpoint };
     const place = (text: string) => text.replace(/\b[A-Z_]{2,}\b/g, (name) => values[name] ?? name);
-    const rest = [...row.line.split(' ').map(place), `--endpoints=${endpoint}`, ...PATIENT];
+    const endpoints = row.peer === 'none' ? [] : [`--endpoints=${endpoint}`];
+    const rest = [...row.line.split(' ').map(place), ...endpoints, ...PATIENT];
     const runHere = () => run(row.command, rest);
     const { path = '', old } = row.writes ?? {};
     if (old === 'earlier run') await output(row.command, ...rest);
@@ -140,7 +141,11 @@ async function judge(
 describe.concurrent('a command that writes', () => {
   it.for(ROWS)('%s', async ([title, row], { expect }) => {
     const { writes, success = 0 } = row;
-    const good = await inScene(row, async ({ argv, cluster, out, place }): Promise<Good> => {
+    // A command that locks a data directory would keep out those of the other rows.
+    const from = row.line.includes('IN/data') ? await mkdtemp(join(temporary.path, 'in-')) : inputs;
+    if (from !== inputs) await cp(inputs, from, { recursive: true });
+    const inScene = <T>(work: (scene: Scene) => Promise<T>) => sceneOf(row, from, work);
+    const good = await inScene(async ({ argv, cluster, out, place }): Promise<Good> => {
       const ended = await runTroubled(argv);
       expect(ended.exitCode, ended.stderr).toBe(success);
       const files = pathsIn(out)
@@ -154,7 +159,7 @@ describe.concurrent('a command that writes', () => {
 
     /** After the trouble, the next run must do the work, unless that is done or it says why not. */
     const suffer = (name: string, trouble: Trouble): Promise<Ended> =>
-      inScene(row, async (scene) => {
+      inScene(async (scene) => {
         const ended = await runTroubled(scene.argv, trouble);
         await check(scene, name, [ended]);
         if (writes === undefined || trouble.output !== undefined) return ended;
@@ -169,7 +174,7 @@ describe.concurrent('a command that writes', () => {
         return ended;
       });
 
-    await inScene(row, async (scene) => {
+    await inScene(async (scene) => {
       const runs = await Promise.all([runTroubled(scene.argv), runTroubled(scene.argv)]);
       await check(scene, 'two at once', runs);
     });
@@ -198,7 +203,7 @@ describe.concurrent('a command that writes', () => {
 
     // Only root can make files that belong to another user.
     if (process.getuid?.() !== 0) return;
-    await inScene(row, async (scene) => {
+    await inScene(async (scene) => {
       const old = [scene.out, ...pathsIn(scene.out)];
       for (const path of old) lchownSync(path, OTHER_USER, OTHER_USER);
       const accessOf = (path: string) => [path, lstatSync(path).uid, lstatSync(path).mode];

@@ -1,3 +1,4 @@
+import { diskRefusal } from '../../../storage/backend/disk-refusal.js';
 import { join } from 'node:path';
 import type { DatabaseSize } from '../../../base/database-size.js';
 import { errnoError } from '../../../base/platform/errno.js';
@@ -140,6 +141,8 @@ async function copyLmdb(path: string, copy: string): Promise<void> {
   const environment = await LmdbEnvironment.open(path, { noSync: false });
   try {
     await compactLmdbFile(nodeFs, environment, copy);
+  } catch (error) {
+    throw (await diskRefusal(nodeFs, copy)) ?? error;
   } finally {
     await environment.close();
   }
