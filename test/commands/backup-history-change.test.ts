@@ -80,6 +80,19 @@ it('the last backup before a loss of all data stays, and all commands name it', 
   expect(await restore(good.file)).toMatchObject({ stdout, stderr: '', exitCode: 0 });
 });
 
+it('a loss is noticed although the cluster has passed its old revision since', async () => {
+  const store = await tempDir();
+  const old = await member(store);
+  await old.client.put('/precious', 'data');
+  const good = await old.backUp();
+  const fresh = await member(store);
+  await fresh.fill(10);
+  expect((await fresh.backUp()).stderr).toContain(good.file);
+  await fresh.fill(1);
+  expect((await fresh.backUp()).stderr).toBe('');
+  expect((await list(store)).rows[0].name).toBe(good.name);
+});
+
 it('backups of a cluster whose keys were all deleted displace none with keys', async () => {
   const store = await tempDir();
   const cluster = await member(store);

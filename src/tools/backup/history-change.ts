@@ -1,5 +1,7 @@
+import { latestBackup } from './catalog.js';
 import { type Manifest, problemOf } from './manifest.js';
 import { type Chain, completeMillis } from './segments/chain.js';
+import type { SnapshotSource } from './snapshot-source.js';
 import type { BackupStore } from './store.js';
 
 /** The backups around this many of the latest changes are kept, whatever the rules say. */
@@ -48,8 +50,22 @@ function kindOfChange(
       // A restore starts the Raft log again, even if it raises the revision.
       after.raftIndex < before.raftIndex ||
       after.raftTerm < before.raftTerm);
-  if (hasGoneBack) return 'went-back';
+  if (hasGoneBack || after.diverged) return 'went-back';
   return after.keys === 0 && before.keys > 0 ? 'emptied' : undefined;
+}
+
+/**
+ * Whether a member has another history than its latest backup. A small cluster that has lost its
+ * data can pass its old revision before the next backup, so that no number goes back. After a
+ * compaction the hashes cannot be compared.
+ * @throws StoreError
+ */
+export async function hasDiverged(store: BackupStore, source: SnapshotSource): Promise<boolean> {
+  if (source.uncompactedHash === undefined) return false;
+  const latest = await latestBackup(store, source.clusterId.toString(16));
+  if (latest?.hashKv === undefined || latest.compactRevision > 0) return false;
+  const hash = await source.uncompactedHash(latest.revision);
+  return hash !== undefined && hash !== latest.hashKv;
 }
 
 /**

@@ -6,7 +6,7 @@ import { backupOutcome, type Outcome } from './backup-metrics.js';
 import { readCatalog } from './catalog.js';
 import type { Compression } from './compression-kind.js';
 import type { EncryptionKeys } from './encryption-keys.js';
-import { changeText, historyChanges, unrecoveredChange } from './history-change.js';
+import { changeText, hasDiverged, historyChanges, unrecoveredChange } from './history-change.js';
 import { machineSecret, machineSecretPath } from './machine-secret.js';
 import type { Manifest } from './manifest.js';
 import { snapshotPath } from './open-store.js';
@@ -120,6 +120,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
       fs: nodeFs,
       clock: nodeClock,
       source,
+      diverged: await hasDiverged(store, source),
       store,
       compression: job.compression,
       keys,

@@ -73,6 +73,8 @@ export interface Manifest {
    * if the data did not change between them. Undefined if no fingerprint could be computed.
    */
   readonly content?: string | undefined;
+  /** Set if the cluster had other data at the revision of the previous backup than that backup. */
+  readonly diverged?: true | undefined;
   readonly verification: Verification;
 }
 

@@ -11,6 +11,8 @@ import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
+  /** See {@link Manifest.diverged}. */
+  readonly diverged?: boolean | undefined;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
@@ -69,6 +71,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...stored,
       ...(options.keys === undefined ? {} : { hashKv: undefined }),
       raftTerm: stored.raftTerm || source.raftTerm,
+      ...(options.diverged ? { diverged: true } : {}),
       verification: {},
     };
     await writeManifest(store, manifest);

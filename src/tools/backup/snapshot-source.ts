@@ -1,7 +1,7 @@
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorText } from '../../client/errors.js';
-import { isEtcdError } from '../../protocol/proto/errors.js';
+import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 
 /** A part of a snapshot. */
 export interface SnapshotPart {
@@ -19,9 +19,14 @@ export interface SnapshotSource {
   readonly revision?: number | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
+  /** Returns HashKV at a revision, or undefined if the member was compacted or cannot tell cheaply. */
+  uncompactedHash?(revision: number): Promise<number | undefined>;
   /** Yields the member's database as a bbolt file, followed by its SHA-256 (32 bytes). */
   snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;
 }
+
+/** A member reads its whole database for a hash, so a larger one is not asked. */
+const MAX_HASHED_BYTES = 64 * 1024 * 1024;
 
 /** An arbitrary key. Only the member's response matters, not whether the key exists. */
 const PROBE_KEY = Buffer.from('health');
@@ -36,7 +41,9 @@ export async function memberSource(
   client: Client,
   options: () => CallOptions,
 ): Promise<SnapshotSource> {
-  const { header, version, raftTerm, follow, errors } = await client.maintenance.status(options());
+  const { header, version, raftTerm, follow, errors, dbSize } = await client.maintenance.status(
+    options(),
+  );
   const follows = follow !== undefined && follow.phase !== 'promoted';
   let warning: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
@@ -62,6 +69,17 @@ export async function memberSource(
     raftTerm,
     revision: header?.revision,
     warning,
+    async uncompactedHash(revision) {
+      if (dbSize > MAX_HASHED_BYTES) return undefined;
+      try {
+        const answer = await client.maintenance.hashKv(revision, { ...options(), expected: 'any' });
+        return answer.compactRevision > 0 ? undefined : answer.hash;
+      } catch (error) {
+        // The backup does not depend on it.
+        if (error instanceof RpcError) return undefined;
+        throw error;
+      }
+    },
     snapshot: (signal) => client.maintenance.snapshot({ signal }),
   };
 }

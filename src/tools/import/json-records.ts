@@ -184,7 +184,8 @@ function parsed(text: string): PlainValue {
     record = JSON.parse(text);
   } catch {
     // The message of JSON.parse would repeat a part of the text, which may be a secret.
-    throw new RecordError('it is not a JSON object: damaged JSON');
+    const cause = /,\s*\}$/.test(text.slice(-256)) ? ', with a comma before its last "}"' : '';
+    throw new RecordError(`it is not a JSON object: damaged JSON${cause}`);
   }
   return LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record;
 }

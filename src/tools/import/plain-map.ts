@@ -10,6 +10,8 @@ const OTHER_OUTPUT = [
   ['level', 'ts', 'msg'],
 ];
 
+export const WRITE_EMPTY = 'write "" for an empty one, or set --empty-values';
+
 /** Whether an object maps keys to values, such as `{"/app/color": "green"}`. */
 export function isPlainMap(object: PlainObject): boolean {
   const names = Object.keys(object);
@@ -23,7 +25,7 @@ export function isPlainMap(object: PlainObject): boolean {
 /** Returns why the value of a key in a plain map cannot be stored, or undefined if it can. */
 export function mapValueFault(key: string, value: PlainObject[string]): string | undefined {
   if (value === null) {
-    return `${shownText(key)} has no value; write "" for an empty one, or set --empty-values`;
+    return `${shownText(key)} has no value; ${WRITE_EMPTY}`;
   }
   if (!isPlainObject(value) && !isPlainList(value)) return undefined;
   return `the value of ${shownText(key)} is a list or a map, not text; put it in quotes, or give each key its whole name`;

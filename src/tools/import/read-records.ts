@@ -50,9 +50,27 @@ async function recordsOf(
   head: string,
 ): Promise<AsyncIterable<RecordWrite[]>> {
   if (JSON_START.test(head)) return jsonRecords(pieces, decoder);
+  refuseWrapping(head);
   if (YAML_START.test(head))
     return (await import('./yaml-records.js')).yamlRecords(pieces, decoder);
   return (await import('./csv-records.js')).csvRecords(pieces, decoder, head);
+}
+
+const HEADING =
+  /^(?=(?:.*[,;\t] ?)?"?key"?(?:[,;\t]|$))(?=(?:.*[,;\t] ?)?"?value"?(?:[,;\t]|$))\S/i;
+
+/** Names what often stands before the data in a file that was pasted or exported. */
+function refuseWrapping(head: string): void {
+  const lines = head.split(/\r\n?|\n/);
+  const first = lines.findIndex((line) => !/^(?:[\s,;]*|sep=.)$/i.test(line));
+  const start = lines[first]?.trim() ?? '';
+  const refusal = (reason: string) => new RecordError(`line ${first + 1}: ${reason}`);
+  if (start.startsWith('```')) throw refusal('remove the lines with ``` around the data');
+  if (/^\/[/*] /.test(start)) throw refusal('JSON has no comments');
+  const heading = lines.findIndex((line) => HEADING.test(line));
+  if (heading > first && !/: |^[#-]/.test(lines[heading] ?? '') && !/\bkey\b/i.test(start)) {
+    throw refusal(`a table begins with its heading; remove what is above line ${heading + 1}`);
+  }
 }
 
 /** The first bytes of a database, and of gzip, zip, zstd and age, in hexadecimal. */

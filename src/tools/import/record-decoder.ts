@@ -14,7 +14,7 @@ import {
   RecordError,
   revisionOf,
 } from './field-values.js';
-import { isPlainMap, mapValueFault } from './plain-map.js';
+import { isPlainMap, mapValueFault, WRITE_EMPTY } from './plain-map.js';
 
 /** What the user says about a file that does not say it itself. */
 export interface RecordOptions {
@@ -190,6 +190,10 @@ export class RecordDecoder {
     refuseDeletion(record);
     const { encoding, hasEmptyValues = false } = this.#options;
     const { key, value } = record;
+    if (value === null) {
+      if (hasEmptyValues) return this.#key({ ...record, value: '' });
+      throw new RecordError(`it has no "value"; ${WRITE_EMPTY}`);
+    }
     const isMarked = 'key_encoding' in record || 'value_encoding' in record;
     if (!isMarked && 'flags' in record && 'value' in record) {
       return this.#consulEntry(key, value, record.flags);

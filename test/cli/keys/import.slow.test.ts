@@ -175,6 +175,12 @@ describe('input as people write it', () => {
     ['{"error":"etcdserver: user name is empty","code":3}', 'it has no "key"'],
     ['app:\n  color: green\n', 'the value of app is a list or a map'],
     ['/a: 1\n/b:\n', '/b has no value'],
+    ['- key: /a\n  value:\n', 'or set --empty-values'],
+    ['```json\n{"/a": 1}\n```\n', 'remove the lines with ```'],
+    ['// exported\n{"/a": 1}\n', 'JSON has no comments'],
+    ['{"/a": 1,\n}', 'with a comma before'],
+    ['Report,\n,\nkey,value\n/a,1\n', 'remove what is above line 3'],
+    ['# Exported: today\r\nKey;Value\r\n/a;1\r\n', 'remove what is above line 2'],
     ['{"header":{},"kvs":[{"key":"YQ==","value":"YQ=="},]}', 'damaged JSON'],
     ['{"header":{},"kvs":[{"key":"YQ==","value":"YQ=="} {"key":"Yg=="}]}', 'damaged JSON'],
   ])('%j is refused', async (file, reason) => {

@@ -218,6 +218,13 @@ export const TABLE: readonly Row[] = [
     'earlier run',
   ),
   writer('backup verify', 'OUT/backups', 'OUT/backups', soundStore, 'IN/backups'),
+  writer(
+    'context set',
+    'b --endpoints=127.0.0.1:1 --contexts-file=OUT/c.yaml',
+    'OUT/c.yaml',
+    (path) => output('context list', `--contexts-file=${path}`),
+    'earlier run',
+  ),
   writer('export', 'IN/data OUT/etcd', 'OUT/etcd', soundMember),
   writer('salvage', 'IN/data --to=OUT/data', 'OUT/data', soundMember),
   writer('salvage', 'IN/data --to=OUT/s.db', 'OUT/s.db', wholeSnapshot),

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { closeSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -62,8 +62,12 @@ function pipeWithoutReader(): number {
   return writer;
 }
 
-/** Runs the built program. */
-export async function runTroubled(argv: readonly string[], trouble: Trouble = {}): Promise<Ended> {
+/** Runs the built program. What it leaves in its temporary directory is in `directory`. */
+export async function runTroubled(
+  directory: string,
+  argv: readonly string[],
+  trouble: Trouble = {},
+): Promise<Ended> {
   const { maxFileBytes, output, killAt, isUnprivileged } = trouble;
   const [program = '', ...rest] = [
     ...(maxFileBytes === undefined ? [] : ['prlimit', `--fsize=${maxFileBytes}`]),
@@ -77,7 +81,12 @@ export async function runTroubled(argv: readonly string[], trouble: Trouble = {}
   ];
   const broken = output && (output === 'full' ? openSync('/dev/full', 'w') : pipeWithoutReader());
   const child = spawn(program, rest, {
-    env: { PATH: process.env.PATH, KILL_AT: String(killAt) },
+    env: {
+      PATH: process.env.PATH,
+      EDITOR: 'printf edited >',
+      TMPDIR: directory,
+      KILL_AT: String(killAt),
+    },
     stdio: ['ignore', broken ?? 'pipe', 'pipe', 'pipe'],
   });
   if (broken !== undefined) closeSync(broken);

@@ -131,6 +131,8 @@ async function judge(
   const asked = [row.changes, row.follower && 'etcdkit/promoted/'];
   const unasked = changed.filter((key) => !asked.some((start) => start && key.startsWith(start)));
   expect.soft(unasked, about).toEqual([]);
+  const values = (all: Record<string, string>) => new Set(Object.values(all));
+  if (row.keepsValues) expect.soft(values(contents), about).toEqual(values(seeded));
   if (row.writes === undefined) return;
   const path = scene.place(row.writes.path);
   const mustExist = isSuccess || row.writes.old !== undefined || (row.saved && changed.length > 0);
@@ -146,7 +148,7 @@ describe.concurrent('a command that writes', () => {
     if (from !== inputs) await cp(inputs, from, { recursive: true });
     const inScene = <T>(work: (scene: Scene) => Promise<T>) => sceneOf(row, from, work);
     const good = await inScene(async ({ argv, cluster, out, place }): Promise<Good> => {
-      const ended = await runTroubled(argv);
+      const ended = await runTroubled(temporary.path, argv);
       expect(ended.exitCode, ended.stderr).toBe(success);
       const files = pathsIn(out)
         .map((path) => lstatSync(path))
@@ -160,7 +162,7 @@ describe.concurrent('a command that writes', () => {
     /** After the trouble, the next run must do the work, unless that is done or it says why not. */
     const suffer = (name: string, trouble: Trouble): Promise<Ended> =>
       inScene(async (scene) => {
-        const ended = await runTroubled(scene.argv, trouble);
+        const ended = await runTroubled(temporary.path, scene.argv, trouble);
         await check(scene, name, [ended]);
         if (writes === undefined || trouble.output !== undefined) return ended;
         const path = scene.place(writes.path);
@@ -175,7 +177,10 @@ describe.concurrent('a command that writes', () => {
       });
 
     await inScene(async (scene) => {
-      const runs = await Promise.all([runTroubled(scene.argv), runTroubled(scene.argv)]);
+      const runs = await Promise.all([
+        runTroubled(temporary.path, scene.argv),
+        runTroubled(temporary.path, scene.argv),
+      ]);
       await check(scene, 'two at once', runs);
     });
 
@@ -208,7 +213,7 @@ describe.concurrent('a command that writes', () => {
       for (const path of old) lchownSync(path, OTHER_USER, OTHER_USER);
       const accessOf = (path: string) => [path, lstatSync(path).uid, lstatSync(path).mode];
       const before = old.map(accessOf);
-      const refused = await runTroubled(scene.argv, { isUnprivileged: true });
+      const refused = await runTroubled(temporary.path, scene.argv, { isUnprivileged: true });
       expect.soft(refused.stderr + refused.stdout).toMatch(/permission denied/i);
       expect.soft(refused.exitCode).not.toBe(success);
       await check(scene, 'files of another user', [refused]);
