@@ -42,14 +42,17 @@ function kindOfChange(
   if (before.clusterId !== after.clusterId) return 'other-cluster';
   const started = Date.parse(after.startedAt);
   const stored = segments.findLast(({ untilMillis }) => untilMillis < started);
+  // A restore starts the Raft log again, even if it raises the revision. At one revision, members
+  // may have saved different positions in the log.
+  const hasNewLog =
+    after.revision > before.revision &&
+    (after.raftIndex < before.raftIndex || after.raftTerm < before.raftTerm);
   // Of two backups that overlap in time, either may have the later state.
   const hasGoneBack =
     completeMillis(before) <= started &&
     (after.revision < (stored?.end.revision ?? before.revision) ||
-      after.compactRevision < before.compactRevision ||
-      // A restore starts the Raft log again, even if it raises the revision.
-      after.raftIndex < before.raftIndex ||
-      after.raftTerm < before.raftTerm);
+      (before.compactRevision > 0 && after.compactRevision <= 0) ||
+      hasNewLog);
   if (hasGoneBack || after.diverged) return 'went-back';
   return after.keys === 0 && before.keys > 0 ? 'emptied' : undefined;
 }

@@ -55,6 +55,8 @@ async function requireEmpty(directory: string): Promise<boolean> {
   });
   if (names === undefined || names.length === 0) return names === undefined;
   throw new ToolError('failed', `${directory} is not empty`, {
-    hint: names.includes(STAGING) ? 'An earlier run did not finish. Remove the directory, and run the command again.' : '"kubectl apply" would also apply what is there: name a new directory',
+    hint: names.includes(STAGING)
+      ? 'An earlier run did not finish. Remove the directory, and run the command again.'
+      : '"kubectl apply" would also apply what is there: name a new directory',
   });
 }

@@ -1,4 +1,3 @@
-import { diskRefusal } from '../../../storage/backend/disk-refusal.js';
 import { join } from 'node:path';
 import type { DatabaseSize } from '../../../base/database-size.js';
 import { errnoError } from '../../../base/platform/errno.js';
@@ -7,6 +6,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { publishFile, removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { lockFile } from '../../../base/platform/locks/file-lock.js';
+import { diskRefusal } from '../../../storage/backend/disk-refusal.js';
 import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
 import { compactLmdbFile } from '../../../storage/backend/lmdb-builder.js';
 import { LmdbEnvironment } from '../../../storage/backend/lmdb-environment.js';
