@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import type { Readable } from 'node:stream';
+import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { EXIT_BROKEN_PIPE, ExitCode } from '../exit.js';
 import { StatusLineWriter } from './status-line.js';
@@ -53,7 +54,7 @@ function use(name: StreamName): NodeJS.WriteStream {
  * write, the command would succeed with a part of its output.
  */
 function completeWrites(stream: typeof process.stdout): void {
-  if (stream.fd === undefined || !fstatSync(stream.fd).isFile()) return;
+  if (stream.fd === undefined || !isRegularFile(stream.fd)) return;
   stream._write = (chunk: Buffer, _encoding, done) => {
     try {
       for (let at = 0; at < chunk.length; ) at += writeSync(stream.fd, chunk, at);
@@ -62,6 +63,16 @@ function completeWrites(stream: typeof process.stdout): void {
     }
     done();
   };
+}
+
+/** An output that the process has inherited from another kind of system may tell nothing of itself. */
+function isRegularFile(descriptor: number): boolean {
+  try {
+    return fstatSync(descriptor).isFile();
+  } catch (error) {
+    if (isSystemError(error)) return false;
+    throw error;
+  }
 }
 
 const outputOf = (name: StreamName) => ({
