@@ -29,7 +29,7 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
   readonly onUnsearched?: ((reason: 'secret' | 'encrypted') => void) | undefined;
 }
 
-export interface MatchedLine {
+interface MatchedLine {
   /** Counts from 1. */
   readonly number: number;
   /** Not escaped. A field of a Kubernetes object reads `spec.replicas: 3`. */
