@@ -162,26 +162,39 @@ export function isPrintable(text: string): boolean {
 /** Quotes text or bytes like Go's `%q`, including the quotation marks. */
 export function quoteGo(content: Uint8Array | string): string {
   const bytes = typeof content === 'string' ? Buffer.from(content) : content;
-  let out = '"';
+  asciiEscapes ??= Array.from({ length: 0x80 }, (_, code) => asciiEscape(code));
+  // No byte becomes more than four.
+  const out = Buffer.allocUnsafe(4 * bytes.length);
+  let end = 0;
   for (let at = 0; at < bytes.length; ) {
-    const length = runeLength(bytes, at);
-    if (length === 0) {
-      out += `\\x${hex(bytes[at] ?? 0, 2)}`;
-      at += 1;
+    const byte = bytes[at] as number;
+    const length = byte < 0x80 ? 1 : runeLength(bytes, at);
+    if (length > 1) {
+      end += out.write(quoteRune(Buffer.from(bytes.subarray(at, at + length)).toString()), end);
+      at += length;
       continue;
     }
-    out += quoteRune(Buffer.from(bytes.subarray(at, at + length)).toString());
-    at += length;
+    const escaped = byte < 0x80 ? asciiEscapes[byte] : `\\x${hex(byte, 2)}`;
+    if (escaped === undefined) out[end++] = byte;
+    else
+      for (let index = 0; index < escaped.length; index++) out[end++] = escaped.charCodeAt(index);
+    at++;
   }
-  return `${out}"`;
+  return `"${out.toString('utf8', 0, end)}"`;
 }
 
+/** The escapes by code; undefined for a character that stands for itself. */
+let asciiEscapes: readonly (string | undefined)[] | undefined;
+
+function asciiEscape(code: number): string | undefined {
+  const isControl = code < 0x20 || code === 0x7f;
+  return NAMED_ESCAPES.get(code) ?? (isControl ? `\\x${hex(code, 2)}` : undefined);
+}
+
+/** @param rune a character that is not ASCII */
 function quoteRune(rune: string): string {
   const code = rune.codePointAt(0) ?? 0;
-  const named = NAMED_ESCAPES.get(code);
-  if (named !== undefined) return named;
   if (isPrintable(rune)) return rune;
-  if (code < 0x80) return `\\x${hex(code, 2)}`;
   return code < 0x10000 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;
 }
 

@@ -46,7 +46,7 @@ const ALL: readonly Result[] = ['get', 'del', 'txn', 'watch'];
 
 /** The results that a format supports, and those that always go past the limit. */
 const CASES: readonly [name: string, OutputFormat, readonly Result[], readonly Result[]][] = [
-  ['json', 'json', ALL, ALL],
+  ['json', 'json', ALL, ['get', 'txn']],
   ['simple', 'simple', ALL, ALL],
   ['simple --hex', 'simple', ALL, ['get']],
   ['fields', 'fields', ALL, ['get']],

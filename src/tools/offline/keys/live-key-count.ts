@@ -1,11 +1,11 @@
 import { compareAcross } from '../../../base/compare-ranges.js';
 
-const FIRST_CAPACITY = 1024;
-/** The table doubles in size when its load factor exceeds this value. */
+const FIRST_CAPACITY = 2048;
+/** The table grows when its load factor exceeds this value. */
 const MAX_LOAD = 0.7;
 const FIRST_BYTES = 1024 * 1024;
-/** The memory for keys grows by this factor. What is not used of it takes no physical memory. */
-const GROWTH = 8;
+/** The table grows in few steps, because the memory of the earlier ones is freed only much later. */
+const GROWTH = 4;
 /** An entry has the length of its key, its state, and the key, padded to a multiple of 4 bytes. */
 const HEADER_BYTES = 8;
 /** The state of a deleted key. That of any other key is the number of its latest row plus 1. */
@@ -15,12 +15,12 @@ const SHORT_BYTES = 64;
 export interface LiveKeyLimits {
   /** Maximum total length of the keys in memory, counting about 10 extra bytes per key. */
   readonly bytes: number;
-  /** Maximum number of keys in memory. Each needs 11 to 23 bytes in addition. */
+  /** Maximum number of keys in memory. Each needs 11 to 46 bytes in addition. */
   readonly keys: number;
 }
 
-/** The default limits, which add up to 88 MiB. */
-const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 56 * 1024 * 1024, keys: 2_900_000 };
+/** The default limits, which add up to 56 MiB. */
+const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 40 * 1024 * 1024, keys: 1_450_000 };
 
 /**
  * A subset of the keys. A key belongs to it if the lowest `bits` bits of its hash equal `value`.
@@ -39,7 +39,7 @@ export class LiveKeyCount {
   readonly #limits: LiveKeyLimits;
   /** The shares that remain to be counted. The current pass counts the last share in the list. */
   readonly #shares: Share[] = [{ bits: 0, value: 0 }];
-  readonly #table = new KeyTable();
+  readonly #table: KeyTable;
   readonly #onLive: ((row: number) => void) | undefined;
   #counted = 0;
   #rows = 0;
@@ -50,6 +50,7 @@ export class LiveKeyCount {
    */
   constructor(limits: LiveKeyLimits = LIVE_KEY_LIMITS, onLive?: (row: number) => void) {
     this.#limits = limits;
+    this.#table = new KeyTable(limits.bytes);
     this.#onLive = onLive;
   }
 
@@ -141,6 +142,12 @@ class KeyTable {
   #words = new Uint32Array(this.entries.buffer);
   /** For each slot, the hash of a key and the offset of the key. That is 0 in an empty slot. */
   #slots = new Uint32Array(2 * FIRST_CAPACITY);
+  readonly #expectedBytes: number;
+
+  /** @param expectedBytes the length of entries that is only exceeded by one of them */
+  constructor(expectedBytes: number) {
+    this.#expectedBytes = expectedBytes;
+  }
 
   set(bytes: Buffer, start: number, end: number, hash: number, state: number): void {
     const slots = this.#slots;
@@ -185,7 +192,10 @@ class KeyTable {
     const at = this.bytes;
     this.bytes += entryBytes(end - start);
     if (this.bytes > this.entries.length) {
-      const entries = Buffer.allocUnsafeSlow(Math.max(this.bytes, GROWTH * this.entries.length));
+      // What is not used takes no physical memory.
+      const entries = Buffer.allocUnsafeSlow(
+        entryBytes(Math.max(this.bytes, this.#expectedBytes) + FIRST_BYTES),
+      );
       this.entries.copy(entries, 0, 0, at);
       this.entries = entries;
       this.#words = new Uint32Array(entries.buffer);
@@ -198,8 +208,8 @@ class KeyTable {
 
   #growSlots(): void {
     const before = this.#slots;
-    const slots = new Uint32Array(2 * before.length);
-    const mask = before.length - 1;
+    const slots = new Uint32Array(GROWTH * before.length);
+    const mask = slots.length / 2 - 1;
     for (let index = 0; index < before.length; index += 2) {
       if (before[index + 1] === 0) continue;
       let slot = firstSlot(before[index] as number, mask);
