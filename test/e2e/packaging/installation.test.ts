@@ -55,7 +55,8 @@ async function megabytes(...paths: string[]): Promise<number> {
 /** Returns functions that list an empty bucket of each cloud, with a token that its SDK fetches. */
 async function emptyBuckets() {
   const { url } = await mockService(({ url: { pathname } }, response) => {
-    if (pathname.endsWith('/token')) {
+    response.setHeader('content-type', 'application/json');
+    if (pathname.includes('/token')) {
       return response.end('{"access_token":"t","expires_in":3600,"expires_on":4000000000}');
     }
     if (pathname.startsWith('/storage/')) return response.end('{"kind":"storage#objects"}');
