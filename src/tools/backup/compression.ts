@@ -20,7 +20,7 @@ const compress = promisify<Uint8Array, { readonly chunkSize: number }, Buffer>(g
 const gzipBlock: Compress = (block) => compress(block, { chunkSize: block.length + 4096 });
 
 /** @throws ToolError if this installation cannot compress in that way */
-export async function compressor(compression: Compression): Promise<Compress> {
+async function compressor(compression: Compression): Promise<Compress> {
   return compression === 'gzip' ? gzipBlock : (await import('./zstd-library.js')).zstdCompressor();
 }
 
