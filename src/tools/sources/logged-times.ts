@@ -66,7 +66,9 @@ export async function loggedTimes(
     const logged = entry.isVerified ? loggedRequestOf(entry) : undefined;
     const sent = logged && 'id' in logged ? timeOf(logged.id) : undefined;
     if (logged === undefined || !('id' in logged) || sent === undefined) return;
-    const sender = nextOf(senders.get(logged.id >> 48n), logged.id);
+    // The counter of etcd begins anew at each start, with which a member publishes its attributes.
+    const isStart = logged.kind === 'clusterMemberAttrSet';
+    const sender = nextOf(isStart ? undefined : senders.get(logged.id >> 48n), logged.id);
     senders.set(logged.id >> 48n, sender);
     const first = positionOf(entry);
     if (first !== undefined) {

@@ -6,7 +6,7 @@ const HOUR_MILLIS = 60 * 60 * 1000;
 const DAY_MILLIS = 24 * HOUR_MILLIS;
 
 /** The start of an ISO time. `Date.parse` alone would also accept many ambiguous formats. */
-export const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
 const CLOCK_TIME = /^\d\d?:\d\d(:\d\d(\.\d+)?)?$/;
 const AGE = /^(?:(\d{1,5})d)?((?:\d+(?:\.\d+)?(?:h|ms|m|s))*)(?: ago)?$/;
 
