@@ -27,7 +27,11 @@ export interface AzureCredentials extends Expiring {
 
 type Source = CredentialSource<AzureCredentials>;
 type Identity = typeof import('@azure/identity');
-type HttpClient = NonNullable<TokenCredentialOptions['httpClient']>;
+
+interface HttpClient extends NonNullable<TokenCredentialOptions['httpClient']> {
+  /** Why the latest request got no answer. The SDK reports only `network_error`. */
+  failure?: Error | undefined;
+}
 
 /**
  * Returns the first source that is configured, without asking any service. This replaces the SDK's
@@ -92,7 +96,7 @@ function applicationSource(location: AzureLocation, options: BucketOptions): Sou
     disableInstanceDiscovery: true,
     ...(authorityHost && { authorityHost }),
   };
-  return tokenSource(location, `the application ${clientId}`, (sdk) => {
+  return tokenSource(location, `the application ${clientId}`, settings.httpClient, (sdk) => {
     if (secret) return new sdk.ClientSecretCredential(tenantId, clientId, secret, settings);
     if (!certificatePath) {
       return new sdk.WorkloadIdentityCredential({ ...settings, tenantId, clientId, tokenFilePath });
@@ -105,13 +109,18 @@ function applicationSource(location: AzureLocation, options: BucketOptions): Sou
 function managedSource(location: AzureLocation, options: BucketOptions): Source | undefined {
   if (!location.usesInstanceRole) return undefined;
   const { AZURE_CLIENT_ID: clientId } = options.environment;
-  const settings = () => ({
+  const settings = {
     httpClient: identityClient(transportFor(location, options), true),
     retryOptions: { maxRetries: 2 },
     ...(clientId && { clientId }),
-  });
+  };
   const title = 'the managed identity of this machine';
-  return tokenSource(location, title, (sdk) => new sdk.ManagedIdentityCredential(settings()));
+  return tokenSource(
+    location,
+    title,
+    settings.httpClient,
+    (sdk) => new sdk.ManagedIdentityCredential(settings),
+  );
 }
 
 async function loginSource(
@@ -124,13 +133,14 @@ async function loginSource(
     throw new StoreError(`cannot read ${path}: ${errorMessage(error)}`, error);
   });
   if (profile === undefined || MANAGED_LOGIN.test(profile)) return undefined;
-  return tokenSource(location, 'az login', (sdk) => new sdk.AzureCliCredential());
+  return tokenSource(location, 'az login', undefined, (sdk) => new sdk.AzureCliCredential());
 }
 
 /** @param create is called for each token, because a credential would return a refused one again */
 function tokenSource(
   location: AzureLocation,
   title: string,
+  client: HttpClient | undefined,
   create: (sdk: Identity) => TokenCredential,
 ): Source {
   requireSafeForTokens(location.endpoint);
@@ -138,7 +148,11 @@ function tokenSource(
   return {
     title,
     async fetch() {
-      const answer = await create(sdk).getToken(SCOPE);
+      const answer = await create(sdk)
+        .getToken(SCOPE)
+        .catch((error: unknown) => {
+          throw client?.failure ?? error;
+        });
       if (answer === null) throw new Error('the answer has no token');
       return { title, token: answer.token, expiration: new Date(answer.expiresOnTimestamp) };
     },
@@ -150,8 +164,9 @@ function tokenSource(
  * would also ask them for a region, if a variable tells it to.
  */
 function identityClient(transport: HttpTransport, isManaged: boolean): HttpClient {
-  return {
+  const client: HttpClient = {
     async sendRequest(request) {
+      client.failure = undefined;
       const url = new URL(request.url);
       if (!isManaged && url.protocol !== 'https:') throw new Error(`${url.origin} is not asked`);
       const { status, headers, body } = await transport({
@@ -160,6 +175,9 @@ function identityClient(transport: HttpTransport, isManaged: boolean): HttpClien
         headers: { ...request.headers.toJSON(), 'accept-encoding': 'identity' },
         body: request.body?.toString(),
         isDirect: isManaged,
+      }).catch((error: unknown) => {
+        client.failure = new Error(`no connection to ${url.host}: ${errorMessage(error)}`);
+        throw error;
       });
       const fields = new Map(Object.entries(headers) as [string, string][]);
       return {
@@ -177,6 +195,7 @@ function identityClient(transport: HttpTransport, isManaged: boolean): HttpClien
       };
     },
   };
+  return client;
 }
 
 function noCredentials({ title }: AzureLocation, reason: string): StoreError {

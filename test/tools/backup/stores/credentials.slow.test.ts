@@ -194,6 +194,20 @@ describe('Azure', () => {
     expect(metadata.requests).toEqual([]);
   });
 
+  it('says why the issuer of tokens cannot be reached', async () => {
+    const environment = {
+      ...APPLICATION,
+      AZURE_CLIENT_SECRET: 's',
+      AZURE_AUTHORITY_HOST: authority(),
+    };
+    const transport = () => Promise.reject(new Error('self-signed certificate'));
+    const store = await openAzureStore(
+      `az://backups?endpoint=${service.url}`,
+      bucketOptions({ environment, transport }),
+    );
+    await expect(store.list()).rejects.toThrow(/no connection to 127.*: self-signed certificate/);
+  });
+
   it('takes the token of az login', async () => {
     const answer = JSON.stringify({ accessToken: 'login', expires_on: 4e9 });
     await mkdir(join(homedir(), 'bin'));
