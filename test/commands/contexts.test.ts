@@ -46,6 +46,13 @@ async function twoClusters() {
 }
 
 describe('a context', () => {
+  it('is not lost if others are stored at the same time', async () => {
+    const { output } = await user();
+    const names = ['a', 'b', 'c', 'd', 'e'];
+    await Promise.all(names.map((name) => output(`context set ${name} --endpoints=a.invalid:1`)));
+    expect((await output('context list')).match(/^[a-e](?= )/gm)?.sort()).toEqual(names);
+  });
+
   it('is stored privately, changed in place and removed', async () => {
     const { file, output, run } = await user();
     await output('context set a --endpoints=a.invalid:1,b.invalid:1 --user=root:007 --cacert=ca');

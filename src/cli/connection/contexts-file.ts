@@ -1,6 +1,7 @@
 import type { Stats } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isMap, parseAllDocuments, parseDocument } from 'yaml';
 import { decodeText, TextError } from '../../base/decode-text.js';
 import { isPlainList, isPlainObject, type PlainValue } from '../../base/plain-value.js';
@@ -12,6 +13,7 @@ import {
   userDirectory,
 } from '../../base/platform/files/user-files.js';
 import { replaceFile } from '../../base/platform/files/whole-file.js';
+import type { DirectoryLock } from '../../base/platform/locks/directory-lock.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownText } from '../../base/shown-key.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
@@ -28,6 +30,8 @@ export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 export const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod'];
 export const READ_ONLY = 'read-only';
+const LOCK_ATTEMPTS = 600;
+const LOCK_PAUSE_MILLIS = 50;
 
 /** The values of flags, and {@link READ_ONLY}. Paths are absolute. */
 export type Context = Readonly<Record<string, string | boolean | readonly string[]>>;
@@ -93,6 +97,36 @@ export class ContextsFile {
   async change(name: string, changes: Readonly<Partial<Context>> | undefined): Promise<void> {
     const problem = nameProblem(name);
     if (problem !== undefined) throw badArguments(problem);
+    const lock = await this.#lock();
+    try {
+      await this.#rewrite(name, changes);
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Two commands that change the file at once must not lose a change. */
+  async #lock(): Promise<DirectoryLock> {
+    const { acquireDirectoryLock, DirectoryLockedError } = await import(
+      '../../base/platform/locks/directory-lock.js'
+    );
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
+        return await acquireDirectoryLock(dirname(this.path));
+      } catch (error) {
+        if (!(error instanceof DirectoryLockedError)) throw fileFailure('write', this.path, error);
+        if (attempt === LOCK_ATTEMPTS)
+          throw new CommandFailure(
+            ExitCode.Error,
+            `another process has locked the directory of ${shownText(this.path)}`,
+          );
+      }
+      await sleep(LOCK_PAUSE_MILLIS);
+    }
+  }
+
+  async #rewrite(name: string, changes: Readonly<Partial<Context>> | undefined): Promise<void> {
     await this.all();
     const old = await this.#status();
     const text = old === undefined ? '' : decodeText(await readFile(this.path));
@@ -112,7 +146,6 @@ export class ContextsFile {
       this.#context(name, document.toJS().contexts[name]);
     }
     try {
-      await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
       const options = old && { access: { uid: old.uid, gid: old.gid, mode: 0o600 } };
       const content = document.toString({ lineWidth: 0, collectionStyle: 'block' });
       await replaceFile(nodeFs, this.path, content, options);
