@@ -7,7 +7,7 @@ import { AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 
 /** One look at a cluster, with connections of its own. */
-export interface Attempt {
+interface Attempt {
   /** Without an endpoint, the client uses all of them. */
   connect(endpoint?: string): Promise<Client>;
   callOptions(): CallOptions;

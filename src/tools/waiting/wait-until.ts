@@ -18,7 +18,7 @@ const FINAL_CODES: ReadonlySet<number> = new Set([
 ]);
 
 /** Clients that are closed together. */
-export interface Connections {
+interface Connections {
   connect(endpoint?: string): Promise<Client>;
   close(): void;
 }
