@@ -1,5 +1,5 @@
 # An image that stands in for etcd's: the same program paths, ports and command, and no shell.
-# See docs/getting-started.md.
+# See docs/installing.md.
 
 # Has Node.js and npm. Its Node.js goes into the image.
 ARG BUILDER=docker.io/library/node:24-bookworm-slim

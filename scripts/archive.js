@@ -1,7 +1,7 @@
 /**
  * Packs the program, its packages and the Node.js that runs this script, for Linux machines without
  * Node.js. It needs `npm ci` first. For an archive it compiles lmdb, with a compiler that
- * `micromamba` installs. See docs/getting-started.md.
+ * `micromamba` installs. See docs/installing.md.
  *
  *   node scripts/archive.js [--to FILE]        a tar archive, compressed as its name says
  *   node scripts/archive.js --image DIRECTORY  the files that the Containerfile adds to its base
