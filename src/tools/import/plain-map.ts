@@ -24,9 +24,7 @@ export function isPlainMap(object: PlainObject): boolean {
 
 /** Returns why the value of a key in a plain map cannot be stored, or undefined if it can. */
 export function mapValueFault(key: string, value: PlainObject[string]): string | undefined {
-  if (value === null) {
-    return `${shownText(key)} has no value; ${WRITE_EMPTY}`;
-  }
+  if (value === null) return `${shownText(key)} has no value; ${WRITE_EMPTY}`;
   if (!isPlainObject(value) && !isPlainList(value)) return undefined;
   return `the value of ${shownText(key)} is a list or a map, not text; put it in quotes, or give each key its whole name`;
 }
