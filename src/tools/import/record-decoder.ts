@@ -35,6 +35,9 @@ export interface RecordWrite extends GuardedWrite {
 }
 
 const RESPONSE_FIELDS = ['header', 'kvs', 'more', 'count', 'deleted', 'prev_kvs'];
+const RECORD_FIELD = /^(?:(?:key|value)(?:_encoding)?|lease|mod_revision|version|type)$/;
+/** Maximum number of ignored fields that a warning names. */
+const NAMED_FIELDS = 10;
 const NO_KEY = 'it has no "key" that is a string';
 const CHOOSE_ENCODING = 'say which it is with --encoding text or --encoding base64';
 const KEYS_ONLY =
@@ -57,6 +60,8 @@ export class RecordDecoder {
   readonly #unmarked = { text: 0, encoded: 0 };
   /** Of the records with the order of etcd's JSON. `half`: only the key or the value is base64. */
   readonly #etcdForm = { encoded: 0, half: 0, text: 0 };
+  /** The unknown fields of hand-written records, which may have been meant as a plain map. */
+  readonly #ignored = new Set<string>();
   #consulFlags = 0;
   #lacksSummary = false;
   /** The keys of the open response that {@link decodeItem} has got. */
@@ -138,6 +143,10 @@ export class RecordDecoder {
     for (const [text, { line, count }] of this.#doubts) {
       warn?.(`line ${line}${count > 1 ? ` and ${count - 1} more places` : ''}: ${text}`);
     }
+    if (this.#ignored.size > 0) {
+      const names = [...this.#ignored].map(shownText).join(', ');
+      warn?.(`an object with "key" is one record, so its other fields are not imported: ${names}`);
+    }
     if (this.#consulFlags > 0) {
       warn?.(`etcd has no place for Consul's flags; entries that have some: ${this.#consulFlags}`);
     }
@@ -200,6 +209,9 @@ export class RecordDecoder {
     }
     // etcd's JSON and our JSON lines have the same fields, but in another order.
     const names = Object.keys(record);
+    for (const name of 'create_revision' in record ? [] : names) {
+      if (!RECORD_FIELD.test(name) && this.#ignored.size < NAMED_FIELDS) this.#ignored.add(name);
+    }
     const placeOf = (name: string): number => (name in record ? names.indexOf(name) : Number.NaN);
     const isOurs =
       isMarked || (placeOf('value') < placeOf('create_revision') && 'version' in record);

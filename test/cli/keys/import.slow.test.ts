@@ -151,6 +151,7 @@ describe('input as people write it', () => {
     ['key,value\n', 'the input has no keys', {}],
     ['# nothing\n', 'the input has no keys', {}],
     ['{}', 'the input has no keys', {}],
+    ['key: a\nvalue: v\nport: 80\nhost: h\n', 'not imported: port, host', { a: 'v' }],
     ["key,value\n/a,'5 minutes'\n", 'line 2: single quotes are stored', { '/a': "'5 minutes'" }],
     [
       "key,value\n/a,'007\n/b,''7\n",
