@@ -132,6 +132,10 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
             await writeOutput(this.terminal, mapped(matches, textOf));
           }
         }
+        const compacted = flags.history && !isPart ? (await source.revisions()).compacted : 0;
+        if (compacted > 0) {
+          terminal.error(`versions that ended before revision ${compacted} are compacted\n`);
+        }
         await this.tellDamage(source);
       });
     }

@@ -10,6 +10,7 @@ import { badArguments } from '../cli/exit.js';
 import { wantedState } from '../cli/history/chosen-time.js';
 import { pastRevision } from '../cli/history/past-revision.js';
 import { recordFields } from '../cli/keys/key-records.js';
+import { misplacedSourceHint } from '../cli/keys/misplaced-source.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { columns } from '../cli/printers/columns.js';
 import { leaseId } from '../cli/printers/go-text.js';
@@ -76,8 +77,11 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       });
       if (format === 'json' || format === 'jsonl') {
         await this.write(rows.map((row) => recordOf(row, format)).join(''));
-      } else if (rows.length === 0) terminal.error('no lock is held, and no election is led\n');
-      else
+      } else if (rows.length === 0) {
+        const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
+        terminal.error(`no lock is held, and no election is led${which}\n`);
+        terminal.error(misplacedSourceHint('holders', positionals));
+      } else
         await this.write(
           columns([['NAME', 'ROLE', 'LEASE', 'TTL', 'SINCE', 'VALUE'], ...rows.map(cellsOf)]),
         );

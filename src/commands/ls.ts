@@ -3,7 +3,6 @@ import { keyBytes, keyText } from '../base/bytes.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { humanizeBytes } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
-import { shellWord } from '../base/shell-word.js';
 import { shownKey } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { namedSource } from '../cli/backup/named-source.js';
@@ -19,6 +18,7 @@ import {
   type RecordFormat,
   recordText,
 } from '../cli/keys/key-records.js';
+import { misplacedSourceHint } from '../cli/keys/misplaced-source.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { columns } from '../cli/printers/columns.js';
 import { leaseId } from '../cli/printers/go-text.js';
@@ -98,9 +98,7 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
         await this.write(recordText({ summary: { ...sum, revision, more } }, recordFormat));
       } else if (sum.entries === 0) {
         terminal.error(`no key begins with ${shownKey(prefix)} at revision ${revision}\n`);
-        if (name === undefined && /\.(db|gz|etcd)\/?$|^context:|:\/\//.test(typed)) {
-          terminal.error(`a source is the second argument: etcdkit ls '' ${shellWord(typed)}\n`);
-        }
+        terminal.error(misplacedSourceHint('ls', positionals));
       }
       if (more) terminal.error(`these are the first ${sum.entries} entries; --limit 0 shows all\n`);
       await this.tellDamage(source);

@@ -41,6 +41,9 @@ export default class Wait extends ClientCommand<typeof FLAGS> {
     const { timeout, cluster } = input.flags;
     if (timeout < 0) throw badArguments('--timeout must not be negative');
     const state = keyState(input);
+    if (state?.isPrefix === false && state.key.toString().endsWith('/')) {
+      this.terminal.error('Warning: without --prefix, the keys below this one do not count\n');
+    }
     await this.withSession(async (session) => {
       const condition = state
         ? keyCondition(state)

@@ -90,6 +90,7 @@ describe('mv', () => {
     ['a/1 a/1', 'overlap'],
     ['a/ a/sub/ --prefix', 'overlap'],
     ['a/1 a/ --prefix --overwrite', 'overlap'],
+    ['a/ b --prefix', 'only one prefix ends with "/", so a/x becomes bx'],
     ['a/1 a/2', 'another value or lease at a/2'],
     ['a/ b/', '--prefix takes all keys'],
     ['a/ b/ --prefix', 'a/pod is a Kubernetes object'],
@@ -127,6 +128,7 @@ it('holders lists each holder before its waiters, and a key that blocks a lock',
   for (const path of ['kube-system/scheduler', 'kube-node-lease/n1']) {
     await client.put(`/registry/leases/${path}`, stored('Lease', path, { spec }));
   }
+  expect((await run(Holders, 'held.db')).stderr).toMatch(/with held.db\n.*holders '' held.db\n$/);
   const { stdout } = await run(Holders);
   expect(
     stdout

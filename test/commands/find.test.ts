@@ -66,7 +66,10 @@ describe('grep', () => {
     await compact();
     await change('a=new', 'b', 'c=old 4', 'c');
     expect((await grep('old')).exitCode).toBe(1);
-    expect((await grep('old', '--history')).stdout).toBe('a@4: old 3\nb@3: old 2\nc@7: old 4\n');
+    expect(await grep('old', '--history')).toMatchObject({
+      stdout: 'a@4: old 3\nb@3: old 2\nc@7: old 4\n',
+      stderr: 'versions that ended before revision 4 are compacted\n',
+    });
   });
 
   it('searches the fields of objects, and Secrets only if asked', async () => {

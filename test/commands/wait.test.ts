@@ -53,6 +53,10 @@ it.each([
   expect(await wait(`${line} --timeout=0`)).toEqual(expected);
 });
 
+it('warns of a directory without --prefix', async () => {
+  expect((await wait('/a/ --gone')).stderr).toContain('without --prefix');
+});
+
 it('gives up when the time is over', async () => {
   const stderr = expect.stringContaining('timed out after 200ms: ');
   expect(await wait('/b --timeout=200ms')).toMatchObject({ stderr, exitCode: 124 });

@@ -1,5 +1,6 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
+import { shownKey } from '../../base/shown-key.js';
 import { type CopyOptions, planCopy, planRemoval } from '../../tools/edit/copy-keys.js';
 import type { ApplyResult } from '../../tools/keys/apply-plan.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
@@ -23,6 +24,7 @@ const FLAGS = {
   'dry-run': WRITE_FLAGS['dry-run'],
 };
 
+const SLASH = 0x2f;
 const NOT_DELETED = 'was changed meanwhile, or its copy was, and is not deleted';
 const REMOVAL_REASONS = {
   ...REASONS,
@@ -48,6 +50,12 @@ export abstract class CopyCommand extends ClientCommand<typeof FLAGS> {
     const format = this.requireFormat('simple', 'json');
     const { terminal } = this;
     const isDryRun = flags['dry-run'];
+    if (flags.prefix && (from.at(-1) === SLASH) !== (to.at(-1) === SLASH)) {
+      const example = (prefix: Buffer) => shownKey(Buffer.concat([prefix, Buffer.from('x')]));
+      terminal.error(
+        `Warning: only one prefix ends with "/", so ${example(from)} becomes ${example(to)}\n`,
+      );
+    }
     await this.withSession(async (session) => {
       if (!isDryRun) session.requireWritable();
       const client = await session.client();
