@@ -17,6 +17,8 @@ const CONVERTED = new RegExp(
     '(?:[a-z]{1,3}\\p{Sc}|usd|eur|gbp|chf|jpy|cny|inr|kr|rs|zł)[\\s.-]*\\d',
     '(?:true|false|wahr|falsch|vrai|faux|verdadero|falso|#n/a|#[a-z/0]+[!?])\\s*$',
     `(?:(?:${MONTHS_AND_DAYS})\\p{L}{0,7}[\\s.,/-]*){1,2}\\d(?:[\\d\\s.,:/-]|st|nd|rd|th|[ap]m|(?:${MONTHS_AND_DAYS})\\p{L}{0,7}){0,40}$`,
+    // Earlier exports have an apostrophe before all of these, which `import` must remove.
+    '^(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\\s./-]*\\d+$',
   ].join('|')})`,
   'iu',
 );
