@@ -15,7 +15,9 @@ const MAX_LINE_LENGTH = 4_096;
 const SECRETS = [
   /(^|\s)-\S*(pas+w|token)/i,
   /(^|\s)-\S*use?r[=\s]+('[^']*|"[^"]*|\S*):/,
+  /(^|\s)-u.*:/,
   /(^|\s)us(er?)?\s.*:/,
+  /(^|\s)us(er?)?\s+(add|passwd)\s+\S+\s+[^\s-]/,
   /:\/\/[^\s/]*:[^\s/]*@|[?&]sig=/,
   /(^|\s)pu?t?\s.*(passw|pwd|secret|token|credential)/i,
 ];
