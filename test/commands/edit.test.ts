@@ -77,6 +77,14 @@ describe('edit', () => {
     expect(await contents()).toEqual(before);
   });
 
+  it('shows the difference of text with the line ends of Windows as text', async () => {
+    const { edit, client } = await cluster();
+    await client.put('a/k', 'one\r\ntwo\r\n');
+    const { stdout } = await edit("printf 'one\\r\\nthree\\r\\n' >");
+    expect(stdout).toContain(' one\\r\n-two\\r\n+three\\r\n');
+    expect(String((await client.get('a/k'))?.value)).toBe('one\r\nthree\r\n');
+  });
+
   it('refuses a missing key and binary data', async () => {
     const { edit, client } = await cluster();
     expect((await edit('false')).stderr).toContain('a/k does not exist');
