@@ -150,6 +150,10 @@ async function start(options: StartClusterOptions): Promise<TestCluster> {
   const { startCluster } = await import('../testing.js');
   return startCluster(options).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
+    if (!error.message.includes(' members, not ')) {
+      const message = `the etcd cannot start: ${error.message}`;
+      throw new CommandFailure(ExitCode.Error, message, { cause: error });
+    }
     throw new CommandFailure(ExitCode.BadArguments, `invalid --members: ${error.message}`);
   });
 }

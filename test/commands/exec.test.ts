@@ -1,10 +1,13 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { Server } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import Exec from '../../src/commands/exec.js';
 import { binaryPath } from '../support/binary.js';
 import { runBinary } from '../support/run-binary.js';
+import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const exec = (...argv: string[]) => runBinary('etcdkit', ['exec', ...argv]);
@@ -89,5 +92,16 @@ describe('etcdkit exec', () => {
     const { stderr, exitCode } = await exec(...argv);
     expect(exitCode).toBe(code);
     expect(stderr).toMatch(message);
+  });
+
+  it('does not blame --members for another failure of the start', async () => {
+    const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(() => {
+      throw new RangeError('out of range');
+    });
+    onTestFinished(() => listen.mockRestore());
+    expect(await runCommand(Exec, ['--', 'true'])).toMatchObject({
+      stderr: 'Error: the etcd cannot start: out of range\n',
+      exitCode: 1,
+    });
   });
 });
