@@ -1,5 +1,6 @@
-import { readFile, symlink, writeFile } from 'node:fs/promises';
+import { readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
@@ -198,6 +199,25 @@ it('serves a user who may read only a prefix', async () => {
   expect(await allKeys(ui, {})).toEqual(['/app/a']);
   const { takeBack } = await ui.ask('change', { key: '/app/a', rev: '2' });
   expect(takeBack.command).toContain('--user=reader --exact');
+});
+
+it('reads encrypted backups, takes a change back from them, and leaves no copy', async () => {
+  const { put, del, backUp, client, endpoints } = await startServer();
+  const [root, TMPDIR, secret] = await Promise.all([tempDir(), tempDir(), generateIdentity()]);
+  const [backups, identity] = [join(root, 'backups'), join(root, 'identity')];
+  await writeFile(identity, secret);
+  await put('/app/a', 'wanted');
+  await del('/app/a');
+  await backUp(backups, `--recipient=${await identityToRecipient(secret)}`);
+  const argv = [endpoints, backups, `--identity=${identity}`];
+  const ui = await startUi(argv, { environment: { TMPDIR } });
+  onTestFinished(async () => void (await ui.stop()));
+  const { diff, takeBack } = await ui.ask('change', { key: '/app/a', rev: '3' });
+  expect(diff).toContain('-wanted');
+  await ui.stop();
+  expect((await readdir(TMPDIR)).filter((name) => name.startsWith('etcdkit'))).toEqual([]);
+  await paste(takeBack.command);
+  expect(String((await client.get('/app/a'))?.value)).toBe('wanted');
 });
 
 it('marks a damaged snapshot', async () => {
