@@ -28,7 +28,8 @@ export function cleaningListeners(): number {
 
 function listen(): void {
   process.on('exit', removeAll);
-  for (const signal of SIGNALS) process.on(signal, endBy);
+  // First, because a listener that removes itself when it is called must still be counted.
+  for (const signal of SIGNALS) process.prependListener(signal, endBy);
 }
 
 function stopListening(): void {
