@@ -16,6 +16,8 @@ export interface CommandOptions {
   /** Default: `etcdctl`. */
   readonly program?: ProgramName;
   readonly stdin?: string;
+  /** In place of `stdin`: is started when the command first reads its input. */
+  readonly typed?: AsyncIterable<string>;
   /** Whether stderr is a terminal. Default: no. */
   readonly errorIsTerminal?: boolean;
   /** Whether stdout is a terminal. Default: no. */
@@ -36,6 +38,7 @@ export async function runCommand(
   {
     program = 'etcdctl',
     stdin = '',
+    typed,
     errorIsTerminal = false,
     outIsTerminal = false,
     environment = {},
@@ -44,7 +47,7 @@ export async function runCommand(
   const output = { stdout: '', stderr: '' };
   const terminal = {
     environment,
-    stdin: Readable.from(stdin === '' ? [] : [stdin], { objectMode: false }),
+    stdin: Readable.from(typed ?? (stdin === '' ? [] : [stdin]), { objectMode: false }),
     errorIsTerminal,
     outIsTerminal,
     out: (content: string | Uint8Array) => {

@@ -44,11 +44,12 @@ type Request = Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'>;
  */
 export async function runRevert(request: Request, target: RevertTarget): Promise<void> {
   const { cluster: into, flags, decoding, terminal, isJson, write } = target;
-  const plan = () =>
+  const plan = (agreedAt?: number) =>
     planRevert({
       overwrites: flags.overwrite,
       addsDependencies: flags['with-dependencies'],
       ...request,
+      agreedAt,
       into,
       decoding,
       nowMillis: nodeClock.wallMillis(),
@@ -90,7 +91,7 @@ export async function runRevert(request: Request, target: RevertTarget): Promise
       throw new CommandFailure(ExitCode.Error, 'nothing was changed', { hint });
     }
     // Controllers have gone on meanwhile. The revisions are the same, so no further key can join.
-    planned = await plan();
+    planned = await plan(planned.revision);
     report = new Report(target, report);
     await report.show(planned, request.source.name, false);
   }

@@ -37,6 +37,8 @@ export interface RevertOptions extends ChosenChanges {
   readonly into: KeySource;
   /** Whether keys that have changed again are reset too. Default: false. */
   readonly overwrites?: boolean | undefined;
+  /** The `revision` of a plan that the user has agreed to. A later change is always a conflict. */
+  readonly agreedAt?: number | undefined;
   /** What happens to a key whose lease is gone, as in a restore. Default: it is left out. */
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   /** Whether deleted objects that the restored ones need are restored too. Default: false. */
@@ -101,6 +103,8 @@ export class RevertPlan implements WritePlan {
   readonly dropsLostLeases: boolean;
   readonly leaseSeconds: WritePlan['leaseSeconds'];
   readonly objects: ObjectRevert;
+  /** The revision of the cluster with which the keys were compared. */
+  readonly revision: number;
   readonly keyCount: number;
   readonly routineCount: number;
   readonly decoding: DecodeOptions;
@@ -116,6 +120,7 @@ export class RevertPlan implements WritePlan {
     this.dropsLostLeases = lostLeases === 'drop';
     this.leaseSeconds = lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined;
     this.objects = objects;
+    this.revision = comparison.revision;
     this.keyCount = touched.keys.size;
     this.routineCount = touched.routineCount;
     this.decoding = decoding;
@@ -157,16 +162,16 @@ export function isSameObjectContent(a: KeyValue, b: KeyValue, decoding: DecodeOp
 
 /** Compares the touched keys as they were with the cluster at one revision. */
 class Comparison {
+  readonly revision: number;
   readonly #options: RevertOptions;
   readonly #touched: TouchedKeys;
-  readonly #revision: number;
   /** The last directory that was found to belong to no API server. */
   #plainDirectory: string | undefined;
 
   constructor(options: RevertOptions, touched: TouchedKeys, revision: number) {
     this.#options = options;
     this.#touched = touched;
-    this.#revision = revision;
+    this.revision = revision;
   }
 
   async *steps(ofObjects: boolean): AsyncGenerator<RevertStep[]> {
@@ -183,7 +188,7 @@ class Comparison {
         ),
         readKeys(
           into,
-          some.map(([key]) => [key, this.#revision]),
+          some.map(([key]) => [key, this.revision]),
         ),
       ]);
       const steps: RevertStep[] = [];
@@ -234,12 +239,39 @@ class Comparison {
       overwrites: true,
       skipsReplaced: false,
     };
-    return { steps, restore: await planRestore(found, settings) };
+    const restore = await planRestore(found, settings);
+    if (!this.#options.overwrites) await this.#requireAsJudged(steps, restore);
+    return { steps, restore };
+  }
+
+  /**
+   * A restore replaces the objects as they are now, but they were judged at an earlier revision.
+   * @throws ToolError if one of them has changed in between
+   */
+  async #requireAsJudged(
+    steps: readonly RevertStep[],
+    { writes, now }: RestorePlan,
+  ): Promise<void> {
+    const { into, decoding } = this.#options;
+    const judged = new Map(steps.map(({ key, current }) => [keyText(key), current]));
+    const isEnding = (one: KeyValue | undefined) => one && now.objectOf(one, 0)?.isTerminating;
+    for (const [{ keyValue }, modRevision] of writes) {
+      const { key } = keyValue;
+      const before = judged.get(keyText(key));
+      if (!judged.has(keyText(key)) || modRevision === (before?.modRevision ?? 0)) continue;
+      const after = modRevision === 0 ? undefined : await keyAt(into, key, modRevision);
+      if (before && after && isSameObjectContent(before, after, decoding)) continue;
+      // A deletion that has begun goes on.
+      if (isEnding(before) && (after === undefined || isEnding(after))) continue;
+      throw new ToolError('failed', `${shownKey(key)} has changed while the plan was made`, {
+        hint: 'nothing was changed; repeat the command',
+      });
+    }
   }
 
   async #judge(
     { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
-    { last, foreign, isObject }: TouchedKey,
+    { last, foreign, lastForeign, isObject }: TouchedKey,
   ): Promise<Pick<RevertStep, 'kind' | 'reason'>> {
     const { source, into, overwrites, onlyDeletions, lostLeases, decoding } = this.#options;
     const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
@@ -251,6 +283,8 @@ class Comparison {
     const isDropped = lostLeases === 'drop' && wanted && isSame({ ...wanted, lease: 0n }, current);
     if (isDropped && (await into.leaseSeconds(wanted.lease)) === undefined)
       return { kind: 'unchanged' };
+    if (lastForeign > (this.#options.agreedAt ?? Infinity))
+      return { kind: 'conflict', reason: `was changed again at revision ${lastForeign}` };
     if (overwrites) return { kind: 'write' };
     if (onlyDeletions)
       return current ? { kind: 'conflict', reason: 'exists again' } : { kind: 'write' };

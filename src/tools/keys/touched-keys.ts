@@ -52,6 +52,8 @@ export interface TouchedKey {
   last: number;
   /** The first change after `base` that is neither chosen nor routine; 0 if there is none. */
   foreign: number;
+  /** The last such change. */
+  lastForeign: number;
   /** False for an object as long as its changes are routine, or outside the selection. */
   isWanted: boolean;
   readonly isObject: boolean;
@@ -101,7 +103,7 @@ function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
 class Search {
   readonly #chosen: ChosenChanges;
   readonly #keys = new Map<KeyText, TouchedKey>();
-  /** For `onlyDeletions`: the last revision at which a user has written each object. */
+  /** For `onlyDeletions`: the last revision at which each object was created, or written by a user. */
   readonly #written = new Map<KeyText, number>();
   #firstDeletion = 0;
   #routineCount = 0;
@@ -178,7 +180,7 @@ class Search {
       (selection === undefined ||
         [previous, current].some((side) => matchesContent(selection, side, decoding)));
     if (isMatch && isRoutine && (isDelete || !onlyDeletions)) this.#routineCount++;
-    if (onlyDeletions && !isDelete && !isRoutine && !isEnding(after))
+    if (onlyDeletions && !isDelete && (!isRoutine || previous === undefined) && !isEnding(after))
       this.#written.set(keyText(key), modRevision);
     const isObject = sides.some((side) => side !== undefined);
     this.#see(change, { isObject, isRoutine, isWanted: isMatch && !isRoutine });
@@ -191,9 +193,12 @@ class Search {
     const [key, revision] = [keyText(keyValue.key), keyValue.modRevision];
     const run = this.#runOf(revision);
     const known = this.#keys.get(key);
-    const touched = { last: revision, foreign: 0, isWanted, isObject };
+    const touched = { last: revision, foreign: 0, lastForeign: 0, isWanted, isObject };
     if (run === undefined || (this.#chosen.onlyDeletions && !(isDelete && isWanted))) {
-      if (known !== undefined && !isRoutine) known.foreign ||= revision;
+      if (known !== undefined && !isRoutine) {
+        known.foreign ||= revision;
+        known.lastForeign = revision;
+      }
     } else if (this.#chosen.onlyDeletions) {
       // Objects come from one state if possible, because each state is searched for dependents.
       if (isObject) this.#firstDeletion ||= revision;

@@ -1,4 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { planRevert } from '../../../src/tools/keys/revert-plan.js';
+import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { ALL_KEYS } from '../../../src/tools/sources/source.js';
 import { server } from '../../tools/mirror/scene.js';
 import { type Fields, Scene, TERMINATING } from '../kubernetes-restore/scene.js';
 import { commandsFor, mark, output, undoOf } from './support.js';
@@ -44,6 +47,22 @@ describe('revert of keys', () => {
     expect(await contents()).toEqual(['a/1=later']);
     await output(run('revert --rev=5 --overwrite --yes'));
     expect(await contents()).toEqual(['a/1=old']);
+  });
+
+  it('keeps what is written while it asks, even with --overwrite', async () => {
+    const { run, change, contents } = await scene();
+    await change('a/2=old');
+    async function* answer() {
+      await change('a/1=meanwhile', 'a/2=meanwhile');
+      yield 'y\n';
+    }
+    const options = { typed: answer(), errorIsTerminal: true };
+    const result = await run('revert --rev=5..7 --overwrite', options);
+    expect(await contents()).toEqual(['a/1=meanwhile', 'a/2=meanwhile']);
+    expect(result).toMatchObject({
+      exitCode: 7,
+      stderr: expect.stringContaining('! "a/2" was changed again at revision 11'),
+    });
   });
 
   it.each([
@@ -175,6 +194,42 @@ describe('Kubernetes objects', () => {
       await site.value('deployments/shop/web'),
       await site.value('configmaps/shop/b'),
     ]).toEqual([expect.stringContaining('bad'), expect.any(String)]);
+  });
+
+  it('that change while the plan is made are not overwritten, unless only in their status', async () => {
+    const { site } = await scene();
+    const [path, bad] = ['deployments/shop/web', { spec: { image: 'bad' } }];
+    const revision = await site.put({ [path]: bad });
+    const planDuring = async (change: () => Promise<unknown>) => {
+      const source = new ClusterSource({ client: site.client, name: 'the cluster' });
+      const revisions = await source.revisions();
+      await change();
+      vi.spyOn(source, 'revisions').mockResolvedValueOnce(revisions);
+      const runs = [{ first: revision, last: revision }];
+      const chosen = { source, runs, range: ALL_KEYS, decoding: {} };
+      return planRevert({ ...chosen, into: source, nowMillis: Date.now() });
+    };
+    const plan = await planDuring(() => site.put({ [path]: { ...bad, status: { ready: 0 } } }));
+    expect(plan.objects.restore?.writes.size).toBe(1);
+    const message = 'has changed while the plan was made';
+    const fixed = { [path]: { spec: { image: 'fixed' } } };
+    await expect(planDuring(() => site.put(fixed))).rejects.toThrow(message);
+    await site.put({ [path]: bad });
+    await expect(planDuring(() => site.delete(path))).rejects.toThrow(message);
+  });
+
+  it('that a controller has created after an earlier deletion come back with undelete --since', async () => {
+    const { site, run } = await scene();
+    const since = await mark();
+    await site.delete('configmaps/shop/db');
+    const owner = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web', controller: true };
+    const ownerReferences = [{ ...owner, uid: 'uid:deployments/shop/web' }];
+    await site.put({ 'configmaps/shop/made': { metadata: { ownerReferences } } });
+    const made = await site.value('configmaps/shop/made');
+    await site.delete('configmaps/shop/made');
+    await output(run(`undelete -n=shop --since=${since} --settle=0`));
+    expect(await site.value('configmaps/shop/made')).toBe(made);
+    expect(await site.value('configmaps/shop/db')).toBeDefined();
   });
 
   it('of a namespace come back with the revision that began its deletion', async () => {
