@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { periodOf, timeFlag } from '../../cli/args/time-flags.js';
+import { momentOf, periodOf, requireAtMostOne, timeFlag } from '../../cli/args/time-flags.js';
 import { DatabaseCommand } from '../../cli/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
@@ -52,6 +52,7 @@ const FLAGS = {
   ...REVISION_FLAGS,
   since: timeFlag('entries whose requests were sent after this time'),
   until: timeFlag('entries whose requests were sent before this time'),
+  time: timeFlag('search the log as it was at this time, like --until'),
   'start-index': valueFlag('uint', '0', 'index of the first entry to read'),
   'end-index': valueFlag('uint', String(2n ** 64n - 1n), 'index before which to stop'),
   ...LOG_FLAGS,
@@ -96,6 +97,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   protected override async execute({
     flags,
     positionals,
+    given,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const paths = logPaths(positionals, 'wal grep');
     const format = this.requireFormat('simple', 'json', 'k8s', 'yaml');
@@ -105,7 +107,9 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const kind = flags.kind.filter((word) => !isOfEntries(word));
     const selection = selectionOf({ ...flags, kind });
     const revisions = chosenRevisions(flags);
-    const period = periodOf(flags);
+    requireAtMostOne(given, ['until', 'time']);
+    const { since, until = momentOf(flags.time, '--time') } = periodOf(flags);
+    const period = { since, until };
     const kinds = flags.outcome.map(outcomeKindOf);
     const write = (content: string | Uint8Array) => this.write(content);
     try {

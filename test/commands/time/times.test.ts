@@ -123,6 +123,9 @@ it('the times outlast a restart, and are in the directory and in the log alone',
     );
     const entries = await output(run(`wal-grep ${source} --since=${marks[2]} --until=${marks[4]}`));
     expect(entries.match(/key-\d/g)).toEqual(['key-2', 'key-3']);
+    const early = await output(run(`wal-grep ${source} --time=${marks[2]}`));
+    expect(early.match(/key-\d/g)).toEqual(['key-0', 'key-1']);
+    await output(run(`wal-grep ${source} --time=${marks[2]} --until=${marks[4]}`), 128);
   }
   // A directory of an earlier release has no record.
   await rm(join(directory, 'data', 'member', 'revision-times'));
