@@ -56,7 +56,8 @@ export function connectionFlags({
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */
 export function clusterFlags(input: Parameters<typeof connectionFlags>[0]): string[] {
-  const name = 'encryption-provider-config';
-  const decryption = input.given.has(name) ? [`--${name}=${input.flags[name]}`] : [];
-  return [...connectionFlags(input), ...decryption];
+  const names = ['encryption-provider-config', 'registry-prefix'].filter((name) =>
+    input.given.has(name),
+  );
+  return [...connectionFlags(input), ...names.map((name) => `--${name}=${input.flags[name]}`)];
 }

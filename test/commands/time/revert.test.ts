@@ -196,6 +196,16 @@ describe('Kubernetes objects', () => {
     ]).toEqual([expect.stringContaining('bad'), expect.any(String)]);
   });
 
+  it('of a named registry get an undo that names it too', async () => {
+    const { site, run } = await scene();
+    const revision = await site.put({ 'deployments/shop/web': { spec: { image: 'bad' } } });
+    const flags = '--yes --settle=0';
+    const done = await output(run(`revert --rev=${revision} --registry-prefix=/registry ${flags}`));
+    expect(undoOf(done)).toContain('--registry-prefix=/registry');
+    await output(run(`${undoOf(done)} ${flags}`));
+    expect(await site.value('deployments/shop/web')).toContain('bad');
+  });
+
   it('that change while the plan is made are not overwritten, unless only in their status', async () => {
     const { site } = await scene();
     const [path, bad] = ['deployments/shop/web', { spec: { image: 'bad' } }];
