@@ -103,7 +103,7 @@ async function startOn(
     await exited;
   };
   // With this flag, the client port serves only gRPC.
-  const http = /--listen-client-http-urls=http:\/\/(\S+)/.exec(flags.join(' '))?.[1];
+  const http = /--listen-client-http-urls=http:\/\/([^\s,]+)/.exec(flags.join(' '))?.[1];
   try {
     await untilServing(child, http ?? `127.0.0.1:${ports.client}`, () => log);
   } catch (error) {
