@@ -12,7 +12,7 @@ import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { undoneBySignals } from '../cli/terminal/interruption.js';
-import type { Terminal } from '../cli/terminal/terminal.js';
+import { type Terminal, withErrorOutput } from '../cli/terminal/terminal.js';
 import type { App } from '../cli/top/app.js';
 import type { ListingContext } from '../cli/top/listing-page.js';
 import type { Navigation, Page } from '../cli/top/page.js';
@@ -70,7 +70,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     const error = (content: string | Uint8Array): void => {
       if (!this.#isFullScreen) terminal.error(content);
     };
-    this.#quietTerminal ??= Object.create(terminal, { error: { value: error } }) as Terminal;
+    this.#quietTerminal ??= withErrorOutput(terminal, error);
     return this.#quietTerminal;
   }
 

@@ -27,6 +27,24 @@ export interface Terminal {
   readonly outDrained?: () => Promise<void>;
 }
 
+/** Returns the same terminal with another way to write to stderr. */
+export function withErrorOutput(terminal: Terminal, error: Terminal['error']): Terminal {
+  return {
+    environment: terminal.environment,
+    get stdin() {
+      return terminal.stdin;
+    },
+    get keyboard() {
+      return terminal.keyboard;
+    },
+    errorIsTerminal: terminal.errorIsTerminal,
+    outIsTerminal: terminal.outIsTerminal === true,
+    out: (content) => terminal.out(content),
+    error,
+    outDrained: async () => terminal.outDrained?.(),
+  };
+}
+
 const STDERR = 2;
 
 type StreamName = 'stdout' | 'stderr';
