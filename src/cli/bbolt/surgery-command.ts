@@ -61,7 +61,7 @@ export abstract class SurgeryCommand<Declared extends OutputFlags> extends Bbolt
   protected async edit<Result>(
     name: string,
     source: string,
-    change: (copy: FileHandle) => Promise<Result>,
+    change: (copy: FileHandle, temporaryPath: string) => Promise<Result>,
   ): Promise<Result> {
     await this.requireFile(source);
     const output = String(this.parsedArguments.flags.output);

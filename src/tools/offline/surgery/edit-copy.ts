@@ -23,7 +23,7 @@ export interface EditCopyOptions {
 export async function editCopy<Result>(
   fs: Fs,
   { source, output, name, onProgress }: EditCopyOptions,
-  edit: (copy: FileHandle) => Promise<Result>,
+  edit: (copy: FileHandle, temporaryPath: string) => Promise<Result>,
 ): Promise<Result> {
   const failedCopy = (error: unknown): never => {
     const exists = isErrno(error, 'EEXIST');
@@ -33,7 +33,7 @@ export async function editCopy<Result>(
   const copy = await WholeFile.create(fs, output, { isNew: true }).catch(failedCopy);
   try {
     await copyInto(fs, source, copy, onProgress).catch(failedCopy);
-    const result = await edit(copy.handle).catch((error: unknown) => {
+    const result = await edit(copy.handle, copy.partPath).catch((error: unknown) => {
       const reason = reasonOf(error).replaceAll(copy.partPath, () => output);
       throw new Error(`${name} command failed: ${reason}`, { cause: error });
     });

@@ -24,8 +24,8 @@ export default class BboltRebuildFreelist extends SurgeryCommand<typeof OUTPUT_F
         'the file already has freelist, please consider to abandon the freelist to forcibly rebuild it',
       );
     }
-    await this.edit('freelist rebuild', path, (copy) =>
-      rebuildFreelist(nodeFs, input.flags.output, copy),
+    await this.edit('freelist rebuild', path, (copy, temporaryPath) =>
+      rebuildFreelist(nodeFs, temporaryPath, copy),
     );
     await this.write('The freelist was successfully rebuilt.\n');
   }
