@@ -65,7 +65,8 @@ export class TestDisk {
     return new Proxy(target, {
       get(_target, name) {
         const member: unknown = Reflect.get(target, name, target);
-        if (typeof member !== 'function') return member;
+        // The only method that returns no promise.
+        if (typeof member !== 'function' || name === 'removeAtExit') return member;
         return (...args: unknown[]) => run(String(name), member as Method, args);
       },
     });
