@@ -3,6 +3,8 @@ import type { FileHandle, Fs, OpenOptions } from '../base/platform/files/fs.js';
 import type { Clock } from '../base/platform/time/clock.js';
 import { pause } from '../base/platform/time/pause.js';
 
+/** Methods that return their result at once. */
+const WITHOUT_PROMISE: ReadonlySet<PropertyKey> = new Set(['readSync', 'removeAtExit']);
 /** Methods that wait for the disk. The operating system serves all other methods from memory. */
 const SYNCS: ReadonlySet<string> = new Set(['datasync', 'sync', 'syncDirectory']);
 /** Methods that wait for the disk if the file was opened with `durableWrites`. */
@@ -65,8 +67,8 @@ export class TestDisk {
     return new Proxy(target, {
       get(_target, name) {
         const member: unknown = Reflect.get(target, name, target);
-        // The only method that returns no promise.
-        if (typeof member !== 'function' || name === 'removeAtExit') return member;
+        if (typeof member !== 'function') return member;
+        if (WITHOUT_PROMISE.has(name)) return member.bind(target);
         return (...args: unknown[]) => run(String(name), member as Method, args);
       },
     });
