@@ -5,6 +5,7 @@ import { Client } from '../../src/client/client.js';
 import BackupFollow from '../../src/commands/backup/follow.js';
 import { startEtcd } from '../../src/testing.js';
 import { runCommand } from '../support/run-command.js';
+import { stopCommands } from '../support/stop-commands.js';
 import { startSwitchedLink } from '../support/switched-link.js';
 import { makeTempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -31,7 +32,7 @@ async function following(flags: readonly string[], files: readonly string[] = []
   const common = [`--endpoints=${link.endpoint}`, `--to=${to}`, `--metrics-file=${path}`];
   const result = runCommand(BackupFollow, [...common, '--interval=10ms', ...flags]);
   const stop = () => {
-    process.emit('SIGTERM');
+    stopCommands();
     return result;
   };
   onTestFinished(async () => {

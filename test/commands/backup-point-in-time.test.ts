@@ -10,6 +10,7 @@ import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { runCommand } from '../support/run-command.js';
+import { stopCommands } from '../support/stop-commands.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 let etcd: TestEtcd;
@@ -65,7 +66,7 @@ beforeAll(async () => {
     await sleep(2);
   }
   await stored(await put('/app/gone', 'value'));
-  process.emit('SIGTERM');
+  stopCommands();
   const { stdout, stderr, exitCode } = await following;
   expect(stdout).toMatch(/^Backup saved at .*\nStoring all changes after revision 2\n$/);
   expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });

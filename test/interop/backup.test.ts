@@ -16,6 +16,7 @@ import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { seededRandom } from '../support/seeded-random.js';
+import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
 import { Model } from '../tools/backup/segments/model.js';
 import { SEED } from '../tools/offline/damage/budget.js';
@@ -97,7 +98,7 @@ describe.skipIf(!hasRealEtcd)('the changes of a real etcd', () => {
     const isStored = (name: string) =>
       (parseSegment({ name, bytes: 0 })?.end.revision ?? 0) >= model.revision;
     while (!(await files()).some(isStored)) await sleep(5);
-    process.emit('SIGTERM');
+    stopCommands();
     expect(await following).toMatchObject({ stderr: '', exitCode: 0 });
     const revision = Math.floor(model.revision / 2);
     const { hash } = await client.maintenance.hashKv(revision);

@@ -10,6 +10,7 @@ import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import { startEtcd } from '../../../src/testing.js';
 import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { runCommand } from '../../support/run-command.js';
+import { stopCommands } from '../../support/stop-commands.js';
 import { until } from '../../support/until.js';
 
 /** Returns a zip archive with these files, compressed with deflate. */
@@ -91,7 +92,7 @@ export async function startBackedUp(options?: Parameters<typeof startEtcd>[0]) {
       await work((revision) =>
         until('the changes are stored', async () => (await last()) >= revision),
       );
-      process.emit('SIGTERM');
+      stopCommands();
       await succeeds(following);
     },
     async stop() {

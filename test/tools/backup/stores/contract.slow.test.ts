@@ -34,6 +34,7 @@ import { SERVER_START_MILLIS, type ServerProcess } from '../../../support/prepar
 import { runCommand } from '../../../support/run-command.js';
 import { hasS3Server, S3_KEYS, startS3Server } from '../../../support/s3-server.js';
 import { seededRandom } from '../../../support/seeded-random.js';
+import { stopCommands } from '../../../support/stop-commands.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { until } from '../../../support/until.js';
 import { bucketOptions, contentOf, hurriedClock, put } from '../s3/stores.js';
@@ -186,7 +187,7 @@ function contract(locate: (file?: string) => string, open: () => Promise<BackupS
         (await store.list()).some((file) => parseSegment(file)?.end.revision === 4),
       );
     } finally {
-      process.emit('SIGTERM');
+      stopCommands();
       await following;
     }
     expect(await restoredValue(locate(), '--rev=3')).toBe('second');
