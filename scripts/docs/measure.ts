@@ -19,7 +19,7 @@ interface Table {
 /** The tables of the page, by the names in its comments. */
 const TABLES: Readonly<Record<string, Table>> = {
   everyday: { args: '--only everyday --runs 3 --megabytes 200', without: /memory/ },
-  'everyday-large': { args: '--only everyday --runs 1 --megabytes 2000' },
+  'everyday-large': { args: '--only everyday --runs 3 --megabytes 2000' },
   'go-client': { args: '--only go-client --runs 3', without: /CPU/ },
   apiserver: { args: '--only apiserver --runs 1', without: /idle|resident/ },
   large: { args: '--only first-range,large --runs 1 --gigabytes 1' },
