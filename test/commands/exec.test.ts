@@ -77,6 +77,11 @@ describe('etcdkit exec', () => {
     },
   );
 
+  it('passes on a signal that comes just as the program starts', async () => {
+    const script = `trap 'exit 9' HUP; kill -HUP $PPID; for _ in $(seq 600); do sleep 0.05; done`;
+    expect((await exec('--', 'sh', '-c', script)).exitCode).toBe(9);
+  });
+
   it.each([
     [['--', 'no-such-program'], 127, /executable file not found/],
     [['--', process.execPath, '-e', 'process.kill(process.pid, "SIGKILL")'], 137, /^$/],

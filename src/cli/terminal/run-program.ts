@@ -49,6 +49,10 @@ export async function runProgram(
 ): Promise<ProgramFailure | undefined> {
   if (isKnownMissing(program, environment))
     return startFailure(program, errnoError('ENOENT', 'spawn', program));
+  // A signal may come as soon as the program runs, which can be before `execa` has returned.
+  const stopForwarding = passesTermination
+    ? forwardEndingSignals({ kill: (signal) => child.kill(signal) })
+    : undefined;
   const child = execa(program, rest, {
     env: environment,
     extendEnv: false,
@@ -67,7 +71,6 @@ export async function runProgram(
   };
   if (stop?.signal.aborted) stopGroup();
   stop?.signal.addEventListener('abort', stopGroup);
-  const stopForwarding = passesTermination ? forwardEndingSignals(child) : undefined;
   // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
   const result: Ending & { readonly failed: boolean } = await child.catch(
     (error: Ending & { readonly failed: boolean }) => error,
