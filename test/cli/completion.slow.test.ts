@@ -275,12 +275,10 @@ describe.skipIf(spawnSync('fish', ['--version']).status !== 0)('in fish', () => 
     ['etcdctl get "$(touch executed)" --print-v', expect.stringMatching(/^--print-value-only\t/)],
   ])('Tab completes %s', async (line, expected) => {
     const script = 'etcdctl completion fish | source; complete --do-complete $argv[1]';
-    const { stdout } = await execa('fish', ['--no-config', '-c', script, line], {
-      cwd: directory.path,
-      env: environment(),
-      stripFinalNewline: false,
-    });
-    expect(stdout).toEqual(expected);
+    const options = { cwd: directory.path, env: environment(), stripFinalNewline: false };
+    const offered = async () =>
+      (await execa('fish', ['--no-config', '-c', script, line], options)).stdout;
+    await expect.poll(offered).toEqual(expected);
     expect(readdirSync(directory.path)).not.toContain('executed');
   });
 });

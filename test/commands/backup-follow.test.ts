@@ -48,8 +48,13 @@ async function following(flags: readonly string[], files: readonly string[] = []
     );
   await shows(1);
   await client.put('key', '1');
-  await until('a change is stored', async () => (await count(/^[^.].*_.*_/)) > 0);
+  const segments = () => count(/^[^.].*_.*_/);
+  await until('a change is stored', async () => (await segments()) > 0);
   const breakStore = async (): Promise<void> => {
+    // A segment is visible before it is durable, and a failure of the first one ends the command at
+    // once. The second is written only after the first is durable.
+    await client.put('other', '1');
+    await until('another change is stored', async () => (await segments()) > 1);
     await rename(to, `${to}.away`);
     await writeFile(to, '');
     await client.put('key', '2');

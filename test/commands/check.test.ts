@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
@@ -54,12 +53,15 @@ async function slowRelay() {
   let connections = 0;
   let open = 0;
   let isStalled = false;
+  let hasDroppedPut = false;
   const relay = createServer((near) => {
     const delay = connections++ === 0 ? 0 : 300;
     const far = connect(Number(server.endpoint.split(':').at(-1)), '127.0.0.1');
     open++;
     near.on('data', (chunk) => {
       if (!isStalled || delay === 0) setTimeout(() => far.write(chunk), delay);
+      // The key and the value of a put have 1024 bytes.
+      else if (chunk.length > 1024) hasDroppedPut = true;
     });
     near.on('close', () => setTimeout(() => far.end(), delay));
     far.on('data', (chunk) => near.write(chunk));
@@ -72,7 +74,7 @@ async function slowRelay() {
   const stall = () => {
     isStalled = true;
   };
-  return { endpoint, stall, isIdle: () => open === 0 };
+  return { endpoint, stall, isIdle: () => open === 0, hasDroppedPut: () => hasDroppedPut };
 }
 
 it('check datascale deletes its keys when it is interrupted, even those in flight', async () => {
@@ -93,7 +95,7 @@ it('an interrupted check datascale says that keys may remain if puts are not ans
   await until('it writes', async () => (await countKeys('/stalled/')) > 100);
   relay.stall();
   // Each client that is stalled sends its next put once the last one is answered.
-  await sleep(1000);
+  await until('a put is lost', relay.hasDroppedPut);
   child.kill('SIGINT');
   const { stdout, exitCode } = await done;
   expect(stdout.toString()).toContain('Some puts were not answered. Their keys may remain.');

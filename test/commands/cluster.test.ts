@@ -36,12 +36,13 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
 
   const run = async (...argv: string[]) => {
     const both = `--endpoints=${server.endpoint},${dead}`;
-    const flags = [both, '--command-timeout=1s'];
+    // The live endpoint must sync its disk within this time. The tests wait it out together.
+    const flags = [both, '--command-timeout=4s'];
     const { stdout, stderr, exitCode } = await runBinary('etcdctl', [...flags, ...argv]);
     return { stdout: stdout.toString(), stderr: spoken(stderr), exitCode };
   };
 
-  it('report the health of all endpoints, including those that do not answer', async () => {
+  it.concurrent('report the health of all endpoints, including those that do not answer', async () => {
     const { stdout, stderr, exitCode } = await run('endpoint', 'health');
     expect(stdout).toMatch(
       /^127\.0\.0\.1:\d+ is healthy: successfully committed proposal: took = [\d.]+m?s\n$/,
@@ -52,7 +53,7 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
     expect(exitCode).toBe(1);
   });
 
-  it('print the status of the endpoints that answer, and then fail because of the unreachable endpoint', async () => {
+  it.concurrent('print the status of the endpoints that answer, and then fail because of the unreachable endpoint', async () => {
     const { stdout, stderr, exitCode } = await run('endpoint', 'status');
     expect(stdout.split(', ')[0]).toBe(server.endpoint);
     expect(stdout.split('\n')).toHaveLength(2);
@@ -62,7 +63,7 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
     expect(exitCode).toBe(1);
   });
 
-  it('print null if no endpoint answers', async () => {
+  it.concurrent('print null if no endpoint answers', async () => {
     const argv = [`--endpoints=${dead}`, '--command-timeout=1s', 'endpoint', 'hashkv', '-wjson'];
     const { stdout, stderr, exitCode } = await runBinary('etcdctl', argv);
     expect(stdout.toString()).toBe('null\n');
@@ -72,7 +73,7 @@ describe.skipIf(!hasRealEtcd)('commands that query endpoints one by one', () => 
     expect(exitCode).toBe(1);
   });
 
-  it('defragment one endpoint after another', async () => {
+  it.concurrent('defragment one endpoint after another', async () => {
     const { stdout, stderr, exitCode } = await run('defrag');
     expect(stdout).toMatch(
       /^Finished defragmenting etcd member\[127\.0\.0\.1:\d+\]\. took [\d.]+m?s\n$/,

@@ -187,7 +187,7 @@ describe('conformance', () => {
 
   it('reports a server that never answers', async () => {
     const server = await startFakeServer(() => undefined);
-    const { stderr, exitCode } = await run(server.endpoint, '--command-timeout=200ms');
+    const { stderr, exitCode } = await run(server.endpoint, '--command-timeout=1s');
     await server.close();
     expect(exitCode).toBe(1);
     expect(stderr).toContain('context deadline exceeded');

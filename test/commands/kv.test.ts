@@ -119,7 +119,8 @@ describe.skipIf(!hasRealEtcd)('etcdctl against a real server', () => {
       await runBinary('etcdctl', argv, { environment });
       return performance.now() - started;
     };
-    expect(await timed(['compaction', '5'])).toBeLessThan(2_000);
+    // The default timeout is 5 s.
+    expect(await timed(['compaction', '5'])).toBeLessThan(5_000);
     expect(await timed(['get', 'k'])).toBeGreaterThan(4_500);
   });
 

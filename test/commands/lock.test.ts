@@ -1,7 +1,10 @@
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { startBinary } from '../support/run-binary.js';
+import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 
 let server: TestEtcd;
@@ -22,6 +25,14 @@ const start = (...argv: string[]) =>
 
 const shell = (script: string): string[] => ['--', 'sh', '-c', script];
 
+/** Returns a program that runs `rest` once `finish` is called, or the test has ended. */
+async function waitingJob(rest: string) {
+  const file = join(await tempDir(), 'go-on');
+  await writeFile(file, '');
+  const script = `echo begins; while [ -e "$0" ]; do sleep 0.05; done; ${rest}`;
+  return { words: [...shell(script), file], finish: () => rm(file) };
+}
+
 it('runs only one program at a time', async () => {
   const script = 'echo begins; sleep 0.2; echo ends';
   const contenders = Array.from({ length: 3 }, () => start('lock', 'turns', ...shell(script)));
@@ -35,14 +46,12 @@ it('runs only one program at a time', async () => {
 });
 
 it('lets the program finish after a signal, then releases the lock', async () => {
-  const {
-    child,
-    done,
-    until: printed,
-  } = start('lock', 'signalled', ...shell('echo begins; sleep 0.5; echo ends'));
+  const job = await waitingJob('echo ends');
+  const { child, done, until: printed } = start('lock', 'signalled', ...job.words);
   await printed('begins');
   child.kill('SIGTERM');
   child.kill('SIGINT');
+  await job.finish();
   const { stdout, exitCode } = await done;
   expect([stdout.toString(), exitCode]).toEqual(['begins\nends\n', 0]);
   const { kvs } = await client.kv.range({
@@ -53,18 +62,17 @@ it('lets the program finish after a signal, then releases the lock', async () =>
 });
 
 it('warns if the lease is lost while the program runs', async () => {
-  const {
-    child,
-    done,
-    until: printed,
-  } = start('lock', 'lost', '--ttl=3', ...shell('echo begins; sleep 3; exit 4'));
+  const job = await waitingJob('exit 4');
+  const { child, done, until: printed } = start('lock', 'lost', '--ttl=600', ...job.words);
   let errors = '';
   child.stderr.on('data', (chunk: Buffer) => {
     errors += chunk;
   });
   await printed('begins');
-  for (const { ID } of (await client.lease.list()).leases) await client.lease.revoke(ID);
+  const { kvs } = await client.kv.range({ key: 'lost/', rangeEnd: 'lost0' });
+  await client.lease.revoke(kvs[0]?.lease ?? 0n);
   await until('it warns', () => errors.includes('Warning: the lock is lost'));
+  await job.finish();
   const { stderr, exitCode } = await done;
   expect(stderr).toMatch(/still running\.\nError: exit status 4\n$/);
   expect(exitCode).toBe(4);

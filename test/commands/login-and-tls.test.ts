@@ -93,8 +93,8 @@ describe.skipIf(!hasRealEtcd)('TLS', () => {
   });
 
   const get = (...flags: string[]) => runBinary('etcdctl', [...flags, 'get', 'k', '-w', 'json']);
-  /** A short timeout for calls that fail only at their deadline. */
-  const SOON = '--command-timeout=1s';
+  /** For calls that fail only at their deadline. Loading TLS and a handshake must fit into it. */
+  const SOON = '--command-timeout=3s';
 
   it('trusts the given CA', async () => {
     const { stdout, stderr } = await get(`--endpoints=${url}`, `--cacert=${certificate}`);
@@ -108,7 +108,7 @@ describe.skipIf(!hasRealEtcd)('TLS', () => {
     expect(stdout.toString()).toContain('"cluster_id"');
   });
 
-  it('explains an untrusted certificate', async () => {
+  it.concurrent('explains an untrusted certificate', async () => {
     const { stderr, exitCode } = await get(SOON, `--endpoints=${url}`);
     expect(spoken(stderr)).toMatch(
       /^Error: context deadline exceeded\nhttps:\/\/\S+: .*--cacert\)\n$/,
@@ -116,7 +116,7 @@ describe.skipIf(!hasRealEtcd)('TLS', () => {
     expect(exitCode).toBe(1);
   });
 
-  it('explains that the server expects TLS', async () => {
+  it.concurrent('explains that the server expects TLS', async () => {
     const { stderr } = await get(SOON, `--endpoints=${url.replace('https', 'http')}`);
     expect(spoken(stderr)).toMatch(/^Error: context deadline exceeded\nhttp:\/\/\S+: .*TLS.*\n$/);
   });

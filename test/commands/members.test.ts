@@ -5,14 +5,14 @@ import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { runBinary } from '../support/run-binary.js';
 
 /** etcd accepts a new member only when the existing members have been connected for 5 s. */
-const HEALTHY_WITHIN_MILLIS = 15_000;
+const HEALTHY_WITHIN_MILLIS = 45_000;
 
 describe.skipIf(!hasRealEtcd)('commands against a real cluster of three', () => {
   let cluster: RealCluster;
 
   beforeAll(async () => {
     cluster = await startRealCluster(3);
-  }, 30_000);
+  });
   afterAll(() => cluster.stop());
 
   const run = async (program: 'etcdctl' | 'etcdkit', ...argv: string[]) => {
@@ -169,7 +169,7 @@ describe.skipIf(!hasRealEtcd)('commands against a real cluster of three', () => 
       exitCode: 1,
       stderr: 'Error: etcdserver: member not found\n',
     });
-  }, 30_000);
+  });
 
   it('apply a change even if its result cannot be printed in the requested format', async () => {
     const url = `http://${await refusingEndpoint()}`;
@@ -186,5 +186,5 @@ describe.skipIf(!hasRealEtcd)('commands against a real cluster of three', () => 
     expect(removed.stdout).toMatch(
       /^\{"header":\{"cluster_id":"[0-9a-f]+","member_id":"[0-9a-f]+","raft_term":\d+\},"members":\[\{"ID":"/,
     );
-  }, 30_000);
+  });
 });

@@ -4,6 +4,7 @@ import { Client } from '../../src/client/client.js';
 import { operation } from '../../src/client/transactions.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { TestAuthority } from '../support/certificates.js';
+import { freePort } from '../support/loopback.js';
 import { runBinary, startBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -113,12 +114,11 @@ describe('make-mirror', () => {
 
   it('says why it waits if the destination cannot be reached, and continues once it is reachable', async () => {
     await from.kv.put({ key: bytes('late/key'), value: bytes('v') });
-    const probe = await startEtcd();
-    await probe.stop();
+    const endpoint = `127.0.0.1:${await freePort()}`;
     const { child, done } = startBinary('etcdctl', [
       `--endpoints=${source.endpoint}`,
       'make-mirror',
-      probe.endpoint,
+      endpoint,
       '--prefix=late/',
     ]);
     let errors = '';
@@ -126,9 +126,8 @@ describe('make-mirror', () => {
       errors += chunk;
     });
     await until('it says why it waits', () => errors.includes('still waiting for a connection: '));
-    expect(errors).toContain(`${probe.endpoint}: connection refused`);
-    const [, port] = probe.endpoint.split(':');
-    const late = await startEtcd({ flags: [`--listen-client-urls=http://127.0.0.1:${port}`] });
+    expect(errors).toContain(`${endpoint}: connection refused`);
+    const late = await startEtcd({ flags: [`--listen-client-urls=http://${endpoint}`] });
     const client = new Client({ endpoints: [late.endpoint] });
     await until('the key is copied', async () => {
       const { kvs } = await client.kv.range({ key: bytes('late/key') });

@@ -16,14 +16,15 @@ describe('etcdkit pick-survivor', () => {
     directory = temporary.path;
     const cluster = await startCluster({ storage: 'disk' });
     const [early] = cluster.members.filter((member) => member !== cluster.leader);
-    const client = new Client({ endpoints: cluster.endpoints });
+    const late = cluster.members.filter((member) => member !== early);
+    // Only the member that answers a write surely knows that it is committed.
+    const client = new Client({ endpoints: [late[0]?.endpoint ?? ''] });
     await client.kv.put({ key: Buffer.from('a'), value: Buffer.from('1') });
     await early?.stop();
     for (let value = 2; value < 20; value++) {
       await client.kv.put({ key: Buffer.from('a'), value: Buffer.from(String(value)) });
     }
     client.close();
-    const late = cluster.members.filter((member) => member !== early);
     for (const member of late) await member.stop();
     for (const [name, member] of [
       ['early', early],

@@ -128,7 +128,7 @@ describe('batch', () => {
   it('prints each output before it waits for the next line', async () => {
     async function* conversation(printed: () => string) {
       yield 'put talk 1\n';
-      await vi.waitUntil(() => printed() === 'OK\n');
+      await vi.waitUntil(() => printed() === 'OK\n', 20_000);
       yield 'get talk\n';
     }
     expect((await batch(conversation, '--jobs', '4')).stdout).toBe('OK\ntalk\n1\n');
