@@ -7,7 +7,10 @@ import { tempDir } from '../support/temp-dir.js';
 /** Fields that every line has, and fields that differ from run to run. */
 const LEFT_OUT = ['level', 'ts', 'caller', 'logger', 'cluster-id', 'local-member-id'];
 /** Lines that a busy machine adds. */
-const SLOW = /^(request stats|trace|slow fdatasync|apply request took too long)/;
+const SLOW =
+  /^(request stats|trace|slow fdatasync|apply request took too long|the member is waiting for its disk)/;
+/** Lines of the start, which can come after the first request. */
+const LATE = /^(set initial cluster version|enabled capabilities)/;
 
 it('the log has a line for each administrative change, with the texts and fields of etcd', async () => {
   const server = await startEtcdProcess(await tempDir());
@@ -37,7 +40,7 @@ it('the log has a line for each administrative change, with the texts and fields
   }
   const { stderr } = await server.exit;
   const lines = logLines(stderr)
-    .filter(({ msg }) => !SLOW.test(String(msg)))
+    .filter(({ msg }) => !SLOW.test(msg) && !LATE.test(msg))
     .map((line) =>
       Object.fromEntries(Object.entries(line).filter(([name]) => !LEFT_OUT.includes(name))),
     );

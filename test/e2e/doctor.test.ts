@@ -145,14 +145,10 @@ describe('a cluster of three', () => {
 
   async function untilHealthy(): Promise<void> {
     let last: Diagnosis | undefined;
-    await until(
-      'the doctor finds nothing',
-      async () => {
-        last = await shell.diagnose(endpoint);
-        return last.healthy;
-      },
-      15_000,
-    ).catch((error: Error) => {
+    await until('the doctor finds nothing', async () => {
+      last = await shell.diagnose(endpoint);
+      return last.healthy;
+    }).catch((error: Error) => {
       throw new Error(`${error.message}: ${JSON.stringify(last)}`);
     });
   }

@@ -47,9 +47,13 @@ async function addToShop(api: KubernetesApi): Promise<void> {
   });
   await api.create(AT.accounts, { metadata: { name: 'robot' } });
   const containers = [{ name: 'main', image: 'example.com/debug' }];
-  await api.create(AT.pods, {
-    metadata: { name: 'debug' },
-    spec: { containers, priorityClassName: 'high', serviceAccountName: 'robot' },
+  // The API server refuses the pod until its cache has the priority class.
+  await until('the pod is admitted', async () => {
+    await api.create(AT.pods, {
+      metadata: { name: 'debug' },
+      spec: { containers, priorityClassName: 'high', serviceAccountName: 'robot' },
+    });
+    return true;
   });
   await api.create(AT.services, {
     metadata: { name: 'any-port' },

@@ -6,6 +6,7 @@ import MaintainRecoverSpace from '../../src/commands/maintain/recover-space.js';
 import Top from '../../src/commands/top.js';
 import WalReplay from '../../src/commands/wal/replay.js';
 import { startCluster, startEtcd, type TestCluster } from '../../src/testing.js';
+import { withClient } from '../support/etcd-contents.js';
 import { startLoadBalancer } from '../support/load-balancer.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd } from '../support/real-programs.js';
@@ -138,13 +139,19 @@ describe.skipIf(!hasRealEtcd)('a real etcd without space', () => {
   });
 
   it('keeps its alarm, and the command fails, if the current keys fill it', async () => {
-    const etcd = await startRealEtcd({ flags: ['--quota-backend-bytes=4000000'] });
+    // Under the quota, it would depend on etcd's timing how many of the keys are accepted.
+    const roomy = await startRealEtcd();
+    onTestFinished(() => roomy.stop());
+    const value = Buffer.alloc(1_000_000);
+    await withClient(roomy.endpoint, async ({ kv }) => {
+      for (let at = 0; at < 6; at++) await kv.put({ key: `/files/${at}`, value });
+    });
+    await roomy.terminate();
+    const { dataDir, ports } = roomy;
+    const etcd = await startRealEtcd({ dataDir, ports, flags: ['--quota-backend-bytes=4000000'] });
     onTestFinished(() => etcd.stop());
     const client = new Client({ endpoints: [etcd.endpoint] });
     onTestFinished(() => client.close());
-    const value = Buffer.alloc(1_000_000);
-    const puts = [1, 2, 3, 4, 5, 6].map((at) => client.kv.put({ key: `/files/${at}`, value }));
-    await Promise.allSettled(puts);
     await fill(client, 100);
     const argv = ['--endpoints', etcd.endpoint, '--yes'];
     const { stderr, exitCode } = await runCommand(MaintainRecoverSpace, argv);

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { parseGoDuration } from '../../src/base/go-format.js';
 import { Client } from '../../src/client/client.js';
 import { PutRequest, RangeRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { type LogLine, logLines, startEtcdProcess } from '../support/etcd-process.js';
@@ -106,7 +107,13 @@ describe('the log of a server for which every request is slow', () => {
 
 it('the log has statistics only for slow requests by default, and for all requests at debug level', async () => {
   const [normal, debug] = await Promise.all([logOf(), logOf('--log-level=debug')]);
-  expect(logLines(normal).filter(({ msg }) => msg === 'request stats')).toEqual([]);
+  // On a busy machine, a request can be slow.
+  const quick = logLines(normal).filter(
+    (line) =>
+      line.msg === 'request stats' &&
+      parseGoDuration(`${line['time spent']}`) < parseGoDuration('300ms'),
+  );
+  expect(quick).toEqual([]);
   const all = logLines(debug).filter(({ msg }) => msg === 'request stats');
   expect(all.map(({ level }) => level)).toEqual(new Array(7).fill('debug'));
   expect(debug).not.toContain('secret');

@@ -36,11 +36,12 @@ it('delays writes on a slow disk, but does not delay reads', async () => {
   await client.kv.put(KEY);
   etcd.slowDisk(100);
   const started = performance.now();
-  await client.kv.range(KEY);
-  const read = performance.now() - started;
   await client.kv.put(KEY);
-  expect(performance.now() - started - read).toBeGreaterThanOrEqual(95);
-  expect(read).toBeLessThan(95);
+  expect(performance.now() - started).toBeGreaterThanOrEqual(95);
+  // A read that waited for this disk would not end in time.
+  etcd.slowDisk(600_000);
+  expect((await client.kv.range(KEY)).count).toBe(1);
+  await etcd.kill();
   expect(() => etcd.slowDisk(-1)).toThrow('invalid delay: -1');
   client.close();
   await etcd.stop();

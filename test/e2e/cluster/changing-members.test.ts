@@ -59,7 +59,12 @@ it(
 it(
   `sends a snapshot to a follower that is ${BEHIND} entries behind, under load`,
   async () => {
-    const flags = ['--snapshot-count=5000', '--snapshot-catchup-entries=1000'];
+    // A leader that steps down on a busy machine would fail the writes.
+    const flags = [
+      '--snapshot-count=5000',
+      '--snapshot-catchup-entries=1000',
+      '--election-timeout=3000',
+    ];
     const cluster = await testCluster({ kinds: 'ooo', flags });
     const leader = await cluster.leader();
     const behind = cluster.members.find((member) => member !== leader);

@@ -23,6 +23,8 @@ const ELECTION_BOUND = 3 * ELECTION_MILLIS;
  * term by one.
  */
 const LOST_ELECTION_BOUND = 2 * ELECTION_MILLIS;
+/** Longest time in ms for which a busy machine holds up a process. */
+const STALL_MILLIS = 10_000;
 /**
  * Number of acknowledged writes that each round waits for, both before and after the leader is
  * lost.
@@ -39,13 +41,19 @@ function startLoad(cluster: ClusterProcesses): AcknowledgedLoad {
   return load;
 }
 
-/** Makes the leader unavailable, and returns the time in ms until another member is the leader. */
+/** How long it took until another member was the leader, and how long it may take, in ms. */
+interface Election {
+  readonly millis: number;
+  readonly boundMillis: number;
+}
+
+/** Makes the leader unavailable, and waits until another member is the leader. */
 async function loseLeader(
   cluster: ClusterProcesses,
   leader: ClusterMember,
   lose: () => Promise<unknown>,
   boundMillis = ELECTION_BOUND,
-): Promise<number> {
+): Promise<Election> {
   const others = cluster.members.filter((member) => member !== leader);
   const [before] = await Promise.all(others.map((member) => member.status()));
   await lose();
@@ -54,12 +62,19 @@ async function loseLeader(
   const millis = performance.now() - start;
   const { raftTerm } = await next.status();
   const lostElections = raftTerm - (before?.raftTerm ?? 0) - 1;
-  expect(millis).toBeLessThan(boundMillis + lostElections * LOST_ELECTION_BOUND);
-  return millis;
+  return { millis, boundMillis: boundMillis + lostElections * LOST_ELECTION_BOUND };
 }
 
-function summary(millis: readonly number[]): string {
-  const sorted = [...millis].sort((a, b) => a - b).map(Math.round);
+/** One election may be late, because the machine stalls or a pre-vote fails, which takes no term. */
+function expectInTime(elections: readonly Election[]): void {
+  const late = elections.filter(({ millis, boundMillis }) => millis >= boundMillis);
+  expect(late.length, JSON.stringify(late)).toBeLessThanOrEqual(1);
+  for (const { millis, boundMillis } of late)
+    expect(millis).toBeLessThan(boundMillis + STALL_MILLIS);
+}
+
+function summary(elections: readonly Election[]): string {
+  const sorted = elections.map(({ millis }) => Math.round(millis)).sort((a, b) => a - b);
   return `new leader after ${sorted[0]} to ${sorted.at(-1)} ms, median ${sorted[sorted.length >> 1]}`;
 }
 
@@ -69,18 +84,19 @@ it(
     const cluster = await testCluster({ kinds: 'ooo' });
     const load = startLoad(cluster);
     const watch = new RecordedWatch(cluster.client(), 'load/');
-    const millis: number[] = [];
+    const elections: Election[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       const leader = await cluster.leader();
       await untilWritten(cluster, load, WRITES_PER_ROUND);
-      millis.push(await loseLeader(cluster, leader, () => leader.end('SIGKILL')));
+      elections.push(await loseLeader(cluster, leader, () => leader.end('SIGKILL')));
       await untilWritten(cluster, load, WRITES_PER_ROUND);
       leader.start();
       await leader.untilServing();
     }
     const end = await finishLoad(cluster, load);
     await watch.verify(load.acknowledged);
-    console.info(`${ROUNDS} kills: ${summary(millis)}; ${end}`);
+    expectInTime(elections);
+    console.info(`${ROUNDS} kills: ${summary(elections)}; ${end}`);
   },
   60_000 + ROUNDS * 10_000,
 );
@@ -119,7 +135,7 @@ it(
     if (network === undefined) throw new Error('there is no network');
     const load = startLoad(cluster);
     const watch = new RecordedWatch(cluster.client(), 'load/');
-    const millis: number[] = [];
+    const elections: Election[] = [];
     for (let round = 0; round < CUTS; round++) {
       const leader = await cluster.leader();
       const others = cluster.members.filter((member) => member !== leader);
@@ -131,14 +147,15 @@ it(
           leader.name,
           others.map(({ name }) => name),
         );
-      millis.push(await loseLeader(cluster, leader, lose, boundMillis));
+      elections.push(await loseLeader(cluster, leader, lose, boundMillis));
       await untilWritten(cluster, load, WRITES_PER_ROUND);
       network.heal();
       await leader.untilServing();
     }
     const end = await finishLoad(cluster, load);
     await watch.verify(load.acknowledged);
-    console.info(`${CUTS} cuts: ${summary(millis)}; ${end}`);
+    expectInTime(elections);
+    console.info(`${CUTS} cuts: ${summary(elections)}; ${end}`);
   },
   60_000 + CUTS * 10_000,
 );

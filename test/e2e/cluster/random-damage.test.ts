@@ -94,7 +94,9 @@ it(`${FAULTS} random faults in the database of a member cause no wrong answer, a
   await Promise.all(Array.from({ length: KEYS }, (_, key) => model.write(member(0), key)));
   const tally = { repaired: 0, harmless: 0, signals: 0 };
 
-  for (let fault = 0; fault < FAULTS; fault++) {
+  // Which pages are free depends on timing. If too many faults hit those, more faults follow.
+  const needsMore = (fault: number) => fault < (tally.repaired < FAULTS / 3 ? 2 * FAULTS : FAULTS);
+  for (let fault = 0; needsMore(fault); fault++) {
     const number = random.integer(3);
     const [victim, healthy] = [member(number), member(number + 1)];
     const kind = KINDS[fault % KINDS.length] ?? 'flip';

@@ -137,7 +137,7 @@ describe.each(SOURCES)('a cluster that follows %s', (kind) => {
     expect(refused.exitCode).toBe(1);
     expect(await source.list('etcdkit/')).toEqual([]);
     writers.set(source, '/nodes/theirs');
-    await source.get('/pods/theirs');
+    await until('the last write is over', async () => !!(await source.get('/nodes/theirs')));
     expect(await promote(own, '--quiet-time=500ms')).toMatchObject({ exitCode: 0, stderr: '' });
     writers.clear();
     await writing;
