@@ -7,7 +7,8 @@ describe.skipIf(!hasRealEtcd)('keeping leases of a real etcd alive', () => {
   let client: Client;
 
   beforeAll(async () => {
-    etcd = await startRealEtcd();
+    // The leases are short, so a sync on a busy disk could outlast the time to their next renewal.
+    etcd = await startRealEtcd({ flags: ['--unsafe-no-fsync'] });
     client = new Client({ endpoints: [etcd.endpoint] });
   });
 

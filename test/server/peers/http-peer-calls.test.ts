@@ -12,6 +12,7 @@ import {
 } from '../../../src/server/peers/peer-endpoints.js';
 import { serveHttp, type TestHttpServer } from '../../support/http-server.js';
 import { freePort } from '../../support/loopback.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { peerSource, plainRequestOptions } from '../../support/peer-source.js';
 
 const TIMEOUT_MILLIS = 5000;
@@ -205,8 +206,15 @@ describe('requests to unreachable or faulty peers', () => {
 
   it('report what failed for every URL', async () => {
     const dead = await deadUrl();
-    const silent = await raw(() => true);
-    const error = await calls.members([dead, silent], 50).catch((reason: Error) => reason);
+    // Time passes only at the silent peer, so the refusal cannot come too late.
+    const clock = new ManualClock();
+    const silent = await raw(() => {
+      clock.advance(50);
+      return true;
+    });
+    const mine = new HttpPeerCalls({ clock, requestOptions: plainRequestOptions });
+    const error = await mine.members([dead, silent], 50).catch((reason: Error) => reason);
+    await mine.close();
     expect(String(error)).toContain(`${dead}/members: connect ECONNREFUSED`);
     expect(String(error)).toContain(`${silent}/members: no answer within 50ms`);
     await expect(calls.members([], 50)).rejects.toThrow('there is no peer URL to ask');

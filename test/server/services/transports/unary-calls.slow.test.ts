@@ -177,7 +177,8 @@ describe.each(TRANSPORTS)('the transport %s with unary calls', (_name, Transport
     expect(headers['grpc-status']).toBe('4');
     expect(decodeURIComponent(headers['grpc-message'])).toBe('context deadline exceeded');
     await once(request, 'close');
-    expect(reason).toMatchObject({ reason: 'ContextDeadlineExceeded' });
+    // With threads, the client can receive its response before the handler is notified.
+    await expect.poll(() => reason).toMatchObject({ reason: 'ContextDeadlineExceeded' });
     session.destroy();
   });
 
