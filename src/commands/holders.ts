@@ -2,13 +2,17 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { plainJson, plainObject } from '../base/plain-value.js';
 import { shownKey, shownText } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import {
+  decodeOptions,
+  PROVIDER_CONFIG_FLAG,
+  requireDecrypted,
+} from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
-import { wantedState } from '../cli/history/chosen-time.js';
 import { pastRevision } from '../cli/history/past-revision.js';
+import { stateRequest } from '../cli/history/state-request.js';
 import { recordFields } from '../cli/keys/key-records.js';
 import { misplacedSourceHint } from '../cli/keys/misplaced-source.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
@@ -21,6 +25,7 @@ import { prefixRange } from '../tools/sources/source.js';
 const FLAGS = {
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
+  ...PROVIDER_CONFIG_FLAG,
   rev: { ...SOURCE_FLAGS.rev, description: 'show the holders and waiters of this revision' },
 };
 
@@ -56,18 +61,17 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     if (surplus !== undefined) throw badArguments('holders takes a prefix and an optional source');
     const { terminal } = this;
     const format = this.requireFormat('simple', 'json', 'jsonl');
-    const wanted = await wantedState(name, chosenState(flags));
-    const { state } = wanted;
-    const options = { terminal, flags, format, state, readsRevisions: true };
-    const request = name === undefined ? undefined : namedSource(name, options);
+    const { request, wanted } = await stateRequest(name, { terminal, flags, format });
+    const decoding = await decodeOptions(flags);
     const prefix = argumentBytes(typed);
     await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
       if (source === undefined) return;
       // The prefix may reach into the keys of a name, all of which are needed.
       source.liftScope?.();
-      const revision = await pastRevision(source, wanted, { terminal });
+      const revision = await pastRevision(source, wanted, { terminal, decoding });
       const onProgress = keyProgress(terminal, format);
-      const contests = await findContests(source, { prefix, revision, onProgress });
+      const search = { prefix, revision, decoding, onProgress };
+      const { contests, encrypted } = await findContests(source, search);
       const isLive = source.kind === 'cluster' && revision === undefined;
       const client = isLive ? await session.client(name ? [name] : undefined) : undefined;
       const rows = await rowsOf(contests, async (ID) => {
@@ -77,19 +81,26 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       });
       if (format === 'json' || format === 'jsonl') {
         await this.write(rows.map((row) => recordOf(row, format)).join(''));
-      } else if (rows.length === 0) {
-        const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
-        terminal.error(`no lock is held, and no election is led${which}\n`);
-        terminal.error(misplacedSourceHint('holders', positionals));
-      } else
+      } else if (rows.length > 0) {
         await this.write(
           columns([['NAME', 'ROLE', 'LEASE', 'TTL', 'SINCE', 'VALUE'], ...rows.map(cellsOf)]),
         );
+      } else if (encrypted === 0) {
+        const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
+        terminal.error(`no lock is held, and no election is led${which}\n`);
+        terminal.error(misplacedSourceHint('holders', positionals));
+      }
       for (const { name: each, more } of contests) {
         if (more > 0) terminal.error(`${shownKey(each)} has ${more} more waiters\n`);
       }
+      if (encrypted > 0) {
+        terminal.error(
+          `encrypted Leases that were not read: ${encrypted} (see --encryption-provider-config)\n`,
+        );
+      }
       await this.tellDamage(source);
     });
+    requireDecrypted(decoding);
   }
 }
 

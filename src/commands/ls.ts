@@ -5,13 +5,12 @@ import { humanizeBytes } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
 import { shownKey } from '../base/shown-key.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
+import { SOURCE_FLAGS } from '../cli/backup/source-flags.js';
 import { SourceCommand } from '../cli/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import { wantedState } from '../cli/history/chosen-time.js';
 import { pastRevision } from '../cli/history/past-revision.js';
+import { stateRequest } from '../cli/history/state-request.js';
 import {
   keyFields,
   RECORD_FORMATS,
@@ -61,10 +60,7 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const wanted = await wantedState(name, chosenState(flags));
-    const { state } = wanted;
-    const options = { terminal, flags, format, state, readsRevisions: true };
-    const request = name === undefined ? undefined : namedSource(name, options);
+    const { request, wanted } = await stateRequest(name, { terminal, flags, format });
     const prefix = argumentBytes(typed);
     const listing = {
       prefix: keyText(prefix),

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.j
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { decodeValue } from '../kubernetes/decode-value.js';
+import { type DecodedValue, type DecodeOptions, decodeValue } from '../kubernetes/decode-value.js';
 import { textAt, valueAt } from '../kubernetes/object-fields.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeySource, prefixRange } from '../sources/source.js';
@@ -41,17 +41,24 @@ export interface Contest {
 export interface ContestOptions extends OperationOptions {
   readonly prefix: Buffer;
   readonly revision?: number | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+}
+
+interface FoundContests {
+  readonly contests: readonly Contest[];
+  /** Number of Lease objects whose holder is not known, because they were not decrypted. */
+  readonly encrypted: number;
 }
 
 /**
  * Finds the locks and elections whose keys begin with a prefix, sorted by name.
  * @throws ToolError if there are too many, and the errors of the source
  */
-export function findContests(source: KeySource, options: ContestOptions): Promise<Contest[]> {
+export function findContests(source: KeySource, options: ContestOptions): Promise<FoundContests> {
   return runStep('searching', options, async (report) => {
     const names = new Set<KeyText>();
     const contests: Contest[] = [];
-    let [{ revision }, done] = [options, 0];
+    let [{ revision }, done, encrypted] = [options, 0, 0];
     const range = prefixRange(options.prefix);
     for await (const page of narrowPages(source, { range, revision, keysOnly: true })) {
       revision = page.revision;
@@ -59,7 +66,11 @@ export function findContests(source: KeySource, options: ContestOptions): Promis
         const key = keyText(keyValue.key);
         const name = key.slice(0, key.lastIndexOf('/'));
         if (isContender(keyValue, name)) names.add(name);
-        else if (LEASE_OBJECT.test(key)) contests.push(...leaseObject(keyValue));
+        else if (LEASE_OBJECT.test(key)) {
+          const decoded = decodeValue(keyValue.key, keyValue.value, options.decoding);
+          if (decoded?.storage === 'encrypted') encrypted++;
+          else if (decoded !== undefined) contests.push(...leaseObject(keyValue, decoded));
+        }
       }
       if (names.size + contests.length > MAX_NAMES) {
         const message = `there are more than ${MAX_NAMES} locks and elections`;
@@ -69,7 +80,7 @@ export function findContests(source: KeySource, options: ContestOptions): Promis
       report(done, page.total);
     }
     for (const name of names) contests.push(await contestOf(source, name, revision));
-    return contests.sort((a, b) => a.name.compare(b.name));
+    return { contests: contests.sort((a, b) => a.name.compare(b.name)), encrypted };
   });
 }
 
@@ -115,8 +126,10 @@ async function contestOf(source: KeySource, name: KeyText, revision?: number): P
   return { name: keyBytes(name), contenders: oldest, more: count - oldest.length };
 }
 
-function leaseObject({ key, value, lease, createRevision }: KeyValue): Contest[] {
-  const { kind, object } = decodeValue(key, value) ?? {};
+function leaseObject(
+  { key, lease, createRevision }: KeyValue,
+  { kind, object }: DecodedValue,
+): Contest[] {
   const holder = textAt(object, 'spec', 'holderIdentity');
   if (kind !== 'Lease' || !holder) return [];
   const name = Buffer.from(key);
