@@ -19,6 +19,7 @@ import {
   type RecordFormat,
   recordText,
 } from '../cli/keys/key-records.js';
+import { unsearchedLines } from '../cli/keys/unsearched.js';
 import {
   findSelectedKeys,
   OBJECT_FLAGS,
@@ -139,15 +140,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
         await this.tellDamage(source);
       });
     }
-    const { secret, encrypted } = unsearched;
-    if (secret > 0) {
-      terminal.error(`Secrets whose contents were not searched: ${secret} (see --show-secrets)\n`);
-    }
-    if (encrypted > 0) {
-      terminal.error(
-        `encrypted values that were not searched: ${encrypted} (see --encryption-provider-config)\n`,
-      );
-    }
+    for (const line of unsearchedLines(unsearched)) terminal.error(`${line}\n`);
     if (problems.length > 0) throw new CommandFailure(ExitCode.Error, problems.join('\n'));
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);

@@ -3,6 +3,7 @@ import { directoryOf, subdirectoryOf } from '../../tools/monitor/key-listing.js'
 import { listLevel } from '../../tools/monitor/list-level.js';
 import { searchKeys } from '../../tools/monitor/search-keys.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
+import { unsearchedLines } from '../keys/unsearched.js';
 import { leaseId } from '../printers/go-text.js';
 import type { DeletedKeys, KeyState, Level, SearchResult } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -62,6 +63,7 @@ export async function search(
   query: Query,
   signal: AbortSignal,
 ): Promise<SearchResult> {
+  const unsearched = { secret: 0, encrypted: 0 };
   const batches = searchKeys(source.keys, {
     pattern: keyBytes(query.q ?? '').toString(),
     isLiteral: query.regexp === undefined,
@@ -70,17 +72,19 @@ export async function search(
     revision: revisionOf(query.rev),
     ...(query.past !== undefined && { history: {} }),
     decoding: source.decoding,
+    onUnsearched: (reason) => unsearched[reason]++,
     signal,
   });
   const matches: SearchResult['matches'][number][] = [];
+  const result = (hasMore: boolean) => ({ matches, hasMore, notes: unsearchedLines(unsearched) });
   for await (const batch of batches) {
     for (const { keyValue, lines } of batch) {
-      if (matches.length === MAX_MATCHES) return { matches, hasMore: true };
+      if (matches.length === MAX_MATCHES) return result(true);
       const texts = lines.slice(0, MATCH_LINES).map(({ text }) => text.trim());
       matches.push({ key: keyText(keyValue.key), revision: keyValue.modRevision, lines: texts });
     }
   }
-  return { matches, hasMore: false };
+  return result(false);
 }
 
 export async function keyState(source: ShownSource, query: Query): Promise<KeyState> {

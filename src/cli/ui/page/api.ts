@@ -163,6 +163,8 @@ export interface SearchResult {
     readonly lines: readonly string[];
   }[];
   readonly hasMore: boolean;
+  /** What was not searched. */
+  readonly notes: readonly string[];
 }
 
 export interface KeyState {

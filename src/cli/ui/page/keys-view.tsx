@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Point } from './api.js';
 import { KeyDetail } from './key-detail.js';
 import { KeyTree } from './key-tree.js';
-import { Loaded, moveFocus } from './parts.js';
+import { Loaded, moveFocus, Notes } from './parts.js';
 import type { Query } from './query.js';
 import { linkWith, navigate, type ViewProps } from './route.js';
 import { countText, fromBytes, printable, shownKey, timeText, toBytes, withZone } from './text.js';
@@ -122,7 +122,7 @@ function Matches({ query, rev }: { readonly query: Query; readonly rev: string |
   const { q, regexp, past } = query;
   return (
     <Loaded answer={useAnswer('search', { q, regexp, past, rev })} waiting="Searching…">
-      {({ matches, hasMore }) => (
+      {({ matches, hasMore, notes }) => (
         <>
           <div class="bar">
             <h2>
@@ -131,6 +131,7 @@ function Matches({ query, rev }: { readonly query: Query; readonly rev: string |
             </h2>
             <a href={linkWith({ q: undefined })}>Back to the tree</a>
           </div>
+          <Notes notes={notes} />
           <ul class="rows">
             {matches.map(({ key, revision, lines }) => {
               const version = past && String(revision);

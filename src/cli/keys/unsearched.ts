@@ -1,0 +1,19 @@
+/** The numbers of values whose contents a search could not read. */
+interface Unsearched {
+  readonly secret: number;
+  readonly encrypted: number;
+}
+
+/** Says what a search has left out, and which flags include it. */
+export function unsearchedLines({ secret, encrypted }: Unsearched): string[] {
+  const lines: string[] = [];
+  if (secret > 0) {
+    lines.push(`Secrets whose contents were not searched: ${secret} (see --show-secrets)`);
+  }
+  if (encrypted > 0) {
+    lines.push(
+      `encrypted values that were not searched: ${encrypted} (see --encryption-provider-config)`,
+    );
+  }
+  return lines;
+}

@@ -1,0 +1,30 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { search } from '../../../src/cli/ui/keys.js';
+import { ShownSource } from '../../../src/cli/ui/shown-source.js';
+import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { encrypted, startRegistry, stored } from '../../commands/kubernetes/support.js';
+
+const { signal } = new AbortController();
+
+it('says which values it has not searched', async () => {
+  const { etcd, client, put } = await startRegistry();
+  onTestFinished(async () => {
+    client.close();
+    await etcd.stop();
+  });
+  const keys = new ClusterSource({ client, name: 'cluster' });
+  const source = new ShownSource({ keys, prefix: '', separator: '/', decoding: {} });
+  const data = { data: { word: 'needle' } };
+  await put('configmaps/a/plain', stored('ConfigMap', 'a/plain'));
+  const nothing = { matches: [], hasMore: false };
+  expect(await search(source, { q: 'needle' }, signal)).toEqual({ ...nothing, notes: [] });
+  await put('configmaps/a/hidden', encrypted(stored('ConfigMap', 'a/hidden', data)));
+  await put('secrets/a/login', stored('Secret', 'a/login', { data: { word: btoa('needle') } }));
+  expect(await search(source, { q: 'needle' }, signal)).toEqual({
+    ...nothing,
+    notes: [
+      'Secrets whose contents were not searched: 1 (see --show-secrets)',
+      'encrypted values that were not searched: 1 (see --encryption-provider-config)',
+    ],
+  });
+});
