@@ -128,16 +128,9 @@ export class Changes {
       after: after && shortened(after),
     }));
     const moreFields = summary.moreFields + summary.fields.length - fields.length;
-    return {
-      revision,
-      key: keyText(summary.key),
-      action,
-      user,
-      manager,
-      routine,
-      fields,
-      moreFields,
-    };
+    const key = keyText(summary.key);
+    // A text that was cut out of a value, also by a parser, would keep the whole value in memory.
+    return structuredClone({ revision, key, action, user, manager, routine, fields, moreFields });
   }
 
   #withTime({ routine: _, ...description }: Description): Change {
@@ -197,10 +190,9 @@ export class Changes {
   }
 }
 
-/** The result is a copy: a slice would keep the whole value in memory. */
 function shortened(text: string): string {
   if (text.length <= FIELD_CHARACTERS) return text;
-  return `${Buffer.from(text.slice(0, FIELD_CHARACTERS))}…`;
+  return `${text.slice(0, FIELD_CHARACTERS)}…`;
 }
 
 /** Returns a name for the changes before a position that stays valid when the span moves. */
