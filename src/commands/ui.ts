@@ -17,7 +17,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { connectionFlags } from '../cli/keys/undo-command.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
-import { abortedBySignals, ignoringSignals } from '../cli/terminal/interruption.js';
+import { abortedBySignals } from '../cli/terminal/interruption.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
 import type { TakeBackCommands } from '../cli/ui/take-back.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
@@ -132,8 +132,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       const { url } = server;
       await this.write(`${this.format === 'json' ? JSON.stringify({ url }) : url}\n`);
       this.terminal.error(`Open this URL to see ${opened.name}, read-only. Ctrl-C ends it.\n`);
-      // As the only listener left, that of a temporary directory would end the process at once.
-      await ignoringSignals(() => stopped);
+      await stopped;
     } finally {
       await server.close();
     }

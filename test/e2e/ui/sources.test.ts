@@ -214,7 +214,7 @@ it('reads encrypted backups, takes a change back from them, and leaves no copy',
   onTestFinished(async () => void (await ui.stop()));
   const { diff, takeBack } = await ui.ask('change', { key: '/app/a', rev: '3' });
   expect(diff).toContain('-wanted');
-  await ui.stop();
+  expect(await ui.stop()).toMatchObject({ exitCode: 0 });
   expect((await readdir(TMPDIR)).filter((name) => name.startsWith('etcdkit'))).toEqual([]);
   await paste(takeBack.command);
   expect(String((await client.get('/app/a'))?.value)).toBe('wanted');
