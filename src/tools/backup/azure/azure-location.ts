@@ -17,6 +17,8 @@ const RULES: BucketUrlRules = {
 };
 /** The name of an account becomes part of a host name. */
 const ACCOUNT = /^[a-z0-9]{3,24}$/;
+/** The host of an account's service, in any of Azure's clouds. */
+const ACCOUNT_HOST = /^([a-z0-9]+)\.blob\.core\./;
 
 /** A container in Azure Blob Storage, and how to reach it. */
 export interface AzureLocation extends BucketLocation {
@@ -58,6 +60,11 @@ export function parseAzureLocation(text: string, environment: Environment): Azur
   const endpoint = endpointOf(options, configured, 'Azure');
   if (endpoint?.search) {
     throw new StoreLocationError('a signature belongs in AZURE_STORAGE_SAS_TOKEN, not in a URL');
+  }
+  const owner = options.get('endpoint') ? undefined : ACCOUNT_HOST.exec(endpoint?.host ?? '')?.[1];
+  if (connection === undefined && options.has('account') && owner && owner !== account) {
+    const message = `AZURE_STORAGE_SERVICE_ENDPOINT is for the account ${owner}, not for ${account}`;
+    throw new StoreLocationError(message);
   }
   if (endpoint !== undefined) return { ...location, account, endpoint };
   if (account === undefined) throw noAccount(location);
