@@ -6,6 +6,7 @@ import { createServer } from 'node:net';
  */
 const PORTS = { lowest: 12_000, count: 1250, ranges: 16 };
 
+/** The ports that were chosen last, the oldest first. */
 const taken = new Set<number>();
 
 /** Finds a free port that stays free while its member is down. */
@@ -14,11 +15,12 @@ export async function stablePort(): Promise<number> {
   const lowest = PORTS.lowest + range * PORTS.count;
   for (;;) {
     const port = lowest + Math.floor(Math.random() * PORTS.count);
-    if (taken.has(port) || !(await isFree(port))) continue;
-    // Forget the ports handed out so far. By this point the earliest ports are no longer in use.
-    if (taken.size > PORTS.count / 2) taken.clear();
+    if (taken.has(port)) continue;
     taken.add(port);
-    return port;
+    // Forget only the oldest port. Recent ones may belong to members that do not listen yet.
+    const [oldest = port] = taken;
+    if (taken.size > PORTS.count / 2) taken.delete(oldest);
+    if (await isFree(port)) return port;
   }
 }
 
