@@ -46,9 +46,9 @@ export default defineConfig({
     // More processes than cores, because many tests wait for other processes or for a timeout.
     maxWorkers: Math.ceil(1.5 * availableParallelism()),
     expect: { poll: { timeout: 30_000 } },
-    // Only for tests that hang. Busy machines are slow.
-    testTimeout: 90_000,
-    hookTimeout: 90_000,
+    // Only for tests that hang. Beside heavy tests, a test can take ten times its usual time.
+    testTimeout: 300_000,
+    hookTimeout: 300_000,
     teardownTimeout: 10_000,
     sequence: { sequencer: InOrderOfProjects },
     projects: TIERS.map(project),

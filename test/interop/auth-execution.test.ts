@@ -110,7 +110,7 @@ describe.skipIf(!hasRealEtcd)('auth requests', () => {
         await compare((side) => side.state(), `state after ${count}`);
       }
     },
-    60_000 + 50 * REQUESTS,
+    300_000 + 50 * REQUESTS,
   );
 });
 

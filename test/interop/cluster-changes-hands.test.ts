@@ -132,5 +132,5 @@ describeReleases('a cluster of real etcds', ALL_RELEASES, (release) => {
       contents = await agreed(members);
     }
     expect(contents.members).toHaveLength(3);
-  }, 120_000);
+  });
 });

@@ -165,5 +165,5 @@ describe.skipIf(!hasRealEtcd)('HashKV compared with a real etcd', () => {
     }
     expect(state.currentRevision).toBeGreaterThan(OPERATIONS / 5);
     expect(refused).toBeLessThan(OPERATIONS / 2);
-  }, 90_000);
+  });
 });

@@ -5,7 +5,7 @@ import { describeReleases } from '../support/describe-releases.js';
 import { freePort } from '../support/loopback.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 
-const TEST_MILLIS = 60_000;
+const TEST_MILLIS = 300_000;
 const PATIENCE_MILLIS = 20_000;
 const POLL_MILLIS = 500;
 const OURS: readonly [string, ...string[]] = [process.execPath, binaryPath('etcd')];

@@ -195,27 +195,23 @@ describe.skipIf(!hasRealEtcd)('request execution compared with a real etcd', () 
   }
 
   // All seeds use the same stores, so later seeds start with a history.
-  it.each(SEEDS)(
-    'returns the same bytes and hashes (seed %i)',
-    async (seed) => {
-      const random = seededRandom(seed);
-      const generator = new RequestGenerator(random, test.store);
-      const header = await makeHeader();
-      for (let i = 1; i <= REQUESTS; i++) {
-        const request = generator.next();
-        const theirs = await oracle.answer(request);
-        const ours = answer(test.store, request, header);
-        if (ours !== theirs && !isSameRefusal(ours, theirs)) {
-          expect({ request, answer: ours }, `request ${i}`).toEqual({ request, answer: theirs });
-        }
-        if (i % COMPACT_EVERY === 0) {
-          await compareHashes();
-          await compact(1 + random.integer(30));
-          await compareHashes();
-        }
+  it.each(SEEDS)('returns the same bytes and hashes (seed %i)', async (seed) => {
+    const random = seededRandom(seed);
+    const generator = new RequestGenerator(random, test.store);
+    const header = await makeHeader();
+    for (let i = 1; i <= REQUESTS; i++) {
+      const request = generator.next();
+      const theirs = await oracle.answer(request);
+      const ours = answer(test.store, request, header);
+      if (ours !== theirs && !isSameRefusal(ours, theirs)) {
+        expect({ request, answer: ours }, `request ${i}`).toEqual({ request, answer: theirs });
       }
-      await compareHashes();
-    },
-    60_000,
-  );
+      if (i % COMPACT_EVERY === 0) {
+        await compareHashes();
+        await compact(1 + random.integer(30));
+        await compareHashes();
+      }
+    }
+    await compareHashes();
+  });
 });

@@ -11,7 +11,7 @@ import { type RefusingAddress, refusingAddress } from '../support/loopback.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
-const TEST_MILLIS = 60_000;
+const TEST_MILLIS = 300_000;
 const FLAGS = ['--unsafe-no-fsync', '--strict-reconfig-check=false'];
 const KINDS: readonly MemberKind[] = ['ours', 'real'];
 

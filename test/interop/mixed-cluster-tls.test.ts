@@ -6,7 +6,7 @@ import { testCluster } from '../support/cluster-test.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
-const TEST_MILLIS = 60_000;
+const TEST_MILLIS = 300_000;
 const PLAN = { flags: ['--unsafe-no-fsync'], peerScheme: 'https' } as const;
 
 const mutual = (authority: TestAuthority): string[] => [

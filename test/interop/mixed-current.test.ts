@@ -4,11 +4,15 @@ import {
   AlarmType,
   type DowngradeInfo,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import type { ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
+import {
+  type ClusterMember,
+  type ClusterProcesses,
+  STEADY_LEADER,
+} from '../support/cluster-processes.js';
 import { finishLoad, testCluster, testLoad, untilWritten } from '../support/cluster-test.js';
 import { isRealSince, realMinor } from '../support/real-programs.js';
 
-const TEST_MILLIS = 120_000;
+const TEST_MILLIS = 300_000;
 const CHECKS = 4;
 const CURRENT = `3.${realMinor}`;
 const BEFORE = `3.${realMinor - 1}`;
@@ -77,9 +81,14 @@ describe.skipIf(!isRealSince(6))('etcdkit members and real ones since 3.6', () =
             cluster,
             (info) => info?.enabled === true && isBefore(info.targetVersion),
           );
-          await expect(
-            ends.client.maintenance.downgrade({ ...request, action: Action.ENABLE }),
-          ).rejects.toThrow('cluster has a downgrade job in progress');
+          const answer = await ends.client.maintenance
+            .downgrade({ ...request, action: Action.ENABLE })
+            .then(() => 'enabled twice', String);
+          // The leader may lower the cluster version at any time now, which makes the target invalid.
+          const isLowered = isBefore(await clusterVersionOf(ends));
+          if (!isLowered || !answer.includes('invalid downgrade target version')) {
+            expect(answer).toContain('cluster has a downgrade job in progress');
+          }
           await begins.client.kv.put({ key: Buffer.from('key'), value: Buffer.from(ends.name) });
           await ends.client.maintenance.downgrade({ action: Action.CANCEL, version: '' });
           await requireDowngrade(cluster, (info) => info?.enabled !== true);
@@ -102,6 +111,7 @@ describe.skipIf(!isRealSince(6))('etcdkit members and real ones since 3.6', () =
     async (kinds) => {
       const flags = [
         '--unsafe-no-fsync',
+        STEADY_LEADER,
         '--corrupt-check-time=400ms',
         '--compact-hash-check-time=300ms',
         '--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true',

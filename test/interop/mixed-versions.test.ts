@@ -2,14 +2,18 @@ import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { AlarmType } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { type ClusterMember, ClusterProcesses } from '../support/cluster-processes.js';
+import {
+  type ClusterMember,
+  ClusterProcesses,
+  STEADY_LEADER,
+} from '../support/cluster-processes.js';
 import { finishLoad, testLoad, untilWritten } from '../support/cluster-test.js';
 import { describeReleases } from '../support/describe-releases.js';
 import { REAL_ENVIRONMENT, type RealRelease } from '../support/real-programs.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 
-const TEST_MILLIS = 120_000;
+const TEST_MILLIS = 300_000;
 /**
  * Delay before the late member starts, in ms. The other members wait longer than this for its
  * version before they raise the cluster version.
@@ -163,7 +167,11 @@ describeReleases('two etcdkit members and an older etcd', [5, 4], (release) => {
   ])(
     'find no corruption under load when %s leads and checks',
     async (who, ourFlags, realFlags) => {
-      const started = await mixed(release, ourFlags, realFlags);
+      const started = await mixed(
+        release,
+        [STEADY_LEADER, ...ourFlags],
+        [STEADY_LEADER, ...realFlags],
+      );
       const { cluster, ours, real } = started;
       await requireVersion(started, version);
       const leader = who === 'ours' ? (ours[0] as ClusterMember) : real;

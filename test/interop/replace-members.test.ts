@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { GrpcCode, RpcError } from '../../src/protocol/proto/errors.js';
 import { AcknowledgedLoad, clientWriter } from '../support/acknowledged-load.js';
-import type { ClusterMember } from '../support/cluster-processes.js';
+import { type ClusterMember, STEADY_LEADER } from '../support/cluster-processes.js';
 import { finishLoad, testCluster, untilWritten } from '../support/cluster-test.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 
@@ -25,7 +25,8 @@ describeReleases('three real members under load', ALL_RELEASES, (release) => {
     'become etcdkit members with one start each, and real ones again',
     async () => {
       // With frequent snapshots, some members get the state as a snapshot and others as a log.
-      const cluster = await testCluster({ kinds: 'rrr', release, flags: ['--snapshot-count=500'] });
+      const flags = ['--snapshot-count=500', STEADY_LEADER];
+      const cluster = await testCluster({ kinds: 'rrr', release, flags });
       const client = cluster.client();
       const write = clientWriter(client, 5000);
       const load = new AcknowledgedLoad('load/');
@@ -51,12 +52,12 @@ describeReleases('three real members under load', ALL_RELEASES, (release) => {
 
       /** Starts a new member, kills it when it logs `killedAt`, and starts it again. */
       const replace = async (old: ClusterMember, killedAt: string, name?: string) => {
-        const flags = [`--join=${cluster.endpoints.join()}`, `--replace=${old.name}`];
+        const joining = [`--join=${cluster.endpoints.join()}`, `--replace=${old.name}`];
         const member = await cluster.prepare('ours', name);
-        member.start(flags);
+        member.start(joining);
         await member.until(killedAt, () => member.log.includes(killedAt));
         await member.end();
-        member.start(flags);
+        member.start(joining);
         await member.until('has joined', () => member.log.includes('joined the cluster'));
         await member.untilServing();
         // etcd ends by itself when it has been removed.

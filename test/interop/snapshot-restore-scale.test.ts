@@ -52,7 +52,7 @@ async function fillWithMany(endpoint: string): Promise<void> {
 describe.skipIf(!hasRealEtcd)('200,000 keys with leases, users and a compaction', () => {
   it.skipIf(refusesOurs)(
     'can be moved from etcdkit to a real etcd, changed there, and moved back',
-    { timeout: 180_000 },
+    { timeout: 600_000 },
     async () => {
       const directory = await tempDir();
       const flags = [`--max-txn-ops=${KEYS_PER_TXN}`];

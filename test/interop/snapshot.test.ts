@@ -21,7 +21,7 @@ import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 
 const run = promisify(execFile);
 
-const CTL_TIMEOUT_MILLIS = 15_000;
+const CTL_TIMEOUT_MILLIS = 60_000;
 const KEYS = 3000;
 const LEASE = 77n;
 const ALL = Buffer.of(0);
@@ -106,7 +106,8 @@ describeReleases('a snapshot of an etcdkit server', ALL_RELEASES, (release) => {
 
   beforeAll(async () => {
     directory = await makeTempDir();
-    server = await startEtcd({ storage: 'disk' });
+    // With syncs, a busy disk would let too few writes happen while a snapshot is saved.
+    server = await startEtcd({ storage: 'disk', flags: ['--unsafe-no-fsync'] });
     client = new Client({ endpoints: [server.endpoint] });
     await fill(client);
   });

@@ -83,5 +83,5 @@ describeReleases('the data directory of a real etcd', ALL_RELEASES, (release) =>
     const { entries } = await readWal(nodeFs, walDirectory);
     expect(entries.at(-1)?.index).toBe(entries.length);
     expect(entries.some(({ data }) => data.includes('after'))).toBe(true);
-  }, 60_000);
+  });
 });

@@ -33,6 +33,8 @@ export interface ClusterPlan {
 /** Election timeout of all members, ms. */
 export const ELECTION_MILLIS = 600;
 const TIMING = ['--heartbeat-interval=60', `--election-timeout=${ELECTION_MILLIS}`];
+/** A flag for tests that need their leader to stay, even if it stalls on a busy machine. */
+export const STEADY_LEADER = '--election-timeout=3000';
 
 /** The initial cluster that is passed to a new member. */
 interface InitialState {
@@ -155,6 +157,15 @@ export class ClusterProcesses {
       }
       id = known.ID;
       return true;
+    });
+    // The new member takes the list of members from any peer, and fails if it is not in that list.
+    await this.until(`all members know ${member.name}`, async () => {
+      const lists = await Promise.all(
+        this.running.map(({ client: peer }) =>
+          peer.cluster.memberList(false, { deadlineMillis: peer.deadlineIn(QUESTION_MILLIS) }),
+        ),
+      );
+      return lists.every(({ members }) => members.some(({ ID }) => ID === id));
     });
     const cluster = `${before},${member.name}=${member.peerUrl}`;
     member.start(initialFlags({ cluster, state: 'existing' }));

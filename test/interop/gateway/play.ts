@@ -65,7 +65,8 @@ export async function play(
     text.replace(/<(\w+)>/g, (whole, name: string) => kept.get(name) ?? whole);
   const answers: Record<string, GatewayAnswer> = {};
   for (const request of requests) {
-    if (request.beginsSecond) await sleep(1000 - (Date.now() % 1000));
+    // A timer may fire a millisecond early, which would still be in the old second.
+    if (request.beginsSecond) await sleep(1010 - (Date.now() % 1000));
     const { title, body, headers, keep } = request;
     const filled = {
       ...request,

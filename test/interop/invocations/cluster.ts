@@ -160,6 +160,10 @@ export const CLUSTER = [
   run('alarm disarm -w fields', { varies: ['addresses'], program: [disarmPanics] }),
   run('defrag', { ...TIMED, program: [defragTook] }),
   run('defrag --cluster', { ...TIMED, program: [defragTook] }),
-  run(['defrag', ...ONE_DEAD], { ...TIMED, program: [defragTook, brokenLayer] }),
+  // A defragmentation waits for the disk.
+  run(['defrag', ...ONE_DEAD, '--command-timeout=5s'], {
+    ...TIMED,
+    program: [defragTook, brokenLayer],
+  }),
   run(['defrag', ...ALL_DEAD], { ...TIMED, program: [defragTook, brokenLayer] }),
 ];

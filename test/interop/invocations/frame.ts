@@ -88,7 +88,7 @@ export const FRAME = [
   }),
   run('get k', {
     name: 'endpoints of the environment that nobody serves',
-    environment: { ETCDCTL_ENDPOINTS: '{refusing}', ETCDCTL_DIAL_TIMEOUT: '300ms' },
+    environment: { ETCDCTL_ENDPOINTS: '{refusing}', ETCDCTL_DIAL_TIMEOUT: '1s' },
     program: [brokenLayer],
   }),
   run('get k', {

@@ -60,7 +60,8 @@ export const LEASES = [
   run('lease keep-alive 4d2', { setup: [grant()], endWhen: /keepalived/ }),
   run('lease keep-alive 4d2', {
     name: 'lease keep-alive of a lease that is revoked',
-    setup: [grant(3)],
+    // The lease must outlive the start of the program. Each renewal takes a third of the TTL.
+    setup: [grant(9)],
     meanwhile: { when: /keepalived/, steps: [revoke()] },
   }),
   run('lease keep-alive 1'),
