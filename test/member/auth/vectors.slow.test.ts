@@ -380,8 +380,6 @@ it('leases expire while authentication is enabled', async () => {
   await calls.call(lease.leaseGrant, { ID: 1n, TTL: 1 }, root);
   await calls.call(kv.put, { key: bytes('k'), lease: 1n }, root);
   await expect
-    .poll(async () => (await calls.call(kv.range, { key: bytes('k') }, root))?.count, {
-      timeout: 8000,
-    })
+    .poll(async () => (await calls.call(kv.range, { key: bytes('k') }, root))?.count)
     .toBe(0);
-}, 10_000);
+});

@@ -57,7 +57,11 @@ async function asAlice({ endpoint }: TestEtcd): Promise<void> {
 async function nextChange(directory: string): Promise<void> {
   const path = join(directory, 'member/snap/db.lmdb.new');
   const before = (await nodeFs.stat(path))?.size;
-  await vi.waitFor(async () => expect((await nodeFs.stat(path))?.size).not.toBe(before), {
+  // The import may have ended before the first look.
+  const hasChanged = async () =>
+    (await nodeFs.stat(path))?.size !== before ||
+    (await nodeFs.stat(join(directory, 'member/snap/db.lmdb'))) !== undefined;
+  await vi.waitFor(async () => expect(await hasChanged()).toBe(true), {
     timeout: 30_000,
     interval: 2,
   });

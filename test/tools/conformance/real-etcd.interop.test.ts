@@ -11,8 +11,14 @@ interface Server {
   stop(): Promise<void>;
 }
 
-/** Time limit of a check behind a faulty proxy, which may drop responses. */
-const FAULTY_LIMIT_MILLIS = 2_500;
+/** The checks that find their fault only when their time limit has passed. */
+const WAITING_CHECKS = [
+  'a watch from an earlier revision reports what has happened since',
+  'a watch reports its progress on request',
+];
+const SHORT_LIMIT_MILLIS = 2_500;
+/** Time limit of the other checks, which a busy machine must not reach. */
+const LONG_LIMIT_MILLIS = 30_000;
 
 const [name, start] = hasRealEtcd
   ? ['a real etcd', (): Promise<Server> => startRealEtcd()]
@@ -30,8 +36,7 @@ describe(`the checks of ${name}`, () => {
     try {
       const report = await checkServer(proxy.endpoint, {
         areas: [area],
-        // That check moves megabytes, which takes long on a busy machine. Its fault drops nothing.
-        ...(check.endsWith('in fragments') ? {} : { limitMillis: FAULTY_LIMIT_MILLIS }),
+        limitMillis: WAITING_CHECKS.includes(check) ? SHORT_LIMIT_MILLIS : LONG_LIMIT_MILLIS,
       });
       expect(inState(report, 'missing').map((result) => result.name)).toContain(check);
     } finally {

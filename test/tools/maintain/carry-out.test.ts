@@ -81,7 +81,7 @@ describe('the steps of a plan', () => {
     const cluster = new FakeCluster();
     cluster.onDefragment = (id) => {
       cluster.behind.set(id, 300);
-      if (id === 2n) setTimeout(() => cluster.behind.clear(), 1);
+      if (id === 2n) setImmediate(() => cluster.behind.clear());
     };
     const { done, error } = await run(cluster);
     expect(done).toEqual(['100 -> 10', 'move-leader']);

@@ -3,7 +3,7 @@ import { createServer, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { accountOf } from '../../../../src/protocol/grpc/clients/client-account.js';
@@ -96,7 +96,7 @@ describe('memory', () => {
     ]);
     made?.receive(message(''), 0, 5);
     expect(connection.writer.heldBytes).toBe(response.length);
-    await vi.waitFor(() => expect(connection.writer.heldBytes).toBeLessThan(10_000));
+    await expect.poll(() => connection.writer.heldBytes).toBeLessThan(10_000);
     made?.close();
     expect(connection.writer.heldBytes).toBe(0);
   });
@@ -122,7 +122,7 @@ describe('memory', () => {
     }
     expect(client.answer(last).resetCode).toBe(7);
     expect(client.answer(last - 2 * batch).resetCode).toBeUndefined();
-  }, 20_000);
+  });
 });
 
 describe('a request body that its handler reads late', () => {

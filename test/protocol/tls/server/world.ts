@@ -138,14 +138,14 @@ async function run(program: string, argv: readonly string[], input = ''): Promis
 }
 
 /** A call that is expected to fail waits for this whole timeout, so the timeout is short. */
-const CTL_TIMEOUT = '--command-timeout=3s';
-/** A longer timeout for calls that should succeed, even on a busy machine. */
-const CTL_PATIENCE = '--command-timeout=10s';
+const CTL_TIMEOUT = ['--command-timeout=3s'];
+/** Longer timeouts for calls that should succeed, even on a busy machine. */
+const CTL_PATIENCE = ['--dial-timeout=30s', '--command-timeout=30s'];
 
 function ctlArguments(endpoint: string, { trusts, shows }: Visitor, patient: boolean): string[] {
   return [
     `--endpoints=${endpoint.includes('://') ? endpoint : `https://${endpoint}`}`,
-    patient ? CTL_PATIENCE : CTL_TIMEOUT,
+    ...(patient ? CTL_PATIENCE : CTL_TIMEOUT),
     ...(trusts === undefined ? [] : [`--cacert=${trusts.caFile}`]),
     ...(shows === undefined ? [] : [`--cert=${shows.certFile}`, `--key=${shows.keyFile}`]),
     'put',

@@ -86,7 +86,9 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
 
   it('continues uploads and downloads after the connection was lost', async () => {
     const endpoint = await cuttingProxy(server, [0, 5 * MEGABYTE, 100]);
-    const store = await open(`s3://${S3_BUCKET}/cut?endpoint=${endpoint}`);
+    const store = await open(`s3://${S3_BUCKET}/cut?endpoint=${endpoint}`, {
+      uploadRetryMillis: 60_000,
+    });
     const content = seededRandom(1).bytes(12 * MEGABYTE);
     const file = await store.create('large.db');
     await file.write(content.subarray(0, 10 * MEGABYTE));

@@ -33,16 +33,20 @@ export class DatabaseDamageFound extends Error {
   }
 }
 
-/** Time limit of an operation on these small files, in milliseconds. */
+/**
+ * Limit of the CPU time for an operation on these small files, in milliseconds. A busy machine or a
+ * slow disk does not count towards it.
+ */
 const MOST_MILLIS = 5000;
 
-/** Runs an operation and returns its result. Succeeding after more than `most` ms is a fault. */
+/** Runs an operation and returns its result. Using more than `most` ms of CPU time is a fault. */
 export async function answerOf(work: () => Promise<unknown>, most = MOST_MILLIS): Promise<Answer> {
-  const started = performance.now();
+  const started = process.cpuUsage();
   try {
     const text = textOf(await work());
-    const millis = performance.now() - started;
-    return millis > most ? { fault: new Error(`it took ${millis} ms`) } : { text };
+    const { user, system } = process.cpuUsage(started);
+    const millis = (user + system) / 1000;
+    return millis > most ? { fault: new Error(`it took ${millis} ms of CPU time`) } : { text };
   } catch (error) {
     const kind = kindOf(error);
     return kind === undefined ? { fault: error } : { error: kind, message: messageOf(error) };
