@@ -66,8 +66,13 @@ async function fallBehind(
   const before = behind.log.length;
   await writeMany(leader.client, BEHIND);
   behind.start();
+  await behind.until('applies a snapshot', () =>
+    /"applied snapshot"|"applied incoming Raft snapshot"/.test(behind.log.slice(before)),
+  );
+  // etcd updates its applied index only with an entry. Until one follows the snapshot, it takes
+  // itself for overloaded and refuses its own request to join.
+  await writeMany(leader.client, 1);
   await behind.untilServing();
-  expect(behind.log.slice(before)).toMatch(/"applied snapshot"|"applied incoming Raft snapshot"/);
   await cluster.requireEqualHashes();
 }
 

@@ -23,8 +23,8 @@ describeReleases('requests to a real etcd', ALL_RELEASES, (release) => {
 
   it('return its members and version', async () => {
     const { clusterId, members } = await calls.members([url], TIMEOUT_MILLIS);
-    const status = JSON.parse(etcd.ctl(['member', 'list', '-w', 'json']).toString());
-    expect(clusterId.toString().slice(0, 15)).toBe(String(status.header.cluster_id).slice(0, 15));
+    const listed = etcd.ctl(['member', 'list', '-w', 'json']).toString();
+    expect(listed).toContain(`"cluster_id":${clusterId},`);
     expect(etcd.ctl(['member', 'list']).toString()).toContain(members[0]?.id.toString(16));
     expect(members).toMatchObject([
       { name: 'real', peerUrls: [url], clientUrls: [`http://${etcd.endpoint}`], isLearner: false },
