@@ -4,10 +4,12 @@ import {
   readdirSync,
   readlinkSync,
   realpathSync,
+  renameSync,
   rmSync,
   symlinkSync,
 } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
+import { newPartPath } from '../base/platform/files/part-files.js';
 
 /** Names of etcd's programs that this package can replace. */
 export const DROP_IN_NAMES = [
@@ -51,13 +53,25 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
   const program = join(programs, `${name}.js`);
   const target = linkTarget(link);
   if (target === program) return 'present';
-  if (target !== undefined) {
-    if (!force) return 'taken';
-    rmSync(link);
-  }
+  if (target !== undefined && !force) return 'taken';
   mkdirSync(directory, { recursive: true });
-  symlinkSync(relative(realpathSync(directory), program), link);
+  (target === undefined ? symlinkSync : replaceByLink)(
+    relative(realpathSync(directory), program),
+    link,
+  );
   return 'linked';
+}
+
+/** The old program stays until the link takes its name, whatever fails. */
+function replaceByLink(target: string, path: string): void {
+  const part = newPartPath(path);
+  symlinkSync(target, part);
+  try {
+    renameSync(part, path);
+  } catch (error) {
+    rmSync(part);
+    throw error;
+  }
 }
 
 /**

@@ -1,5 +1,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { nodeFs } from '../base/platform/files/node-fs.js';
+import { removeAbandonedParts } from '../base/platform/files/part-files.js';
 import type { ParsedArguments } from '../cli/args/flag-set.js';
 import { BaseCommand } from '../cli/bases/base-command.js';
 import type { ProgramName } from '../cli/catalog/programs.js';
@@ -55,6 +57,7 @@ export default class Link extends BaseCommand<typeof FLAGS> {
         'etcdkit was not started from a directory on the PATH: set the directory for the links with --dir',
       );
     }
+    if (force) await removeAbandonedParts(nodeFs, directory);
     let isTaken = false;
     for (const name of namesOf(input.positionals)) {
       const outcome = remove
