@@ -1,4 +1,4 @@
-import { appendFile, mkdir, readFile } from 'node:fs/promises';
+import { appendFile, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isErrno } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
@@ -59,7 +59,7 @@ export class PromptHistory {
     this.#lines = [line, ...this.#lines].slice(0, MAX_LINES);
     if (!isCommand || this.#hasFailed) return;
     try {
-      await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
+      await nodeFs.makeDirectory(dirname(this.#path), { recursive: true, mode: 0o700 });
       await appendFile(this.#path, `${line}\n`, { mode: 0o600 });
     } catch (error) {
       this.#giveUp(error);

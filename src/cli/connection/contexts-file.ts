@@ -1,5 +1,5 @@
 import type { Stats } from 'node:fs';
-import { mkdir, readFile, stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMap, parseAllDocuments, parseDocument } from 'yaml';
@@ -112,7 +112,7 @@ export class ContextsFile {
     );
     for (let attempt = 1; ; attempt++) {
       try {
-        await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
+        await nodeFs.makeDirectory(dirname(this.path), { recursive: true, mode: 0o700 });
         return await acquireDirectoryLock(dirname(this.path));
       } catch (error) {
         if (!(error instanceof DirectoryLockedError)) throw fileFailure('write', this.path, error);

@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
@@ -23,9 +23,9 @@ export interface NewFile {
  */
 export async function writeNewDirectory(path: string, files: readonly NewFile[]): Promise<void> {
   try {
-    await mkdir(path, { recursive: true, mode: 0o700 });
+    await nodeFs.makeDirectory(path, { recursive: true, mode: 0o700 });
     requireEmpty(path, await readdir(path));
-    await mkdir(join(path, STAGING), { mode: 0o700 });
+    await nodeFs.makeDirectory(join(path, STAGING), { mode: 0o700 });
     await fill(path, files);
     await nodeFs.syncDirectory(path);
     await nodeFs.syncDirectory(dirname(resolve(path)));
@@ -72,7 +72,7 @@ async function fill(path: string, files: readonly NewFile[]): Promise<void> {
 }
 
 async function writeFile(path: string, { text, isPrivate }: NewFile): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  await nodeFs.makeDirectory(dirname(path), { recursive: true, mode: 0o755 });
   const handle = await open(path, 'wx', isPrivate ? 0o600 : 0o644);
   try {
     await handle.writeFile(text);

@@ -1,7 +1,8 @@
-import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 
 /** The files are written here first, so that an interrupted run leaves no tree that looks whole. */
@@ -24,12 +25,12 @@ export async function withManifestDirectory<T>(
   const staging = join(directory, STAGING);
   try {
     const isNew = await requireEmpty(directory);
-    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
-    await mkdir(staging, { mode: DIRECTORY_MODE });
+    await nodeFs.makeDirectory(directory, { recursive: true, mode: DIRECTORY_MODE });
+    await nodeFs.makeDirectory(staging, { mode: DIRECTORY_MODE });
     try {
       const result = await work(async (path, text) => {
         const file = join(staging, ...path);
-        await mkdir(dirname(file), { recursive: true, mode: DIRECTORY_MODE });
+        await nodeFs.makeDirectory(dirname(file), { recursive: true, mode: DIRECTORY_MODE });
         await writeFile(file, text, { flag: 'wx', mode: FILE_MODE });
       });
       for (const name of await readdir(staging)) {
