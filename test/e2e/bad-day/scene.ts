@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { rm, writeFile } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { readManifest } from '../../../src/cli/catalog/manifest.js';
@@ -80,6 +80,8 @@ const keysBelow = (prefix: string): string[] =>
 
 /** The revision at which the keys below `/gone/` still exist. */
 export const EARLIER = 3;
+/** The revision of a seeded cluster. */
+export const LATEST = 13;
 
 export interface Cluster {
   readonly endpoint: string;
@@ -193,4 +195,6 @@ export async function writeInputs(directory: string, stores: readonly string[]):
   const contexts = 'contexts: {a: {endpoints: a.invalid}}';
   await writeFile(join(directory, 'contexts.yaml'), contexts, { mode: 0o600 });
   await writeFile(join(directory, 'server.crt'), TEST_CERTIFICATE);
+  await mkdir(join(directory, 'bin'));
+  await writeFile(join(directory, 'bin/etcdctl'), '#!/bin/sh\n', { mode: 0o755 });
 }

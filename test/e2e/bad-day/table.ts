@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
-import { lstat, readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir, readFile, realpath } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { EARLIER, output, type Ran } from './scene.js';
+import { makeTempDir } from '../../support/temp-dir.js';
+import { EARLIER, LATEST, output, type Ran } from './scene.js';
 
 /**
  * One way to use a command. In `line`, `IN` stands for the directory of the inputs, `OUT` for an
@@ -21,6 +22,8 @@ export interface Row {
   readonly success?: number;
   /** Whether the command runs until it is stopped, or gives up. */
   readonly isEndless?: boolean;
+  /** What such a command prints when it has done its work. It then gets SIGTERM. */
+  readonly stopAt?: RegExp;
   /** What the command is asked to change: a prefix of keys, or `history`. */
   readonly changes?: string;
   /** The file or directory that it writes. With this or `changes`, writers.test.ts runs the row. */
@@ -37,12 +40,19 @@ export interface Row {
 }
 
 interface Written {
-  /** A path below `OUT`. */
+  /** A path below `OUT`, or `NEW_BUCKET`. */
   readonly path: string;
-  /** What is there before: the result of an `earlier run`, a copy of a path below `IN`, or nothing. */
+  /**
+   * What is there before: the result of an `earlier run`, an `earlier backup` from the revision
+   * {@link EARLIER}, a copy of a path below `IN`, or nothing.
+   */
   readonly old?: string | undefined;
+  /** Whether the command succeeds with a warning if it cannot write. */
+  readonly isOptional?: boolean;
   /** Returns the same for all good results, and for the old one. May throw for a bad one. */
   readonly read: (path: string) => Promise<unknown>;
+  /** Returns the same for all good results, and something else for the old one. */
+  readonly readNew?: ((path: string) => Promise<unknown>) | undefined;
 }
 
 const nothing = (): undefined => undefined;
@@ -76,6 +86,29 @@ const soundMember = async (path: string) => (await output('verify', path)) && so
 const soundStore = async (path: string) => (await output('backup verify', path)) && keysOf(path);
 const fieldsOf = async (path: string) => Object.keys(JSON.parse(await readFile(path, 'utf8')));
 const lineCount = async (path: string) => (await readFile(path, 'utf8')).split('\n').length;
+const digestOf = async (path: string) =>
+  createHash('sha256')
+    .update(await readFile(path))
+    .digest('hex');
+const verified = async (path: string) => (await output('backup verify', path)) !== '';
+const backupRevisions = async (path: string): Promise<unknown> =>
+  new Set((await output('backup list', path, '-w=json')).match(/"revision":\d+/g));
+const wholeReport = async (path: string) => /<\/testsuites>\n$/.test(await readFile(path, 'utf8'));
+const isProgram = async (path: string) =>
+  (await readFile(join(path, 'etcdctl'), 'utf8')).startsWith('#!');
+const linkTarget = async (path: string) => basename(await realpath(join(path, 'etcdctl')));
+const contexts = (path: string) => output('context list', `--contexts-file=${path}`);
+
+/** The number of keys after a restore of the last change of a seeded cluster. */
+async function latestKeys(store: string): Promise<unknown> {
+  const { path, remove } = await makeTempDir();
+  try {
+    await output('backup restore', store, `--rev=${LATEST}`, `--data-dir=${path}/data`);
+    return await keysOf(`${path}/data`);
+  } finally {
+    await remove();
+  }
+}
 
 /** The names of the files in a directory, each with whether it has ended properly. */
 async function wholeFiles(directory: string): Promise<unknown> {
@@ -104,7 +137,21 @@ const writer = (
   path: string,
   read: Written['read'],
   old?: string,
-): Row => cluster(command, line, { peer: 'none', writes: { path, read, old } });
+  readNew?: Written['read'],
+): Row => cluster(command, line, { peer: 'none', writes: { path, read, old, readNew } });
+const follower = (path: string, old: string, readNew = latestKeys): Row => ({
+  ...writer(
+    'backup follow',
+    `--to=${path} --interval=10ms --endpoints=LINK -w=json`,
+    path,
+    verified,
+    old,
+    readNew,
+  ),
+  stopAt: new RegExp(`"revision":${LATEST}\\b`),
+});
+const surgery = (command: string, line: string): Row =>
+  writer(`bbolt surgery ${command}`, `${line} --output=OUT/db`, 'OUT/db', digestOf);
 
 export const TABLE: readonly Row[] = [
   cluster('backup run', '--to=OUT/backups --keep=1d:1', {
@@ -152,7 +199,7 @@ export const TABLE: readonly Row[] = [
     result: json(({ source_revision }) => source_revision),
   }),
   cluster('delete-moved', '--yes -w=json', { follower: 'promoted', changes: '/app/' }),
-  cluster('wait', '/app/10 --timeout=10s'),
+  cluster('wait', '/app/10 --timeout=20s'),
   cluster('auth can-i', 'alice read /app/10'),
   cluster('wal replay', 'IN/data --to=LINK --speed=max -w=json', {
     changes: '/',
@@ -218,12 +265,43 @@ export const TABLE: readonly Row[] = [
     'earlier run',
   ),
   writer('backup verify', 'OUT/backups', 'OUT/backups', soundStore, 'IN/backups'),
+  follower('OUT/backups', 'earlier backup'),
+  // The backups of another cluster cannot be extended, so this one begins with a full backup.
+  follower('OUT/backups', 'IN/backups', backupRevisions),
+  follower('NEW_BUCKET', 'earlier backup'),
+  writer(
+    'backup run',
+    '--to=NEW_BUCKET --keep=1d:1 --endpoints=LINK',
+    'NEW_BUCKET',
+    soundStore,
+    'earlier run',
+  ),
+  cluster('backup verify', 'NEW_BUCKET', {
+    peer: 'none',
+    writes: { path: 'NEW_BUCKET', read: soundStore, old: 'earlier backup', isOptional: true },
+  }),
+  writer('backup restore', 'BUCKET --data-dir=OUT/data', 'OUT/data', soundMember),
+  writer('snapshot restore', 'BUCKET --data-dir=OUT/data', 'OUT/data', soundMember),
+  cluster('conformance', '--area=keys --junit=OUT/r.xml --endpoints=LINK', {
+    peer: 'none',
+    changes: '/etcdkit-conformance/',
+    writes: { path: 'OUT/r.xml', read: wholeReport, old: 'earlier run' },
+  }),
+  writer('link', 'etcdctl --force --dir=OUT/bin', 'OUT/bin', isProgram, 'IN/bin', linkTarget),
   writer(
     'context set',
     'b --endpoints=127.0.0.1:1 --contexts-file=OUT/c.yaml',
     'OUT/c.yaml',
-    (path) => output('context list', `--contexts-file=${path}`),
+    contexts,
     'earlier run',
+  ),
+  writer(
+    'context delete',
+    'a --contexts-file=OUT/c.yaml',
+    'OUT/c.yaml',
+    async (path) => (await contexts(path)) !== undefined,
+    'IN/contexts.yaml',
+    contexts,
   ),
   writer('export', 'IN/data OUT/etcd', 'OUT/etcd', soundMember),
   writer('salvage', 'IN/data --to=OUT/data', 'OUT/data', soundMember),
@@ -244,6 +322,12 @@ export const TABLE: readonly Row[] = [
     'OUT/db',
     soundDatabase,
   ),
+  surgery('freelist rebuild', 'IN/abandoned.db'),
+  surgery('revert-meta-page', 'IN/snapshot.db'),
+  surgery('meta update', 'IN/snapshot.db --fields=root:3'),
+  surgery('copy-page', 'IN/snapshot.db --from-page=0 --to-page=1'),
+  surgery('clear-page', 'IN/snapshot.db --pageId=2'),
+  surgery('clear-page-elements', 'IN/snapshot.db --pageId=2 --from-index=0 --to-index=1'),
   writer('cluster init', 'a=127.0.0.1 --to=OUT/cluster', 'OUT/cluster', wholeFiles),
   writer('cert renew', 'OUT/cluster', 'OUT/cluster', wholeFiles, 'IN/cluster'),
   writer('doctor', 'IN/data --bundle=OUT/bundle.json', 'OUT/bundle.json', fieldsOf, 'earlier run'),

@@ -1,20 +1,27 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
 import { binaryPath } from '../../support/binary.js';
+import { S3_KEYS, S3_READ_KEYS } from '../../support/s3-server.js';
 
 /** What happens to a process. */
 export interface Trouble {
-  /** No file may grow beyond this size. Writes then fail as on a full disk, but with EFBIG. */
+  /** No file may grow beyond this size. */
   readonly maxFileBytes?: number;
+  /** What is free on the disk of the process's directory. Needs {@link canFillDisk}. */
+  readonly free?: readonly [kind: 'bytes' | 'files', count: number];
   readonly output?: 'full' | 'closed';
   /** The process gets SIGKILL before this step; see {@link COUNTER}. */
   readonly killAt?: number;
-  /** Root gives up the capabilities with which it ignores and changes owners and modes. */
+  /**
+   * Root gives up the capabilities with which it ignores and changes owners and modes. The key for
+   * the bucket may only read.
+   */
   readonly isUnprivileged?: boolean;
 }
 
@@ -43,7 +50,7 @@ const count = (owner, names) => {
   }
 };
 if (isMainThread) {
-  count(fs, 'write writev fsync fdatasync fchown fchmod');
+  count(fs, 'write writev fsync fdatasync fchown fchmod symlinkSync renameSync rmSync');
   count(fs.promises, 'open rename link symlink unlink rm rmdir mkdir writeFile');
   count(Socket.prototype, '_write _writev');
   syncBuiltinESMExports();
@@ -51,6 +58,13 @@ if (isMainThread) {
 }`;
 
 const CAPABILITIES = '-dac_override,-dac_read_search,-chown,-fowner';
+
+const UNSHARE = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
+const ON_FULL_DISK = fileURLToPath(new URL('on-full-disk.sh', import.meta.url));
+
+/** Whether this system lets a process mount a small file system for itself. */
+export const canFillDisk: boolean =
+  spawnSync('unshare', [...UNSHARE, 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0;
 
 function pipeWithoutReader(): number {
   const path = join(tmpdir(), `bad-day-pipe-${randomUUID()}`);
@@ -62,14 +76,19 @@ function pipeWithoutReader(): number {
   return writer;
 }
 
-/** Runs the built program. What it leaves in its temporary directory is in `directory`. */
+/**
+ * Runs the built program. What it leaves in its temporary directory is in `directory`.
+ * @param stopAt the process gets SIGTERM when its output matches this
+ */
 export async function runTroubled(
   directory: string,
   argv: readonly string[],
   trouble: Trouble = {},
+  stopAt?: RegExp,
 ): Promise<Ended> {
-  const { maxFileBytes, output, killAt, isUnprivileged } = trouble;
+  const { maxFileBytes, free, output, killAt, isUnprivileged } = trouble;
   const [program = '', ...rest] = [
+    ...(free ? ['unshare', ...UNSHARE, 'sh', ON_FULL_DISK, directory, ...free.map(String)] : []),
     ...(maxFileBytes === undefined ? [] : ['prlimit', `--fsize=${maxFileBytes}`]),
     ...(isUnprivileged
       ? ['setpriv', `--bounding-set=${CAPABILITIES}`, `--inh-caps=${CAPABILITIES}`]
@@ -86,6 +105,7 @@ export async function runTroubled(
       EDITOR: 'printf edited >',
       TMPDIR: directory,
       KILL_AT: String(killAt),
+      ...(isUnprivileged ? S3_READ_KEYS : S3_KEYS),
     },
     stdio: ['ignore', broken ?? 'pipe', 'pipe', 'pipe'],
   });
@@ -94,6 +114,9 @@ export async function runTroubled(
     const chunks: Buffer[] = [];
     (child.stdio[descriptor] as Readable | null)?.on('data', (chunk) => chunks.push(chunk));
     return chunks;
+  });
+  child.stdout?.on('data', () => {
+    if (!child.killed && stopAt?.test(Buffer.concat(texts[0] ?? []).toString())) child.kill();
   });
   const [code, signal] = await once(child, 'close');
   const [stdout = '', stderr = '', steps] = texts.map((chunks) => Buffer.concat(chunks).toString());

@@ -8,16 +8,26 @@ import {
   readdirSync,
   readFileSync,
 } from 'node:fs';
-import { cp, mkdtemp } from 'node:fs/promises';
-import { join } from 'node:path';
+import { cp, mkdir, mkdtemp } from 'node:fs/promises';
+import { createServer, request as forward } from 'node:http';
+import { basename, join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, type ExpectStatic, expect, it, vi } from 'vitest';
 import { binaryPath } from '../../support/binary.js';
+import { listenOnLoopback } from '../../support/loopback.js';
+import {
+  hasS3Server,
+  S3_BUCKET,
+  S3_KEYS,
+  S3_START_MILLIS,
+  type S3Server,
+  startS3Server,
+} from '../../support/s3-server.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { type Cluster, output, run, startFollowerOf, startSeeded, writeInputs } from './scene.js';
 import { type Row, TABLE } from './table.js';
-import { type Ended, runTroubled, type Trouble } from './troubled-process.js';
+import { canFillDisk, type Ended, runTroubled, type Trouble } from './troubled-process.js';
 
 /*
  * What cron does to each row of the table that has `changes` or `writes`. Whatever happens, a run
@@ -29,13 +39,16 @@ vi.setConfig({ maxConcurrency: 3, testTimeout: 600_000 });
 
 const KILLS = Number(process.env.ETCDKIT_BAD_DAY_KILLS ?? 1);
 const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
+const FAILURES = Array.from({ length: 128 }, (_, at) => at + 1);
+const MAX_FREE_BYTES = 20_000;
+const NO_SPACE = /no space left on device|is too full/i;
 const OTHER_USER = 65534;
 /** The names under which a directory is filled. They show that it is not complete. */
 const STAGING = /^incomplete$|\.restore\.tmp$/;
 
 const ROWS = TABLE.filter(
-  ({ peer, changes, writes, isEndless }) =>
-    peer !== 'bucket' && !isEndless && (changes ?? writes) !== undefined,
+  ({ line, changes, writes }) =>
+    (changes ?? writes) !== undefined && (hasS3Server || !line.includes('BUCKET')),
 ).map((row) => [`${row.command} ${row.line}`, row] as const);
 
 let temporary: TempDir;
@@ -43,49 +56,112 @@ let inputs: string;
 /** For the rows that change no keys. */
 let shared: Cluster;
 let seeded: Record<string, string>;
+let s3: S3Server | undefined;
+/** The port at which the bucket is reached through {@link fullBucket}. */
+let fullPort: number;
 const maxListeners = process.getMaxListeners();
+
+/** Lets requests through to the bucket, but refuses to store anything, as Ceph does at a quota. */
+const fullBucket = createServer((request, response) => {
+  const { method, url: path, headers } = request;
+  if (method === 'PUT' || method === 'POST') {
+    request
+      .resume()
+      .on('end', () => response.writeHead(403).end('<Error><Code>QuotaExceeded</Code></Error>'));
+    return;
+  }
+  const passed = forward(
+    { host: '127.0.0.1', port: s3?.port, method, path, headers, agent: false },
+    (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+  );
+  request.pipe(passed.on('error', (error) => response.destroy(error)));
+});
+
+const bucketAt = (port: number | undefined, prefix: string): string =>
+  `s3://${S3_BUCKET}/${prefix}?endpoint=http://127.0.0.1:${port}`;
 
 beforeAll(async () => {
   process.setMaxListeners(0);
+  for (const [name, value] of Object.entries(S3_KEYS)) vi.stubEnv(name, value);
+  s3 = hasS3Server ? await startS3Server() : undefined;
+  fullPort = await listenOnLoopback(fullBucket);
   temporary = await makeTempDir();
   inputs = await mkdtemp(join(temporary.path, 'inputs-'));
-  await writeInputs(inputs, []);
+  await writeInputs(inputs, s3 === undefined ? [] : [bucketAt(s3.port, 'writers')]);
+  const abandoned = `--output=${inputs}/abandoned.db`;
+  await output('bbolt surgery freelist abandon', join(inputs, 'snapshot.db'), abandoned);
   await output('snapshot restore', join(inputs, 'snapshot.db'), `--data-dir=${inputs}/etcd`);
   await output('cluster init', 'a=127.0.0.1', `--to=${inputs}/cluster`);
   shared = await startSeeded();
   seeded = await shared.contents();
-}, 600_000);
+}, S3_START_MILLIS);
 
 afterAll(async () => {
-  await shared.stop();
+  fullBucket.close();
+  await Promise.all([shared.stop(), s3?.stop()]);
   await temporary.remove();
+  vi.unstubAllEnvs();
   process.setMaxListeners(maxListeners);
 });
+
+/** A {@link Trouble}, or a bucket at its quota. */
+interface Hardship extends Trouble {
+  readonly isBucketFull?: boolean;
+}
 
 interface Scene {
   readonly out: string;
   readonly cluster: Cluster;
-  readonly argv: readonly string[];
   place(text: string): string;
+  runProcess(hardship?: Hardship): Promise<Ended>;
+  /** Runs without trouble, and without the cost of a process if possible. */
   runHere(): Promise<Pick<Ended, 'exitCode' | 'stdout' | 'stderr'>>;
 }
 
 /** Runs `work` with the cluster and the old files of a row. */
 async function sceneOf<T>(row: Row, from: string, work: (scene: Scene) => Promise<T>): Promise<T> {
-  const cluster = row.changes === undefined && !row.follower ? shared : await startSeeded();
+  const { path = '', old } = row.writes ?? {};
+  const directory = await mkdtemp(join(temporary.path, 'scene-'));
+  const out = join(directory, 'out');
+  await mkdir(out);
+  const values: Record<string, string> = {
+    IN: from,
+    OUT: out,
+    BUCKET: bucketAt(s3?.port, 'writers'),
+    NEW_BUCKET: bucketAt(s3?.port, basename(directory)),
+  };
+  const place = (text: string) => text.replace(/\b[A-Z_]{2,}\b/g, (name) => values[name] ?? name);
+  const earlier = async (endpoint: string): Promise<void> => {
+    await output('backup run', `--to=${place(path)}`, `--endpoints=${endpoint}`, ...PATIENT);
+  };
+  const cluster =
+    old === 'earlier backup'
+      ? await startSeeded({ earlier })
+      : row.changes === undefined && !row.follower
+        ? shared
+        : await startSeeded();
   const follower = row.follower && (await startFollowerOf(cluster, row.follower, false));
   try {
     const { endpoint } = follower ?? cluster;
-    const out = await mkdtemp(join(temporary.path, 'out-'));
-    const values: Record<string, string> = { IN: from, OUT: out, LINK: endpoint };
-    const place = (text: string) => text.replace(/\b[A-Z_]{2,}\b/g, (name) => values[name] ?? name);
+    values.LINK = endpoint;
     const endpoints = row.peer === 'none' ? [] : [`--endpoints=${endpoint}`];
     const rest = [...row.line.split(' ').map(place), ...endpoints, ...PATIENT];
-    const runHere = () => run(row.command, rest);
-    const { path = '', old } = row.writes ?? {};
+    const runProcess = ({ isBucketFull, ...trouble }: Hardship = {}): Promise<Ended> => {
+      const full = bucketAt(fullPort, basename(directory));
+      const words = rest.map((word) =>
+        isBucketFull ? word.replace(place('NEW_BUCKET'), full) : word,
+      );
+      // A command that cannot write must end by itself.
+      const canWork = !isBucketFull && Object.keys(trouble).every((name) => name === 'killAt');
+      const stopAt = canWork ? row.stopAt : undefined;
+      return runTroubled(directory, [...row.command.split(' '), ...words], trouble, stopAt);
+    };
+    // `link` makes links to the program of its process.
+    const needsProcess = row.stopAt !== undefined || row.command === 'link';
+    const runHere = () => (needsProcess ? runProcess() : run(row.command, rest));
     if (old === 'earlier run') await output(row.command, ...rest);
-    else if (old !== undefined) await cp(place(old), place(path), { recursive: true });
-    return await work({ out, cluster, argv: [...row.command.split(' '), ...rest], place, runHere });
+    else if (old?.startsWith('IN/')) await cp(place(old), place(path), { recursive: true });
+    return await work({ out, cluster, place, runProcess, runHere });
   } finally {
     await follower?.stop();
     if (cluster !== shared) await cluster.stop();
@@ -105,7 +181,10 @@ function isUnfinished(path: string): boolean {
 interface Good extends Ended {
   readonly contents: Record<string, string>;
   readonly written: unknown;
+  readonly writtenNew: unknown;
   readonly largestBytes: number;
+  /** The number of files, links and directories that the run adds. */
+  readonly newFiles: number;
 }
 
 async function judge(
@@ -118,7 +197,8 @@ async function judge(
   const about = `${name}: ${runs.map(({ exitCode, stderr }) => `${exitCode} ${stderr}`).join(' and ')}`;
   for (const { exitCode, stdout, stderr } of runs) {
     if (exitCode === 'SIGKILL' || exitCode === 141 || exitCode === (row.success ?? 0)) continue;
-    expect.soft(exitCode, about).toEqual(expect.any(Number));
+    // A higher code stands for a crash.
+    expect.soft(exitCode, about).toBeOneOf(FAILURES);
     expect.soft(stderr + stdout, about).not.toBe('');
     expect.soft(stderr, about).not.toMatch(/undefined|TypeError|\n +at /);
   }
@@ -138,6 +218,8 @@ async function judge(
   const mustExist = isSuccess || row.writes.old !== undefined || (row.saved && changed.length > 0);
   if (!mustExist && isUnfinished(path)) return;
   expect.soft(await row.writes.read(path).catch(String), about).toEqual(good.written);
+  if (!isSuccess) return;
+  expect.soft(await row.writes.readNew?.(path).catch(String), about).toEqual(good.writtenNew);
 }
 
 describe.concurrent('a command that writes', () => {
@@ -147,22 +229,26 @@ describe.concurrent('a command that writes', () => {
     const from = row.line.includes('IN/data') ? await mkdtemp(join(temporary.path, 'in-')) : inputs;
     if (from !== inputs) await cp(inputs, from, { recursive: true });
     const inScene = <T>(work: (scene: Scene) => Promise<T>) => sceneOf(row, from, work);
-    const good = await inScene(async ({ argv, cluster, out, place }): Promise<Good> => {
-      const ended = await runTroubled(temporary.path, argv);
+    const good = await inScene(async ({ cluster, out, place, runProcess }): Promise<Good> => {
+      const oldFiles = pathsIn(out).length;
+      const ended = await runProcess();
       expect(ended.exitCode, ended.stderr).toBe(success);
       const files = pathsIn(out)
         .map((path) => lstatSync(path))
         .filter((stats) => stats.isFile());
       const largestBytes = Math.max(0, ...files.map(({ size }) => size));
       const written = await writes?.read(place(writes.path));
-      return { ...ended, contents: await cluster.contents(), written, largestBytes };
+      const writtenNew = await writes?.readNew?.(place(writes.path));
+      const newFiles = pathsIn(out).length - oldFiles;
+      const contents = await cluster.contents();
+      return { ...ended, contents, written, writtenNew, largestBytes, newFiles };
     });
     const check = judge.bind(undefined, expect, { row, good });
 
     /** After the trouble, the next run must do the work, unless that is done or it says why not. */
-    const suffer = (name: string, trouble: Trouble): Promise<Ended> =>
+    const suffer = (name: string, trouble: Hardship): Promise<Ended> =>
       inScene(async (scene) => {
-        const ended = await runTroubled(temporary.path, scene.argv, trouble);
+        const ended = await scene.runProcess(trouble);
         await check(scene, name, [ended]);
         if (writes === undefined || trouble.output !== undefined) return ended;
         const path = scene.place(writes.path);
@@ -177,10 +263,7 @@ describe.concurrent('a command that writes', () => {
       });
 
     await inScene(async (scene) => {
-      const runs = await Promise.all([
-        runTroubled(temporary.path, scene.argv),
-        runTroubled(temporary.path, scene.argv),
-      ]);
+      const runs = await Promise.all([scene.runProcess(), scene.runProcess()]);
       await check(scene, 'two at once', runs);
     });
 
@@ -198,13 +281,21 @@ describe.concurrent('a command that writes', () => {
     }
     if (writes === undefined) return;
 
-    if (good.largestBytes > 0) {
-      const full = await suffer('full disk', {
-        maxFileBytes: Math.min(good.largestBytes >> 1, 20_000),
-      });
-      expect.soft(full.stderr, 'full disk').toMatch(/file too large/i);
-      expect.soft(full.exitCode, 'full disk').not.toBe(success);
+    const refuse = async (name: string, trouble: Hardship, reason: RegExp): Promise<void> => {
+      const { exitCode, stderr } = await suffer(name, trouble);
+      expect.soft(stderr, name).toMatch(reason);
+      expect.soft(exitCode === success, name).toBe(writes.isOptional ?? false);
+    };
+    // `backup follow` cuts its files by time, and waits for room once it has stored one.
+    const bytes = Math.min(good.largestBytes >> 1, row.stopAt ? 1000 : MAX_FREE_BYTES);
+    if (writes.path === 'NEW_BUCKET') {
+      await refuse('full bucket', { isBucketFull: true }, /QuotaExceeded/);
+    } else if (canFillDisk) {
+      const files = row.stopAt ? 0 : Math.floor(random.float() * good.newFiles);
+      await refuse(`room for ${files} files`, { free: ['files', files] }, NO_SPACE);
+      if (bytes > 0) await refuse('full disk', { free: ['bytes', bytes] }, NO_SPACE);
     }
+    if (bytes > 0) await refuse('limited size', { maxFileBytes: bytes }, /file too large/i);
 
     // Only root can make files that belong to another user.
     if (process.getuid?.() !== 0) return;
@@ -213,14 +304,17 @@ describe.concurrent('a command that writes', () => {
       for (const path of old) lchownSync(path, OTHER_USER, OTHER_USER);
       const accessOf = (path: string) => [path, lstatSync(path).uid, lstatSync(path).mode];
       const before = old.map(accessOf);
-      const refused = await runTroubled(temporary.path, scene.argv, { isUnprivileged: true });
-      expect.soft(refused.stderr + refused.stdout).toMatch(/permission denied/i);
-      expect.soft(refused.exitCode).not.toBe(success);
+      const refused = await scene.runProcess({ isUnprivileged: true });
+      expect.soft(refused.stderr + refused.stdout).toMatch(/permission denied|no permission/i);
+      expect.soft(refused.exitCode === success).toBe(writes.isOptional ?? false);
       await check(scene, 'files of another user', [refused]);
       if (writes.old === undefined) return;
       const asRoot = await scene.runHere();
       expect.soft(asRoot.exitCode, asRoot.stderr).toBe(success);
-      const kept = before.filter(([path]) => existsSync(String(path)));
+      // The owner and mode of a link have no meaning.
+      const kept = before.filter(
+        ([path]) => existsSync(String(path)) && !lstatSync(String(path)).isSymbolicLink(),
+      );
       expect.soft(kept.map(([path]) => accessOf(String(path)))).toEqual(kept);
       const ofMember = pathsIn(scene.out).filter((path) => path.includes('/member/'));
       expect.soft(ofMember.filter((path) => lstatSync(path).uid !== OTHER_USER)).toEqual([]);
