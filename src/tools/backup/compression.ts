@@ -27,28 +27,44 @@ async function compressor(compression: Compression): Promise<Compress> {
 /**
  * Compresses blocks of the data on several threads. Each block becomes a gzip member or a zstd frame.
  * A file may have several of these, so `gunzip` and `zstd` read the result like any other.
+ * @param chunks each is copied before the next is requested, so they may share their memory
  */
 export async function* compressed(
   chunks: AsyncIterable<Uint8Array>,
   compression: Compression,
 ): AsyncGenerator<Uint8Array> {
-  yield* inParallel(blocksOf(chunks), parallelTasks(), await compressor(compression));
+  const compressBlock = await compressor(compression);
+  // New memory for each block would make V8 collect the whole heap again and again.
+  const unused: Buffer[] = [];
+  const memory = (): Buffer => unused.pop() ?? Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  yield* inParallel(blocksOf(chunks, memory), parallelTasks(), async (block) => {
+    const result = await compressBlock(block);
+    if (block.length === BLOCK_BYTES) unused.push(block);
+    return result;
+  });
 }
 
-/** Yields blocks of at least {@link BLOCK_BYTES}, then the rest, which may be empty. */
-async function* blocksOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let collected: Uint8Array[] = [];
-  let bytes = 0;
+/** Yields blocks of {@link BLOCK_BYTES}, then the rest, which may be empty. */
+async function* blocksOf(
+  chunks: AsyncIterable<Uint8Array>,
+  memory: () => Buffer,
+): AsyncGenerator<Buffer> {
+  let block = memory();
+  let filled = 0;
   for await (const chunk of chunks) {
-    collected.push(chunk);
-    bytes += chunk.length;
-    if (bytes < BLOCK_BYTES) continue;
-    noteBufferGarbage(bytes);
-    yield collected.length === 1 ? chunk : Buffer.concat(collected);
-    collected = [];
-    bytes = 0;
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + BLOCK_BYTES - filled);
+      block.set(part, filled);
+      at += part.length;
+      filled += part.length;
+      if (filled < BLOCK_BYTES) continue;
+      noteBufferGarbage(filled);
+      yield block;
+      block = memory();
+      filled = 0;
+    }
   }
-  yield Buffer.concat(collected);
+  yield block.subarray(0, filled);
 }
 
 /** Throws an error with a `code` that starts with `Z_` if the data is damaged. */

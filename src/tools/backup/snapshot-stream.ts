@@ -19,7 +19,7 @@ export function packedSnapshot(
   return packed(checked(source, onProgress), keys, compression);
 }
 
-/** Compresses the chunks, and encrypts them if there are keys. */
+/** Compresses the chunks, see {@link compressed}, and encrypts them if there are keys. */
 export function packed(
   chunks: AsyncIterable<Uint8Array>,
   keys: EncryptionKeys | undefined,

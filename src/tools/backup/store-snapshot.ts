@@ -176,11 +176,13 @@ async function checkHash({ file, growth }: Download): Promise<void> {
   });
 }
 
+/** A block is valid until the next one is requested. */
 async function* blocksOf({ file, growth }: Download): AsyncGenerator<Uint8Array> {
+  const memory = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   for (let at = 0; ; ) {
     const end = await growth.reach(at + BLOCK_BYTES);
     if (end === at) return;
-    const block = await file.handle.read(at, end - at);
+    const block = await file.handle.read(at, end - at, memory);
     if (block.length < end - at) throw new SnapshotSaveError(`${file.partPath} was truncated`);
     yield block;
     at = end;

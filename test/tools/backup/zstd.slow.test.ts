@@ -1,4 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
+import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { compressed } from '../../../src/tools/backup/compression.js';
 import { BackupDamage } from '../../../src/tools/backup/damage.js';
@@ -48,6 +49,20 @@ describe.skipIf(!hasZstd)('zstd', () => {
       expect(await unpack(file)).toEqual(data);
     },
   );
+
+  it.each([
+    ['zstd', 70_001],
+    ['zstd', MIB],
+    ['gzip', 70_001],
+    ['gzip', 3 * MIB + 1],
+  ] as const)('packs with %s chunks of %d bytes that share their memory', async (kind, length) => {
+    const memory = Buffer.alloc(length);
+    async function* shared(): AsyncGenerator<Buffer> {
+      for await (const piece of pieces(LONG, length)) yield memory.subarray(0, piece.copy(memory));
+    }
+    const file = await all(compressed(shared(), kind));
+    expect(kind === 'zstd' ? zstd(file, '-d') : gunzipSync(file)).toEqual(LONG);
+  });
 
   it.each(['-1', '--no-check', '--long=27', `--stream-size=${LONG.length}`])(
     'reads a long frame made with %s',
