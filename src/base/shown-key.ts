@@ -25,18 +25,6 @@ export function plainText(bytes: Buffer): string | undefined {
   return isPrintable(text.replaceAll(/[\n\t]/g, '')) ? text : undefined;
 }
 
-/** Like {@link plainText}, but accepts the line ends of Windows. The result is not safe to print. */
-export function textWithReturns(bytes: Buffer): string | undefined {
-  if (!isUtf8(bytes)) return undefined;
-  const text = bytes.toString();
-  return isPrintable(text.replaceAll(/[\n\r\t]/g, '')) ? text : undefined;
-}
-
-/** Like {@link plainText}, but writes a carriage return as `\r`. */
-export function shownLines(bytes: Buffer): string | undefined {
-  return textWithReturns(bytes)?.replaceAll('\r', '\\r');
-}
-
 /** Escapes text from a server or a file so that a terminal cannot interpret it. */
 export function shownText(text: string): string {
   return shownKey(Buffer.from(text));

@@ -17,6 +17,7 @@ import type { Client } from '../client/client.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { Editable } from '../tools/edit/editable-object.js';
 import { editableValue } from '../tools/edit/editable-value.js';
+import { decodeValue } from '../tools/kubernetes/decode-value.js';
 
 const FLAGS = {
   raw: boolFlag('edit JSON as it is stored, and accept any text'),
@@ -67,7 +68,11 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
         const value = await this.#editedValue(draft, editable);
         if (value === undefined) await this.write('Nothing was changed.\n');
         else {
-          const lines = contentDiff(stored, { ...stored, value }, decoding);
+          const lines = contentDiff(
+            withVisibleReturns(stored),
+            withVisibleReturns({ ...stored, value }),
+            decoding,
+          );
           await this.write(`${lines.join('\n')}\n`);
           if (flags['dry-run']) return;
           const revision = await replace(stored, value, client, session);
@@ -100,6 +105,14 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
       }
     }
   }
+}
+
+/** Text with a carriage return would be shown as base64. */
+function withVisibleReturns(keyValue: KeyValue): KeyValue {
+  const { key, value } = keyValue;
+  if (decodeValue(key, value) !== undefined) return keyValue;
+  const text = value.toString('latin1').replaceAll('\r', '\\r');
+  return { ...keyValue, value: Buffer.from(text, 'latin1') };
 }
 
 /** Returns the revision at which the key has the value. */

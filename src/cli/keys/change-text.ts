@@ -1,12 +1,11 @@
 import { plainObject } from '../../base/plain-value.js';
-import { shownKey, shownLines } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
-import { objectDocument } from '../../tools/kubernetes/object-document.js';
+import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import type { RequestOrigin } from '../../tools/sources/source.js';
 import { leaseId } from '../printers/go-text.js';
 import type { Members } from '../printers/record-fields.js';
+import { shownKey, shownValue } from '../printers/shown-value.js';
 import { valueDiff } from '../printers/value-diff.js';
 import { type RecordFormat, recordFields, recordText } from './key-records.js';
 
@@ -57,18 +56,11 @@ export function contentDiff(
   after: KeyValue | undefined,
   decoding: DecodeOptions,
 ): string[] {
-  const lines = valueDiff(
-    before && comparedText(before, decoding),
-    after && comparedText(after, { ...decoding, earlier: before?.value }),
-  );
+  const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
+    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
+  const lines = valueDiff(textOf(before), textOf(after, before?.value));
   const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
   return isHidden ? ['the value changed in parts that are not shown'] : lines;
-}
-
-function comparedText({ key, value }: KeyValue, decoding: DecodeOptions): string {
-  const decoded = decodeValue(key, value, decoding);
-  if (decoded !== undefined) return objectDocument(decoded);
-  return shownLines(value) ?? value.toString('base64');
 }
 
 /** Returns a change as a record. */

@@ -1,5 +1,5 @@
 import { isPlainObject, plainObject } from '../../base/plain-value.js';
-import { shownLines } from '../../base/shown-key.js';
+import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
 import { objectDocument } from '../../tools/kubernetes/object-document.js';
@@ -23,7 +23,7 @@ interface TextOptions extends DecodeOptions {
 function valueText({ key, value }: KeyValue, options: TextOptions): string {
   const decoded = decodeValue(key, value, options);
   if (decoded === undefined) {
-    const text = shownLines(value);
+    const text = plainText(value) ?? withEscapedReturns(value);
     return text === undefined ? hexDump(value) : indentedJson(text);
   }
   const { metadata } = decoded.object;
@@ -32,6 +32,11 @@ function valueText({ key, value }: KeyValue, options: TextOptions): string {
     Object.entries(metadata).filter(([name]) => !BOOKKEEPING.includes(name)),
   );
   return objectDocument({ ...decoded, object: { ...decoded.object, metadata: kept } });
+}
+
+/** Returns a text with the line ends of Windows, whose carriage returns are made visible. */
+function withEscapedReturns(value: Buffer): string | undefined {
+  return plainText(Buffer.from(value.toString('latin1').replaceAll('\r', '\\r'), 'latin1'));
 }
 
 /** Spreads one line of JSON over lines. Unlike `JSON.stringify`, keeps all digits and all names. */

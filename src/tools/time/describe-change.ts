@@ -1,4 +1,4 @@
-import { textWithReturns } from '../../base/shown-key.js';
+import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../kubernetes/decode-value.js';
 import {
@@ -99,7 +99,7 @@ function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] 
   );
   const leases = old === current ? [] : [{ path: '(lease)', before: old, after: current }];
   if (before.value.equals(after.value)) return leases;
-  const texts = [textWithReturns(before.value), textWithReturns(after.value)];
+  const texts = [plainText(before.value), plainText(after.value)];
   const [left, right] = texts.map((text) => (text === undefined ? text : structureOf(text)));
   const fields = left === undefined || right === undefined ? [] : [...changedFields(left, right)];
   if (fields.length > 0) return [...fields, ...leases];
