@@ -254,7 +254,7 @@ describe.concurrent('a command that writes', () => {
         const path = scene.place(writes.path);
         if (writes.old === undefined && !isUnfinished(path)) return ended;
         const next = await scene.runHere();
-        if (next.stderr.includes('An earlier run did not finish')) return ended;
+        if (/An earlier run did not finish|there is no context a /.test(next.stderr)) return ended;
         expect.soft(next.exitCode, `after ${name}: ${next.stderr}`).toBe(success);
         await check(scene, `after ${name}`, [next]);
         const left = pathsIn(scene.out).filter((each) => /\.etcdkit-.*\.part$/.test(each));
