@@ -18,6 +18,8 @@ export const LOG_DAMAGES = [
 export type LogDamage = (typeof LOG_DAMAGES)[number];
 
 const SECTOR_BYTES = 512;
+/** The fifth byte of a record's CRC. Only its low four bits belong to the 32 that are read. */
+const LAST_CRC_BYTE = 15;
 /** A hole leaves this many writes behind it intact. */
 const INTACT_WRITES = 3;
 
@@ -81,7 +83,8 @@ export async function damageLog(
   else if (damage === 'garbled block') await file.write([random.bytes(length)], start);
   else if (damage === 'flipped bit') {
     const byte = (await file.read(at, 1)).readUInt8(0);
-    await file.write([Buffer.of(byte ^ (1 << random.integer(8)))], at);
+    const bit = random.integer(8) % (drawn === LAST_CRC_BYTE ? 4 : 8);
+    await file.write([Buffer.of(byte ^ (1 << bit))], at);
   } else {
     await file.truncate(damage === 'cut end' ? at : start);
     if (damage === 'zeroed end') await file.truncate(size);
