@@ -1,6 +1,5 @@
 import {
   lstatSync,
-  mkdirSync,
   readdirSync,
   readlinkSync,
   realpathSync,
@@ -32,7 +31,7 @@ export type LinkOutcome = 'linked' | 'present' | 'removed' | 'absent' | 'taken';
 export interface LinkOptions {
   /** Directory of this package's programs. */
   readonly programs: string;
-  /** Directory on the PATH in which the links are created. */
+  /** Directory on the PATH in which the links are created. It must exist. */
   readonly directory: string;
   /** Whether to replace other programs of the same name. */
   readonly force?: boolean;
@@ -54,11 +53,9 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
   const target = linkTarget(link);
   if (target === program) return 'present';
   if (target !== undefined && !force) return 'taken';
-  mkdirSync(directory, { recursive: true });
-  (target === undefined ? symlinkSync : replaceByLink)(
-    relative(realpathSync(directory), program),
-    link,
-  );
+  const toProgram = relative(realpathSync(directory), program);
+  if (target === undefined) symlinkSync(toProgram, link);
+  else replaceByLink(toProgram, link);
   return 'linked';
 }
 

@@ -57,9 +57,11 @@ export default class Link extends BaseCommand<typeof FLAGS> {
         'etcdkit was not started from a directory on the PATH: set the directory for the links with --dir',
       );
     }
+    const names = namesOf(input.positionals);
+    if (!remove) await nodeFs.makeDirectory(directory, { recursive: true });
     if (force) await removeAbandonedParts(nodeFs, directory);
     let isTaken = false;
-    for (const name of namesOf(input.positionals)) {
+    for (const name of names) {
       const outcome = remove
         ? unlinkName(name, { programs, directory })
         : linkName(name, { programs, directory, force });
